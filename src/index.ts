@@ -46,15 +46,18 @@ export type { Random } from './core/lib/random.js'
 export { clusterFeed, type ClusterFeedOptions } from './feed/cluster-feed.js'
 export type { ClusterFeedMessage, MemberView } from './feed/message.js'
 
-// The protocol as functions of streams, for whoever wants to draw, test or recompose it.
-export { gossipRounds, type RoundTiming } from './runtime/gossip-rounds.js'
-export { heartbeatTicks } from './runtime/heartbeat-ticks.js'
-export { phiEvaluations } from './runtime/phi-evaluations.js'
-export { type Incoming, incomingMessages } from './runtime/incoming.js'
-export { commandInputs } from './runtime/commands.js'
-export { wakeUps } from './runtime/wake-ups.js'
+// The protocol as functions of streams, for applications that draw, test or recompose it.
+export { gossipRounds, heartbeatTicks, phiEvaluations, type RoundTiming, wakeUps } from './runtime/timers.js'
 export { inOrder } from './runtime/in-order.js'
-export { type Aside, effectsOf, protocol, type ProtocolSources } from './runtime/protocol.js'
+export {
+  type Aside,
+  commandInputs,
+  effectsOf,
+  type Incoming,
+  incomingMessages,
+  protocol,
+  type ProtocolSources,
+} from './runtime/protocol.js'
 export { GossipNode } from './core/node.js'
 export type { NodeIdentity } from './core/parts.js'
 export type { Channel, Command, Effect, Environment, Input } from './core/step.js'

@@ -1,9 +1,8 @@
 import { isLeft, isRight, left } from 'fp-ts/lib/Either.js'
-import type { Observable } from 'rxjs'
+import { map, type Observable } from 'rxjs'
 import { parseAddress } from '../core/lib/address.js'
 import type { WireError } from '../core/messages/codec.js'
 import type { Message } from '../core/messages/message.js'
-import { mapped } from '../runtime/mapped.js'
 import type { Received } from '../transport/port.js'
 import type { Admit, Applicant } from '../options/admit.js'
 import { isNamed } from './certificate-names.js'
@@ -17,11 +16,13 @@ export function admitted(
   admit: Admit | undefined,
   isForOther: (message: Message) => boolean,
 ): Observable<Received> {
-  return mapped(received$, (received) => {
-    const { content } = received
-    const fault = isRight(content) && isForOther(content.right) ? forOther : faultOf(received, admit)
-    return fault === undefined ? received : { ...received, content: left(fault) }
-  })
+  return received$.pipe(
+    map((received) => {
+      const { content } = received
+      const fault = isRight(content) && isForOther(content.right) ? forOther : faultOf(received, admit)
+      return fault === undefined ? received : { ...received, content: left(fault) }
+    }),
+  )
 }
 
 const forOther: WireError = { kind: 'repeated', detail: 'a question to another node' }

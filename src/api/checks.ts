@@ -1,14 +1,12 @@
 import { isIP } from 'node:net'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
-import type { Config } from '../options/parse.js'
+import type { Config } from '../options/config.js'
 import { type Address, formatAddress, isSameAddress } from '../core/lib/address.js'
 import type { Diagnostic } from '../core/events.js'
 import { longestAddress } from '../core/anti-entropy/message-budget.js'
-import { ConfigError, ValueError } from '../lib/errors.js'
-import { show } from '../lib/show.js'
+import { ConfigError } from '../lib/errors.js'
 import type { Transport } from '../transport/port.js'
 import { jsonSizes } from '../wire/sizes.js'
-import type { Expiry } from './types.js'
 
 /** A digest must hold this node's own row, half of a message the same, and half one entry: else neither would ever be sent. */
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {
@@ -68,24 +66,4 @@ export const refuseLoopbackOnNetwork = ({ seeds, settings }: Config, address: Ad
     `the seed ${formatAddress(seed)} is on a network, where nobody can reach this node at ${formatAddress(address)}: set ` +
       '"host" to an address of this machine on that network, or to "0.0.0.0" (and "advertise" where others use another address)',
   )
-}
-
-/** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
-export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
-  if (expiry === undefined) return Infinity
-  const inMs = remainingMs(expiry, wallMs)
-  if (inMs === undefined) return Infinity
-  if (typeof inMs === 'number' && inMs > 0 && Number.isSafeInteger(Math.ceil(wallMs + inMs))) return inMs
-  throw new ValueError(
-    `cannot publish "${key}": the expiry ${show(expiry)} is not a time in the future; give { ttlMs: 10_000 }, a Date, or ` +
-      'Unix ms like Date.now() + 10_000, or leave it out for a value that stays',
-  )
-}
-
-/** Checked by the caller, as JavaScript may pass anything. */
-const remainingMs = (expiry: Expiry, wallMs: number): unknown => {
-  if (typeof expiry === 'number') return expiry - wallMs
-  // `instanceof` would miss a Date of another realm, such as that of a test
-  if (Object.prototype.toString.call(expiry) === '[object Date]') return (expiry as Date).getTime() - wallMs
-  return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? (expiry as { ttlMs?: number }).ttlMs : NaN
 }

@@ -1,4 +1,5 @@
-import { type Config, maxNameLength } from '../options/parse.js'
+import type { Config } from '../options/config.js'
+import { maxNameLength } from '../options/option-codecs.js'
 import type { Codec, TextCodec } from '../core/messages/codec.js'
 import type { Keyring } from '../security/keyring.js'
 import { plainCodec } from '../security/plain-codec.js'

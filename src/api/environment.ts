@@ -8,8 +8,9 @@ import type { Overrides } from '../lib/overrides.js'
 import { systemRandom } from '../lib/random.js'
 import { nssocketTransport } from '../transport/tcp/index.js'
 import type { Transport } from '../transport/port.js'
-import { environmentFault } from './environment-fault.js'
 import { processScheduler } from './process-scheduler.js'
+import { isOption } from '../options/option-codecs.js'
+import { show } from '../lib/show.js'
 
 /** What a node takes from the world; each part can be replaced, by a virtual one in tests. */
 export interface GossipEnvironment {
@@ -30,7 +31,7 @@ const systemClock: Clock = () => ({ monotonicMs: performance.now(), wallMs: Date
 
 /** The world as it is, with the given parts replaced. Throws a `ConfigError` where there is no such part, or it is none. */
 export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
-  const fault = environmentFault(given, methodsOf)
+  const fault = environmentFault(given)
   if (fault !== undefined) throw new ConfigError(fault)
   return {
     transport: given.transport ?? nssocketTransport(),
@@ -56,4 +57,27 @@ export const misplacedPart = (options: unknown): string | undefined => {
   const part = given.map(([option]) => option).find((option) => Object.hasOwn(methodsOf, option))
   if (part === undefined) return undefined
   return `"${part}" is no option but a part of the environment: createGossip(options, { ${part} })`
+}
+
+/** What is wrong with the parts of an environment that are given. */
+const environmentFault = (given: unknown): string | undefined => {
+  if (typeof given !== 'object' || given === null) return `an environment must be an object, not ${show(given)}`
+  for (const [part, replacement] of Object.entries(given)) {
+    if (replacement === undefined) continue
+    // a transport in place of an environment that has one, for instance: without a word another would be used
+    if (!Object.hasOwn(methodsOf, part)) {
+      if (isOption(part))
+        return `"${part}" is no part of the environment but an option: createGossip({ ${part} }, environment)`
+      return `there is no part "${part}" of the environment (it has ${Object.keys(methodsOf).join(', ')})`
+    }
+    const wanted = wantedInstead(replacement, methodsOf[part as keyof GossipEnvironment])
+    if (wanted !== undefined) return `the part "${part}" of the environment must be ${wanted}, not ${show(replacement)}`
+  }
+  return undefined
+}
+
+const wantedInstead = (given: unknown, methods: readonly string[]): string | undefined => {
+  if (methods.length === 0) return typeof given === 'function' ? undefined : 'a function'
+  const has = (method: string): boolean => typeof (given as Record<string, unknown>)[method] === 'function'
+  return given !== null && methods.every(has) ? undefined : `one with the methods ${methods.join(', ')}`
 }

@@ -3,13 +3,13 @@ import type { Clock } from '../core/lib/clock.js'
 import type { Diagnostic } from '../core/events.js'
 import type { PeerName } from '../core/messages/message.js'
 import type { Effect } from '../core/step.js'
-import type { Config } from '../options/parse.js'
+import type { Config } from '../options/config.js'
 import type { KeyId } from '../security/key.js'
 import { idOf, plain } from '../security/key-list.js'
 import type { Keyring } from '../security/keyring.js'
 import { KeySource } from './key-source.js'
 import { areSamePeers, keyIdsEntry, peersWithOtherKeys } from './peer-keys.js'
-import { present } from './present.js'
+import { currentState } from './current-state.js'
 import type { Running } from './running.js'
 
 /** The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers. */
@@ -28,7 +28,7 @@ export class NodeKeys {
   ) {
     if (keys !== undefined) this.#source = new KeySource(keys, () => this.#publish(), report)
     this.otherKeys$ = merge(this.#changes, peerChanges$).pipe(
-      present(() => this.#otherKeys()),
+      currentState(() => this.#otherKeys()),
       distinctUntilChanged(areSamePeers),
     )
   }

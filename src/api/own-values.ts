@@ -1,16 +1,15 @@
 import type { Clock, Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
-import type { Command } from '../core/step.js'
 import { ValueError } from '../lib/errors.js'
-import { expiresInMs } from './checks.js'
+import { show } from '../lib/show.js'
 import type { Running } from './running.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
-import { WaitingWrites } from './waiting-writes.js'
 
 /** What this node publishes, as the application writes and reads it: before the start, while a write has its turn, and after. */
 export class OwnValues<V extends object> {
-  readonly #waiting = new WaitingWrites()
+  /** Values set before `start`, in the order of writing. `expiresAt` is in Unix ms. */
+  readonly #beforeStart = new Map<string, { readonly value: Json; readonly expiresAt: number }>()
   #running: Running | undefined
 
   constructor(
@@ -22,8 +21,9 @@ export class OwnValues<V extends object> {
   /** The node runs: what was written before is written now. Whoever is told of it may already write, and read, what is not yet. */
   start(running: Running, now: Instant): void {
     this.#running = running
-    for (const [key, { value, expiresAt }] of this.#waiting.take(now.wallMs)) {
-      running.command({ kind: 'set', key, value, expiresInMs: expiresAt - now.wallMs })
+    for (const [key, { value, expiresAt }] of this.#beforeStart) {
+      this.#beforeStart.delete(key)
+      if (expiresAt > now.wallMs) running.command({ kind: 'set', key, value, expiresInMs: expiresAt - now.wallMs })
     }
   }
 
@@ -31,17 +31,18 @@ export class OwnValues<V extends object> {
     const json = this.values.encode(key, value)
     const { wallMs } = this.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
-    if (this.#isOneTooMany(key)) {
+    if (this.#exceedsMaxKeys(key)) {
       throw new ValueError(`cannot publish "${key}": this node has maxKeysPerPeer = ${this.maxKeys} keys already`)
     }
-    if (this.#running === undefined) this.#waiting.set(key, { value: json, expiresAt: wallMs + inMs })
-    else this.#command(this.#running, { kind: 'set', key, value: json, expiresInMs: inMs })
+    this.#beforeStart.delete(key)
+    if (this.#running === undefined) this.#beforeStart.set(key, { value: json, expiresAt: wallMs + inMs })
+    else this.#running.command({ kind: 'set', key, value: json, expiresInMs: inMs })
   }
 
   delete(key: keyof V & string): void {
     this.values.checkKey(key)
-    if (this.#running === undefined) this.#waiting.delete(key)
-    else this.#command(this.#running, { kind: 'delete', key })
+    this.#beforeStart.delete(key)
+    this.#running?.command({ kind: 'delete', key })
   }
 
   get<K extends keyof V & string>(key: K): V[K] | undefined {
@@ -50,16 +51,11 @@ export class OwnValues<V extends object> {
     return json === undefined ? undefined : (this.values.valueOf('this node', key, json) as V[K] | undefined)
   }
 
-  #command(running: Running, command: Extract<Command, { key: string }>): void {
-    this.#waiting.delete(command.key)
-    running.command(command)
-  }
-
   /** Whether there is no room for the key; those that have yet to have their turn take room too. */
-  #isOneTooMany(key: string): boolean {
+  #exceedsMaxKeys(key: string): boolean {
     const running = this.#running
-    const waiting = this.#waiting.size
-    if (this.#waiting.has(key)) return false
+    const waiting = this.#beforeStart.size
+    if (this.#beforeStart.has(key)) return false
     if (running === undefined) return waiting >= this.maxKeys
     const { queued } = running
     const { writes } = running.node
@@ -71,8 +67,29 @@ export class OwnValues<V extends object> {
   #json(key: string): Json | undefined {
     const now = this.clock()
     const running = this.#running
-    if (running === undefined || this.#waiting.has(key)) return this.#waiting.live(key, now.wallMs)
-    const queued = running.queued.get(key)
-    return queued === undefined ? running.node.ownValue(key, now) : queued.value
+    const early = this.#beforeStart.get(key)
+    if (early !== undefined) return early.expiresAt > now.wallMs ? early.value : undefined
+    const queued = running?.queued.get(key)
+    return queued === undefined ? running?.node.ownValue(key, now) : queued.value
   }
+}
+
+/** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
+const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
+  if (expiry === undefined) return Infinity
+  const inMs = remainingMs(expiry, wallMs)
+  if (inMs === undefined) return Infinity
+  if (typeof inMs === 'number' && inMs > 0 && Number.isSafeInteger(Math.ceil(wallMs + inMs))) return inMs
+  throw new ValueError(
+    `cannot publish "${key}": the expiry ${show(expiry)} is not a time in the future; give { ttlMs: 10_000 }, a Date, or ` +
+      'Unix ms like Date.now() + 10_000, or leave it out for a value that stays',
+  )
+}
+
+/** Checked by the caller, as JavaScript may pass anything. */
+const remainingMs = (expiry: Expiry, wallMs: number): unknown => {
+  if (typeof expiry === 'number') return expiry - wallMs
+  // `instanceof` would miss a Date of another realm, such as that of a test
+  if (Object.prototype.toString.call(expiry) === '[object Date]') return (expiry as Date).getTime() - wallMs
+  return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? (expiry as { ttlMs?: number }).ttlMs : NaN
 }

@@ -1,7 +1,7 @@
+import type { Observable } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
 import type { Failure, MembershipEvent } from '../core/events.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
-import type { PeerTable } from '../core/membership/peer-table.js'
 import type { PeerName } from '../core/messages/message.js'
 import type { GossipNode } from '../core/node.js'
 import type { PeerState } from '../core/state/peer-state.js'
@@ -9,40 +9,40 @@ import { isReserved, type TypedValues } from './typed-values.js'
 import type { Peer } from './types.js'
 
 /** A value that is shown, and as what it travelled. */
-export interface Shown<T> {
+export interface Decoded<T> {
   readonly value: T
   readonly json: Json
 }
 
 /** What the application sees of the cluster: the peers that it has been told of, with the values that fit its schema. */
 export class PeerViews<V extends object> {
-  readonly #table: PeerTable
   readonly #lastFailures = new Map<PeerName, Failure>()
 
   constructor(
-    private readonly node: GossipNode,
+    /** Returns `undefined` before the start. */
+    private readonly node: () => GossipNode | undefined,
+    membership$: Observable<MembershipEvent>,
     private readonly values: TypedValues<V>,
     private readonly clock: Clock,
   ) {
-    this.#table = node.peers
-  }
-
-  /** Remembers the last failure of each peer until the peer is forgotten. */
-  take(event: MembershipEvent): void {
-    if (event.kind === 'failed') this.#lastFailures.set(event.peer, event)
-    else if (event.kind === 'forgotten') this.#lastFailures.delete(event.peer)
+    // eslint-disable-next-line rxjs-x/no-ignored-error -- the streams of a node never error
+    membership$.subscribe((event) => {
+      if (event.kind === 'failed') this.#lastFailures.set(event.peer, event)
+      else if (event.kind === 'forgotten') this.#lastFailures.delete(event.peer)
+    })
   }
 
   /** The other nodes, by name. */
   peers(): ReadonlyMap<PeerName, Peer> {
-    const announced = [...this.#table.all()].filter((replica) => replica.announced)
+    const announced = [...(this.node()?.peers.all() ?? [])].filter((replica) => replica.announced)
     return new Map(announced.map((replica) => [replica.name, this.#peerOf(replica)]))
   }
 
   /** All nodes including this one unless it is an observer, in the order of their names. */
   members(): ReadonlyMap<PeerName, Peer> {
-    const { own, isObserver } = this.node
-    const members = [...this.peers(), ...(isObserver ? [] : [[own.name, this.#peerOf(own)] as const])]
+    const node = this.node()
+    const members = [...this.peers()]
+    if (node?.isObserver === false) members.push([node.own.name, this.#peerOf(node.own)])
     return new Map(members.sort(([one], [other]) => (one < other ? -1 : 1)))
   }
 
@@ -55,20 +55,20 @@ export class PeerViews<V extends object> {
 
   /** The names of the live ones. */
   *liveNames(): Generator<PeerName> {
-    for (const { name, announced } of this.#table.live) if (announced) yield name
+    for (const { name, announced } of this.node()?.peers.live ?? []) if (announced) yield name
   }
 
   /** A member's value. */
   value<K extends keyof V & string>(member: PeerName, key: K): V[K] | undefined {
-    const holding = this.#holding(member)
-    return holding === undefined ? undefined : this.#shownIn(holding, key)?.value
+    const state = this.#stateOf(member)
+    return state === undefined ? undefined : this.#valueIn(state, key)?.value
   }
 
   /** All values of a member. */
   entries(member: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
     const { monotonicMs } = this.clock()
     const values = new Map<keyof V & string, V[keyof V & string]>()
-    const entries = this.#holding(member)?.entries
+    const entries = this.#stateOf(member)?.entries
     for (const { key } of entries ?? []) {
       if (isReserved(key)) continue
       const live = entries?.live(key, monotonicMs)
@@ -79,16 +79,16 @@ export class PeerViews<V extends object> {
   }
 
   /** Who has what under a key, live peers only. */
-  having<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Shown<V[K]>> {
-    const having = new Map<PeerName, Shown<V[K]>>()
-    for (const replica of this.#table.live) {
-      const shown = this.#shownIn(replica, key)
-      if (shown !== undefined) having.set(replica.name, shown)
+  byPeer<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Decoded<V[K]>> {
+    const byPeer = new Map<PeerName, Decoded<V[K]>>()
+    for (const replica of this.node()?.peers.live ?? []) {
+      const decoded = this.#valueIn(replica, key)
+      if (decoded !== undefined) byPeer.set(replica.name, decoded)
     }
-    return having
+    return byPeer
   }
 
-  #shownIn<K extends keyof V & string>({ name, entries }: PeerState, key: K): Shown<V[K]> | undefined {
+  #valueIn<K extends keyof V & string>({ name, entries }: PeerState, key: K): Decoded<V[K]> | undefined {
     const json = entries.live(key, this.clock().monotonicMs)?.value
     if (json === undefined) return undefined
     const value = this.values.valueOf(name, key, json) as V[K] | undefined
@@ -96,9 +96,10 @@ export class PeerViews<V extends object> {
   }
 
   /** This node, or a peer that the application has been told of. */
-  #holding(member: PeerName): PeerState | undefined {
-    if (member === this.node.own.name) return this.node.own
-    const replica = this.#table.get(member)
+  #stateOf(member: PeerName): PeerState | undefined {
+    const node = this.node()
+    if (member === node?.own.name) return node.own
+    const replica = node?.peers.get(member)
     return replica?.announced === true ? replica : undefined
   }
 }
@@ -107,7 +108,7 @@ export class PeerViews<V extends object> {
  * Whether two answers to "who has what" are the same, judged by what has travelled: of what an application's codec makes of it
  * nobody here can say whether it is equal to another.
  */
-export const sameValues = <T>(a: ReadonlyMap<PeerName, Shown<T>>, b: ReadonlyMap<PeerName, Shown<T>>): boolean => {
+export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyMap<PeerName, Decoded<T>>): boolean => {
   if (a.size !== b.size) return false
   for (const [peer, { json }] of a) {
     const other = b.get(peer)
@@ -117,5 +118,5 @@ export const sameValues = <T>(a: ReadonlyMap<PeerName, Shown<T>>, b: ReadonlyMap
 }
 
 /** The values alone. */
-export const valuesOf = <T>(having: ReadonlyMap<PeerName, Shown<T>>): ReadonlyMap<PeerName, T> =>
-  new Map([...having].map(([peer, { value }]) => [peer, value]))
+export const valuesOf = <T>(byPeer: ReadonlyMap<PeerName, Decoded<T>>): ReadonlyMap<PeerName, T> =>
+  new Map([...byPeer].map(([peer, { value }]) => [peer, value]))

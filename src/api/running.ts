@@ -1,19 +1,15 @@
-import type { Observable } from 'rxjs'
-import type { Config } from '../options/parse.js'
+import { map, type Observable, Subject } from 'rxjs'
+import type { Config } from '../options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import { randomBelow } from '../core/lib/random.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Diagnostic } from '../core/events.js'
-import type { Message } from '../core/messages/message.js'
+import type { Message, PeerName } from '../core/messages/message.js'
 import { makeGeneration } from '../core/generation.js'
 import { GossipNode } from '../core/node.js'
-import type { PeerName } from '../core/messages/message.js'
 import type { Command, Effect, Input } from '../core/step.js'
-import { type Aside, effectsOnce, type Stepper } from '../runtime/protocol.js'
-import { gossipRounds } from '../runtime/gossip-rounds.js'
-import { heartbeatTicks } from '../runtime/heartbeat-ticks.js'
-import { Inlet } from '../runtime/inlet.js'
-import { mapped } from '../runtime/mapped.js'
+import { type Aside, protocol, type Stepper } from '../runtime/protocol.js'
+import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
 import { jsonSizes } from '../wire/sizes.js'
 import { admitted } from './admission.js'
 import { otherSeeds } from './checks.js'
@@ -25,9 +21,9 @@ import { QueuedWrites } from './queued-writes.js'
 export class Running implements Stepper {
   readonly node: GossipNode
   readonly queued = new QueuedWrites()
-  readonly #commands = new Inlet<Command>()
-  readonly #asides = new Inlet<Aside>()
-  readonly #stop = new Inlet<void>()
+  readonly #commands = new Subject<Command>()
+  readonly #asides = new Subject<Aside>()
+  readonly #stop = new Subject<void>()
 
   constructor(
     private readonly config: Config,
@@ -53,15 +49,15 @@ export class Running implements Stepper {
     const { heartbeatIntervalMs, roundIntervalMs } = config.settings
     const { roundJitterMs } = config
     const sources = {
-      commands$: this.#commands.values$,
+      commands$: this.#commands.asObservable(),
       received$: admitted(transport.received$, config.admit, (message) => this.#isForOther(message)),
-      problems$: mapped(transport.problems$, problemInput),
-      asides$: this.#asides.values$,
+      problems$: transport.problems$.pipe(map(problemInput)),
+      asides$: this.#asides.asObservable(),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),
       rounds$: gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
-      stop$: this.#stop.values$,
+      stop$: this.#stop.asObservable(),
     }
-    return effectsOnce(this, sources, clock, scheduler)
+    return protocol(this, sources, clock, scheduler)
   }
 
   /**

@@ -1,11 +1,10 @@
-import type { Config } from '../options/parse.js'
+import type { Config } from '../options/config.js'
 import type { Diagnostic, Update as CoreUpdate } from '../core/events.js'
 import { type Json, jsonFault } from '../core/lib/json.js'
 import type { PeerName } from '../core/messages/message.js'
 import type { Sizes } from '../core/messages/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
-import { frozen } from './frozen.js'
 import { keyIdsEntry } from './peer-keys.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from '../lib/value-codec.js'
@@ -14,7 +13,7 @@ import { type ValueCodec, valueCodecOf } from '../lib/value-codec.js'
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }
 
 /** What a core update means for the application. */
-export interface Telling<V extends object> {
+export interface TypedUpdate<V extends object> {
   readonly update?: Update<V>
   readonly refused?: Diagnostic
 }
@@ -73,7 +72,7 @@ export class TypedValues<V extends object> {
 
   /** Reads what a peer, or this node, published. The result is frozen, because it is the value that this node passes on to others. */
   read(peer: PeerName, key: string, held: Json): Reading {
-    const json = frozen(held)
+    const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }
     const codec = this.#codecs.get(key)
     if (codec === undefined) {
@@ -96,7 +95,7 @@ export class TypedValues<V extends object> {
   }
 
   /** What the application is to be told of a core update, and what is to be reported. */
-  update(core: CoreUpdate): Telling<V> {
+  update(core: CoreUpdate): TypedUpdate<V> {
     const { peer, key, kind, value, previous: before } = core
     const previous = before === undefined ? undefined : this.valueOf(peer, key, before)
     const gone = { ...core, value: undefined, previous, expiresAt: undefined }
@@ -123,3 +122,15 @@ export class TypedValues<V extends object> {
 /** A separate copy, so that later changes to the application's object are not published. Drops properties that are `undefined`. */
 const copy = (json: Json): Json =>
   typeof json === 'object' && json !== null ? (JSON.parse(JSON.stringify(json)) as Json) : json
+
+/**
+ * The same value, which nobody can change any more, in depth.
+ *
+ * Frozen means frozen in depth: the parts come first, and what comes from JSON.parse is not frozen before. A value is therefore
+ * gone through once, however often it is read; a primitive costs nothing.
+ */
+const deepFreeze = <T extends Json>(json: T): T => {
+  if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
+  for (const part of Object.values<Json>(json)) deepFreeze(part)
+  return Object.freeze(json)
+}

@@ -66,16 +66,16 @@ export const makeParts = (
     settings.seedBackoffCapMs,
     (peer) => peers.get(peer)?.status === 'alive',
   )
-  const news = new Dissemination(context, peers)
-  const writes = new WriteThrottle(context, (before) => news.spread(own.name, before))
+  const dissemination = new Dissemination(context, peers)
+  const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
-  const suspicions = new Suspicions(context, peers, news, backoff)
-  const learning = new StateMerger(context, peers, deadlines, news, suspicions)
+  const suspicions = new Suspicions(context, peers, dissemination, backoff)
+  const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
   const claim = new NameClaim(context, (to) => exchange.initiator.probeAddress(to))
   const identity = new Identity(context, claim)
-  const exchange: Exchange = new Exchange(context, peers, learning, identity, seeds, firstExchange)
+  const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, firstExchange)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
-  const partners = new ActiveView(context, peers)
+  const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const { connectivity } = localHealth
   const detector = new FailureDetector(
@@ -83,7 +83,7 @@ export const makeParts = (
     peers,
     exchange,
     connectivity,
-    partners,
+    activeView,
     indirectProbes,
     suspicions,
     backoff,
@@ -96,14 +96,14 @@ export const makeParts = (
     deadlines,
     peers,
     seeds,
-    news,
+    dissemination,
     writes,
-    learning,
+    merger,
     identity,
     claim,
     exchange,
     localHealth,
-    partners,
+    activeView,
     suspicions,
     indirectProbes,
     detector,
@@ -122,9 +122,9 @@ const makeContext = (
   now: Instant,
   emit: (effect: Effect) => void,
 ): Context & { now: Instant } => {
-  const rarely = new ReportThrottle()
+  const throttle = new ReportThrottle()
   const report = (diagnostic: Diagnostic, about?: string): void => {
-    if (rarely.takeTurn(diagnostic, context.now.monotonicMs, about)) emit({ kind: 'diagnostic', diagnostic })
+    if (throttle.takeTurn(diagnostic, context.now.monotonicMs, about)) emit({ kind: 'diagnostic', diagnostic })
   }
   const writeRates = new WriteRates(settings.minWritesPerSecond, settings.roundIntervalMs, now.monotonicMs)
   const lossRate = new LossRate()

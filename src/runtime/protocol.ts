@@ -1,16 +1,32 @@
-import { asyncScheduler, defer, EMPTY, filter, type Observable, type SchedulerLike, share } from 'rxjs'
+import { type Either, isLeft } from 'fp-ts/lib/Either.js'
+import {
+  asyncScheduler,
+  concatMap,
+  EMPTY,
+  endWith,
+  filter,
+  map,
+  merge,
+  type Observable,
+  type SchedulerLike,
+  share,
+  Subject,
+  takeWhile,
+} from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
+import type { WireError } from '../core/messages/codec.js'
+import type { Message } from '../core/messages/message.js'
 import type { GossipNode } from '../core/node.js'
-import type { Command, Effect, Input } from '../core/step.js'
-import { commandInputs } from './commands.js'
-import { incomingMessages, type Incoming } from './incoming.js'
-import { inTurn } from './in-order.js'
-import { Inlet } from './inlet.js'
-import { mapped } from './mapped.js'
-import { phiEvaluations } from './phi-evaluations.js'
-import { wakeUps } from './wake-ups.js'
+import type { Channel, Command, Effect, Input } from '../core/step.js'
+import { inOrder } from './in-order.js'
+import { phiEvaluations, wakeUps } from './timers.js'
 
-/** What the application's side says beside its writes: something to report, a request for phi, a peer that it could not reach. */
+/** A decoded message or a decoding error, with the channel for the reply. */
+export interface Incoming extends Channel {
+  readonly content: Either<WireError, Message>
+}
+
+/** A local input other than a write: a diagnostic, a request for phi, a peer to probe, or a new address. */
 export type Aside = Extract<Input, { kind: 'reported' | 'sample' | 'suspected' | 'moved' }>
 
 /** Everything that reaches a node. */
@@ -19,84 +35,69 @@ export interface ProtocolSources {
   readonly heartbeats$: Observable<Input>
   readonly received$: Observable<Incoming>
   readonly commands$: Observable<Command>
-  /** What the transport could not do. */
+  /** Failures of the transport. */
   readonly problems$: Observable<Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>>
   readonly asides$?: Observable<Aside>
-  /** Ends everything, after what was asked for before it and after everybody has been told. */
+  /** Completes the protocol after all earlier inputs have been handled. */
   readonly stop$?: Observable<unknown>
 }
 
-/** What the streams need of a node. */
+/** The part of a node that `protocol` uses. */
 export type Stepper = Pick<GossipNode, 'step' | 'nextWakeMs' | 'nextEvaluationMs'>
 
 /**
- * The whole protocol as a function of streams: inputs merge into one line, each is a step of the node, and what follows
- * from a step is emitted before the next is taken.
+ * The whole protocol as a function of streams. Each input is one step of the node. All effects of a step are emitted before the next
+ * step begins.
  *
- * Hot once subscribed (shared); completes when all sources have.
+ * Shared; completes on `stop$`, or when all other sources have completed.
  */
 export function protocol(
   node: Stepper,
-  sources: ProtocolSources,
+  { commands$, received$, problems$, heartbeats$, rounds$, asides$ = EMPTY, stop$ = EMPTY }: ProtocolSources,
   clock: Clock,
   scheduler: SchedulerLike = asyncScheduler,
 ): Observable<Effect> {
-  return effectsOnce(node, sources, clock, scheduler).pipe(share())
-}
-
-/** The same for one subscriber alone: cold, and not shared. */
-export function effectsOnce(
-  node: Stepper,
-  sources: ProtocolSources,
-  clock: Clock,
-  scheduler: SchedulerLike = asyncScheduler,
-): Observable<Effect> {
-  return defer(() => {
-    const steps = new Steps(node, clock)
-    const monotonicMs = monotonicOf(clock)
-    const told = [
-      commandInputs(sources.commands$),
-      incomingMessages(sources.received$),
-      sources.problems$,
-      sources.asides$ ?? EMPTY,
-      sources.heartbeats$,
-      sources.rounds$,
-    ]
-    const beside = [
-      wakeUps(steps.nextWakes.values$, monotonicMs, scheduler),
-      phiEvaluations(steps.nextEvaluations.values$, monotonicMs, scheduler),
-      mapped(sources.stop$ ?? EMPTY, theEnd),
-    ]
-    return inTurn<Input | 'stop', Effect>(told, beside, steps.take)
-  })
-}
-
-// Apart, so that they do not hold the sources as long as the node runs.
-const theEnd = () => 'stop' as const
-const monotonicOf = (clock: Clock) => (): number => clock().monotonicMs
-
-/** Takes a node's steps, and says after each when it wants to be called next. */
-class Steps {
-  readonly nextWakes = new Inlet<number>()
-  readonly nextEvaluations = new Inlet<number>()
-  #nextWakeMs = Infinity
-  #nextEvaluationMs = Infinity
-
-  constructor(
-    private readonly node: Stepper,
-    private readonly clock: Clock,
-  ) {}
-
-  readonly take = (input: Input | 'stop'): readonly Effect[] | 'end' => {
-    if (input === 'stop') return 'end'
-    const { node, clock } = this
+  const monotonicMs = (): number => clock().monotonicMs
+  const nextWakeMs = new Subject<number>()
+  const nextEvaluationMs = new Subject<number>()
+  const step = (input: Input): readonly Effect[] => {
     const effects = node.step(input, clock())
-    const { nextWakeMs, nextEvaluationMs } = node
-    if (nextWakeMs !== this.#nextWakeMs) this.nextWakes.next((this.#nextWakeMs = nextWakeMs))
-    if (nextEvaluationMs !== this.#nextEvaluationMs)
-      this.nextEvaluations.next((this.#nextEvaluationMs = nextEvaluationMs))
+    nextWakeMs.next(node.nextWakeMs)
+    nextEvaluationMs.next(node.nextEvaluationMs)
     return effects
   }
+  const inputs$ = merge(commandInputs(commands$), incomingMessages(received$), problems$, asides$, heartbeats$, rounds$)
+
+  return merge(
+    wakeUps(nextWakeMs, monotonicMs, scheduler),
+    phiEvaluations(nextEvaluationMs, monotonicMs, scheduler),
+    inputs$.pipe(endWith('stop' as const)),
+    stop$.pipe(map(() => 'stop' as const)),
+  ).pipe(
+    inOrder(),
+    takeWhile((input) => input !== 'stop'),
+    concatMap(step),
+    share(),
+  )
+}
+
+/** The application's commands as inputs. Completes after `leave`, because a node must not write after its goodbye. */
+export function commandInputs(commands$: Observable<Command>): Observable<Input> {
+  return commands$.pipe(
+    takeWhile(({ kind }) => kind !== 'leave', true),
+    map((command) => ({ kind: 'command', command })),
+  )
+}
+
+/** Digests, deltas and all other messages of peers as inputs. Data that could not be decoded becomes an `undecodable` input. */
+export function incomingMessages(received$: Observable<Incoming>): Observable<Input> {
+  return received$.pipe(
+    map((received) =>
+      isLeft(received.content)
+        ? { kind: 'undecodable', error: received.content.left, channel: received }
+        : { kind: 'message', message: received.content.right, channel: received },
+    ),
+  )
 }
 
 /** The effects of one kind. */

@@ -2,7 +2,8 @@ import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import { defaults } from '../../src/options/defaults.js'
 import type { GossipOptions } from '../../src/options/options.js'
-import { type Config, parseOptions } from '../../src/options/parse.js'
+import type { Config } from '../../src/options/config.js'
+import { parseOptions } from '../../src/options/parse.js'
 
 const parse = (options: object): Either<string, Config> => parseOptions({ cluster: 'orders', ...options })
 

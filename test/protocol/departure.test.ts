@@ -1,5 +1,5 @@
 import { take } from 'rxjs'
-import { heartbeatTicks } from '../../src/runtime/heartbeat-ticks.js'
+import { heartbeatTicks } from '../../src/runtime/timers.js'
 import { ask, delta, deltasFrom, digestFrom, entry, heard, newsFrom, replyFrom, row } from '../support/messages.js'
 import { leave, nodeA, play, set } from '../support/node.js'
 import { inVirtualTime } from '../support/virtual-time.js'

@@ -1,5 +1,5 @@
 import { filter, map } from 'rxjs'
-import { heartbeatTicks } from '../../src/runtime/heartbeat-ticks.js'
+import { heartbeatTicks } from '../../src/runtime/timers.js'
 import { at, delta, digestFrom, epochMs, firstRun, heard, newsFrom, row, runOf } from '../support/messages.js'
 import { NodeTime } from '../../src/testing/node-time.js'
 import { SimulatedCore } from '../../src/testing/simulated-core.js'

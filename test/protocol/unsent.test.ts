@@ -1,7 +1,6 @@
 import { delay, filter, map, Subject, take } from 'rxjs'
 import type { Input } from '../../src/core/step.js'
-import { gossipRounds } from '../../src/runtime/gossip-rounds.js'
-import { heartbeatTicks } from '../../src/runtime/heartbeat-ticks.js'
+import { gossipRounds, heartbeatTicks } from '../../src/runtime/timers.js'
 import { delta, heard, newsFrom } from '../support/messages.js'
 import { nodeA, play } from '../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../support/virtual-time.js'

@@ -1,6 +1,6 @@
 import { map, take, toArray } from 'rxjs'
 import { seededRandom } from '../../src/lib/random.js'
-import { gossipRounds } from '../../src/runtime/gossip-rounds.js'
+import { gossipRounds } from '../../src/runtime/timers.js'
 import { chances, inVirtualTime } from '../support/virtual-time.js'
 
 const r = { kind: 'round' }

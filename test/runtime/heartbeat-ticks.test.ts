@@ -1,5 +1,5 @@
 import { take } from 'rxjs'
-import { heartbeatTicks } from '../../src/runtime/heartbeat-ticks.js'
+import { heartbeatTicks } from '../../src/runtime/timers.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
 const h = { kind: 'heartbeat' }

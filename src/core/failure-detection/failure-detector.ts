@@ -1,6 +1,5 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
 import type { PendingExchange } from '../anti-entropy/pending-exchanges.js'
-import { LazyMap } from '../lib/lazy-map.js'
 import { pickSome } from '../lib/random.js'
 import { declareFailed } from '../membership/lifecycle.js'
 import type { ActiveView } from '../membership/active-view.js'
@@ -28,7 +27,7 @@ import { confirmPhi, mostProbesAtOnce, redialDelayMs } from './tuning.js'
  */
 export class FailureDetector {
   /** When to dial peers that closed a connection. */
-  readonly #redialsMs = new LazyMap<PeerName, number>()
+  readonly #redialsMs = new Map<PeerName, number>()
   #probedMs = -Infinity
   #evaluatedMs = -Infinity
   /** Whether there is something to decide at once. */

@@ -3,7 +3,6 @@ import { HeartbeatIntervals, type IntervalSettings } from '../failure-detection/
 import type { DigestCoverage } from '../failure-detection/digest-coverage.js'
 import type { FailedProbes } from '../failure-detection/failed-probes.js'
 import type { Suspicion } from '../failure-detection/suspicion.js'
-import { heldOnce } from '../lib/held-once.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
 import { field, PeerRecords } from './peer-records.js'
@@ -69,7 +68,7 @@ export class PeerStore {
     const { records } = this
     const slot = this.#free.pop() ?? this.names.length
     records.reserve(slot + 1)
-    this.names[slot] = heldOnce(name)
+    this.names[slot] = name
     this.setAddress(slot, address)
     this.optional[slot] = undefined
     records.setFlags(slot, 0)

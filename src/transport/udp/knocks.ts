@@ -1,7 +1,6 @@
 import { createSocket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import { formatAddress } from '../../core/lib/address.js'
-import { LazyMap } from '../../core/lib/lazy-map.js'
 
 /** A datagram that says nothing: it is for the machine, and a node that gets it ignores it. */
 const knock = Buffer.from('\n')
@@ -28,7 +27,7 @@ export class Knocks {
   /** When each address answered its last question. */
   readonly #answering = new Map<string, number>()
   /** The knocks that may still be refused, and how to end them. */
-  readonly #open = new LazyMap<string, () => void>()
+  readonly #open = new Map<string, () => void>()
 
   constructor(
     /** For how long a refusal is waited for; 0 knocks nowhere. */

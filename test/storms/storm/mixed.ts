@@ -1,6 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { GossipOptions } from '../../../src/options/options.js'
-import { type Config, parseOptions } from '../../../src/options/parse.js'
+import type { Config } from '../../../src/options/config.js'
+import { parseOptions } from '../../../src/options/parse.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Dice } from './dice.js'
 import { seedsOf, type Storm } from './storm.js'

@@ -17,7 +17,7 @@ const defaultHost = '127.0.0.1'
 export const hostOf = ({ host = defaultHost }: PlaceOptions): string => host
 
 /** What is wrong with where a node is to listen, how it is to be reached, or whom it looks for. */
-export const placeFault = (options: PlaceOptions): string | undefined => {
+export const addressFault = (options: PlaceOptions): string | undefined => {
   const { host, advertise, seeds = [] } = options
   if (!isBindable({ host: hostOf(options), port: 0 })) {
     return `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`

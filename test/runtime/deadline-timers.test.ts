@@ -1,6 +1,5 @@
 import { type Observable, Subject, tap } from 'rxjs'
-import { phiEvaluations } from '../../src/runtime/phi-evaluations.js'
-import { wakeUps } from '../../src/runtime/wake-ups.js'
+import { phiEvaluations, wakeUps } from '../../src/runtime/timers.js'
 import { inVirtualTime, type VirtualTime } from '../support/virtual-time.js'
 
 describe.each([

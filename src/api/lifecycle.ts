@@ -1,0 +1,216 @@
+import { filter, firstValueFrom, merge, queueScheduler, ReplaySubject, takeUntil, timer } from 'rxjs'
+import type { Config } from '../options/config.js'
+import type { Address } from '../core/lib/address.js'
+import type { Diagnostic as Reported } from '../core/events.js'
+import type { Codec } from '../core/messages/codec.js'
+import type { Effect } from '../core/step.js'
+import { LifecycleError, NameConflictError } from '../lib/errors.js'
+import { listenOnFirstFree } from '../lib/ports.js'
+import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
+import { codecOf } from './codec-of.js'
+import type { GossipEnvironment } from './environment.js'
+import { advertisedAddress, isDiscovered, movesOf } from './local-address.js'
+import { NodeKeys } from './node-keys.js'
+import { OwnValues } from './own-values.js'
+import { Running } from './running.js'
+import { Streams } from './streams.js'
+import { TrafficCounter } from './traffic.js'
+import type { NodeStatus } from './types.js'
+import type { Transport } from '../transport/port.js'
+
+/** How long `stop` waits for a goodbye and other messages that are still being sent. */
+const flushMs = 500
+
+/** How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. */
+const nameCheckMs = 1000
+
+const isSettled = ({ kind }: NodeStatus): boolean => kind === 'joined' || kind === 'stopped'
+
+const stoppedWhileStarting = 'stopped while starting'
+
+/** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
+const transportOwners = new WeakMap<Transport, object>()
+
+/** Starts and stops a node. While the node runs, this class subscribes to the protocol and carries out its effects. */
+export class Lifecycle<V extends object> {
+  readonly #statuses = new ReplaySubject<NodeStatus>(1)
+  readonly status$ = this.#statuses.asObservable()
+  readonly keys: NodeKeys
+  readonly trafficCounter = new TrafficCounter()
+  #status: NodeStatus = { kind: 'idle' }
+  #running: Running | undefined
+  #starting: Promise<void> | undefined
+  #stopping: Promise<void> | undefined
+  /** Why the node stops, unless the application asked for it. */
+  #reason: Error | undefined
+  #close: (() => void) | undefined
+
+  constructor(
+    private readonly config: Config,
+    private readonly environment: GossipEnvironment,
+    private readonly streams: Streams<V>,
+    private readonly own: OwnValues<V>,
+  ) {
+    this.keys = new NodeKeys(config, streams.peerChanges$, environment.clock, (diagnostic) => this.report(diagnostic))
+    this.#statuses.next(this.#status)
+  }
+
+  get status(): NodeStatus {
+    return this.#status
+  }
+
+  /** `undefined` until the transport is bound. */
+  get running(): Running | undefined {
+    return this.#running
+  }
+
+  /** True from the first call of `stop` on. */
+  get isStopping(): boolean {
+    return this.#stopping !== undefined
+  }
+
+  start(): Promise<void> {
+    if (this.#stopping !== undefined) {
+      const message = 'this node has been stopped, or failed to start: make a new one with createGossip()'
+      return Promise.reject(new LifecycleError(message))
+    }
+    this.#starting ??= this.#startOnce().catch(async (cause: unknown) => {
+      await this.#stopBecause(cause)
+      throw cause
+    })
+    return this.#starting
+  }
+
+  async joined(): Promise<void> {
+    const { kind, reason } = await firstValueFrom(this.status$.pipe(filter(isSettled)), { defaultValue: this.#status })
+    if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+  }
+
+  leave(): Promise<void> {
+    if (this.#stopping === undefined) this.#running?.command({ kind: 'leave' })
+    return this.stop()
+  }
+
+  stop(): Promise<void> {
+    if (this.#stopping === undefined) {
+      this.#stopping = new Promise((resolve, reject) => {
+        this.#close = () => void this.#closeTransport().then(resolve, reject)
+      })
+      if (this.#running === undefined) queueScheduler.schedule(() => this.#end())
+      else this.#running.stop()
+    }
+    return this.#stopping
+  }
+
+  /** Begins to gossip over a transport that is bound already. `start` calls this after binding. */
+  run(bound: Address): void {
+    const { config, environment } = this
+    const address = advertisedAddress(config, bound)
+    refuseLoopbackOnNetwork(config, address)
+    refuseTooSmallMessages(config, address)
+    const now = environment.clock()
+    const running = new Running(config, environment, address, now)
+    this.#running = running
+    this.#starting ??= Promise.resolve() // `start` has nothing left to do
+    running.effects$().subscribe({
+      next: (effect) => this.#carryOut(running, effect),
+      error: (cause: unknown) => this.#abort(cause),
+      complete: () => this.#end(),
+    })
+    this.#setStatus({ kind: running.node.hasJoined ? 'joined' : 'joining' })
+    this.streams.changeSelf()
+    this.keys.run(running)
+    this.own.start(running, now)
+    if (isDiscovered(config, bound)) this.#watchAddress(running, bound)
+    for (const found of [selfAsOnlySeed(config, address), unencrypted(config, address, environment.transport)]) {
+      if (found !== undefined) running.report(found)
+    }
+  }
+
+  /** The wire format, encrypted if there are keys. Throws a `ConfigError` if the first list of keys has not arrived. */
+  codec(): Codec {
+    return this.trafficCounter.counted(codecOf(this.config, this.keys.keyring, () => this.environment.clock().wallMs))
+  }
+
+  /** Reports in order: after all subscribers have received what caused the report. */
+  report(diagnostic: Reported): void {
+    if (this.#running === undefined || this.#stopping !== undefined) {
+      queueScheduler.schedule(() => this.streams.report(diagnostic))
+    } else this.#running.report(diagnostic)
+  }
+
+  async #startOnce(): Promise<void> {
+    await this.#listen()
+    const timeout$ = timer(nameCheckMs, this.environment.scheduler)
+    await firstValueFrom(merge(this.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
+    if (this.#reason !== undefined) throw this.#reason
+  }
+
+  async #listen(): Promise<void> {
+    const { config, environment } = this
+    this.#setStatus({ kind: 'joining' })
+    if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
+    await this.keys.open()
+    const codec = this.codec()
+    const listen = (port: number): Promise<Address> => environment.transport.listen(codec, { host: config.host, port })
+    const bound = await listenOnFirstFree(config.ports, listen).catch((cause: unknown) => {
+      // a transport that is closed while it binds reports a failure to bind, which would mislead the caller
+      throw this.#stopping === undefined ? cause : new LifecycleError(stoppedWhileStarting, { cause })
+    })
+    if (this.#stopping !== undefined) throw new LifecycleError(stoppedWhileStarting)
+    this.run(bound)
+  }
+
+  #watchAddress(running: Running, bound: Address): void {
+    const moves$ = movesOf(() => running.node.own.address, bound, this.environment.scheduler)
+    moves$.pipe(takeUntil(this.status$.pipe(filter(({ kind }) => kind === 'stopped')))).subscribe({
+      next: (address) => {
+        running.moveTo(address)
+        this.streams.changeSelf()
+      },
+      error: (cause: unknown) => this.#abort(cause),
+    })
+  }
+
+  #carryOut(running: Running, effect: Effect): void {
+    running.perform(effect)
+    this.streams.emit(effect)
+    this.keys.take(effect)
+    if (effect.kind === 'joined') this.#setStatus({ kind: 'joined' })
+    if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
+  }
+
+  #setStatus(status: NodeStatus): void {
+    if (status.kind === this.#status.kind) return
+    this.#status = status
+    this.#statuses.next(status)
+  }
+
+  /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
+  #stopBecause(cause: unknown): Promise<void> {
+    if (this.#stopping === undefined) this.#reason = cause instanceof Error ? cause : new Error(String(cause))
+    return this.stop().catch(() => undefined)
+  }
+
+  /** All subscribers have received everything: completes the streams and closes the transport. */
+  #end(): void {
+    const reason = this.#reason
+    this.keys.close(new LifecycleError(stoppedWhileStarting))
+    this.streams.complete()
+    this.#setStatus(reason === undefined ? { kind: 'stopped' } : { kind: 'stopped', reason })
+    this.#statuses.complete()
+    this.#close?.()
+  }
+
+  /** A step threw, which is a bug: the state is no longer reliable, so the node stops. RxJS reports the error as uncaught. */
+  #abort(cause: unknown): never {
+    void this.#stopBecause(cause)
+    this.#end()
+    throw cause
+  }
+
+  async #closeTransport(): Promise<void> {
+    const { transport } = this.environment
+    if ((transportOwners.get(transport) ?? this) === this) await transport.close(flushMs)
+  }
+}

@@ -1,0 +1,52 @@
+import { formatAddress } from './lib/address.js'
+import type { WireError } from './messages/codec.js'
+import type { InnerMessage, Message } from './messages/message.js'
+import type { Parts } from './parts.js'
+import type { Channel } from './step.js'
+
+/** Checks the sender of a message, then hands the message to the parts that it concerns. */
+export const receiveMessage = (parts: Parts, message: Message, channel: Channel): void => {
+  const { context, own, gate, identity, claim, reachability, localHealth, merger, advertisedAddress } = parts
+  const { sender } = message
+  if (message.type === 'refusal') {
+    const isAnswer = reachability.turnedAway(message)
+    if (message.reason !== 'name' || sender.name !== own.name) gate.reportRefusal(message, channel)
+    else if (isAnswer) identity.refusedBy(sender)
+    return
+  }
+  if (!gate.accept(message, channel) || reachability.isEcho(message)) return
+  if (message.type === 'digest' && claim.refuses(sender)) return gate.refuseName(message, channel)
+  if (sender.name !== own.name) claim.vacant(formatAddress(sender.address))
+  localHealth.received()
+  advertisedAddress.heard(message)
+  if (merger.updateAddress(sender)) context.emit({ kind: 'peers' })
+  dispatch(parts, localHealth.trusted(message), channel)
+}
+
+const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void => {
+  const { suspicions, indirectProbes, detector, exchange, activeView } = parts
+  const { sender } = message
+  switch (message.type) {
+    case 'digest':
+      suspicions.heard(sender, channel)
+      exchange.reply(message, channel)
+      return activeView.addNewcomer(sender.name)
+    case 'reply':
+      detector.replied(message, channel)
+      return exchange.finish(message, channel)
+    case 'deltas':
+      return exchange.receive(message)
+    case 'news':
+      exchange.receive(message)
+      for (const report of message.suspicions ?? []) suspicions.receive(report)
+      for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
+      if (message.probes !== undefined) detector.indirectResult()
+  }
+}
+
+/** Reports data that the codec refused. */
+export const receiveUndecodable = (parts: Parts, error: WireError, channel: Channel): void => {
+  const { gate, exchange } = parts
+  gate.refuse(error, channel)
+  if (gate.asks(error.sender)) exchange.initiator.probeAddress(error.sender)
+}
