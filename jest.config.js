@@ -7,9 +7,14 @@ export default {
   maxWorkers: '100%',
   testSequencer: '<rootDir>/test/support/slow-first.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/retry-in-ci.js'],
+  // Reading a global in Jest's sandbox calls into C++ and through a Proxy. These become parameters of each module instead.
+  sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object Set String Symbol'.split(' '),
   modulePathIgnorePatterns: ['<rootDir>/dist/'],
   moduleNameMapper: {
     '^fast-check$': '<rootDir>/test/support/fast-check.cjs',
+    // Each test file loads all of its modules again. This build of RxJS is one module instead of two hundred.
+    '^rxjs$': '<rootDir>/node_modules/rxjs/dist/bundles/rxjs.umd.js',
+    '^rxjs/testing$': '<rootDir>/test/support/rxjs-testing.cjs',
     '^grapevine-rx$': '<rootDir>/src/index.ts',
     '^grapevine-rx/(.+)$': '<rootDir>/src/$1/index.ts',
     // Sources import each other as `./x.js`, the name of the emitted file.
