@@ -74,7 +74,7 @@ module.exports = {
       name: 'transport-is-chosen-in-one-place',
       comment: 'Implementations are chosen where a gossip is put together. Others see the port (types) at most.',
       severity: 'error',
-      from: { path: '^src/', pathNot: [layer('api', 'index', 'testing', 'transport')] },
+      from: { path: '^src/', pathNot: [layer('api', 'index', 'messages', 'testing', 'transport')] },
       to: { path: layer('transport'), pathNot: '^src/transport/(port|transport|types)\\.ts$' },
     },
     {

@@ -1,29 +1,85 @@
-import type { ChildProcess } from 'node:child_process'
 import { redisFolder } from '../folders.js'
-import type { MessagingSystem } from './orders.js'
+import { digits, markdown, megabytes, milliseconds, ratio, seconds } from '../show.js'
+import { median } from '../stats.js'
 import { type Redis, startRedis } from './redis.js'
-import { measureMessaging, type MessagingFigures } from './run.js'
-import { messagingTable } from './table.js'
+import type { Load } from './server.js'
+import { type Servers, startServers, stopServers } from './servers.js'
 
-const running = new Set<ChildProcess>()
+const trickle: Load = { messages: 250, bytes: 200, perTurn: 1, intervalMs: 1 }
+const flood: Load = { messages: 10_000, bytes: 200, perTurn: 100 }
+const twelveSeconds: Load = { messages: 30_000, bytes: 1000, perTurn: 25, intervalMs: 10 }
+/** Until the compiler has optimized the code that runs once for each turn. */
+const warmUp: Load = { messages: 10_000, bytes: 200, perTurn: 1 }
+
 let redis: Redis | undefined
 
-/** Both systems in turn, again and again: the medians. */
+/** Socket.IO with our adapter, with Redis, and with a bare socket as the floor. */
 export const messagingTables = async (runs: number): Promise<string> => {
-  redis = await startRedis(redisFolder)
-  const figures: Record<MessagingSystem, MessagingFigures[]> = { ours: [], redis: [] }
-  for (let run = 1; run <= runs; run++) {
-    for (const system of ['ours', 'redis'] as const) {
-      console.log(`messages, ${system}, run ${run} of ${runs}`)
-      figures[system].push(await measureMessaging(system, redis, running))
-    }
+  const server = (redis = await startRedis(redisFolder))
+  console.log('messages: speed ...')
+  const all = await Promise.all((['ours', 'redis', 'bare'] as const).map((system) => startServers(system, server)))
+  const tables = [await speedTable(all, false, 3 * runs), await speedTable(all, true, 3 * runs)]
+
+  console.log('messages: failures ...')
+  const fetched = ['`fetchSockets` right after a server was killed']
+  for (const servers of all.slice(0, 2)) {
+    const { tookMs, sockets } = await servers.fetchAfterKill()
+    fetched.push(sockets === undefined ? `fails after ${seconds(tookMs)}` : `${sockets} sockets in ${seconds(tookMs)}`)
   }
+  stopServers()
+  // New processes: after a flood, the heap has room that would hide the growth.
+  const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
+  const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
   stopMessaging()
-  return messagingTable(figures.ours, figures.redis)
+  const memory = ['growth of a sender while a server hangs for 30,000 messages of 1 KB', ...grown.map(megabytes)]
+  return [...tables, markdown(['failures', 'ours', 'Redis'], [fetched, memory])].join('\n\n')
 }
 
 /** Ends the servers, Redis included. */
 export const stopMessaging = (): void => {
-  for (const child of running) child.kill('SIGKILL')
+  stopServers()
   redis?.stop()
+}
+
+const sample = async (servers: Servers, withClients: boolean) => {
+  const { tookMs, cpuMs } = await servers.emit(flood, withClients)
+  const { latenciesMs } = await servers.emit(trickle, withClients)
+  return { latenciesMs, perSecond: (1000 * flood.messages) / tookMs, cpuUs: (1000 * cpuMs) / flood.messages }
+}
+
+type Samples = Awaited<ReturnType<typeof sample>>[]
+
+const latency = (share: number) => (samples: Samples) => {
+  const sorted = samples.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b)
+  return sorted[Math.floor(sorted.length * share)]!
+}
+
+const typical = (figure: 'perSecond' | 'cpuUs') => (samples: Samples) => median(samples.map((one) => one[figure]))
+
+/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
+const speedTable = async (all: readonly Servers[], withClients: boolean, turns: number): Promise<string> => {
+  for (const servers of all) for (const load of [flood, warmUp]) await servers.emit(load, withClients)
+  const samples = all.map((): Samples => [])
+  for (let turn = 0; turn < turns; turn++) {
+    for (const [i, servers] of all.entries()) samples[i]!.push(await sample(servers, withClients))
+  }
+  const row = (title: string, figure: (samples: Samples) => number, show: (value: number) => string): string[] => {
+    const [ours, theirs, bare] = samples.map(figure) as [number, number, number]
+    return [title, show(ours), show(theirs), ratio(ours / theirs), ratio(bare / theirs)]
+  }
+  return markdown(
+    [
+      withClients ? 'with delivery to clients' : 'between servers',
+      'ours',
+      'Redis',
+      'ours / Redis',
+      'bare socket / Redis',
+    ],
+    [
+      row('latency, median', latency(0.5), milliseconds),
+      row('latency, p99', latency(0.99), milliseconds),
+      row('messages per second', typical('perSecond'), digits),
+      row('CPU per message, Redis included', typical('cpuUs'), (value) => `${digits(value)} µs`),
+    ],
+  )
 }

@@ -58,9 +58,5 @@ const answers = (port: number): Promise<boolean> =>
     socket.on('connect', () => socket.destroy()).on('error', () => resolve(false))
   })
 
-/** User and system time in /proc are in hundredths of a second. */
-const cpuOf = (pid: number): number => {
-  const [, rest = ''] = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')
-  const fields = rest.split(' ')
-  return (Number(fields[11]) + Number(fields[12])) * 10
-}
+/** The first field is the CPU time of the main thread in nanoseconds. That thread does all the work of publishing. */
+const cpuOf = (pid: number): number => parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8')) / 1e6

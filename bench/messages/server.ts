@@ -1,97 +1,104 @@
-// One Socket.IO server in a process of its own. Does what its parent asks.
+// One Socket.IO server in a process of its own. Its parent calls the commands below.
+import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { createRequire } from 'node:module'
 import type { AddressInfo } from 'node:net'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { Server } from 'socket.io'
-import { createGossip } from '../../src/index.js'
-import { createMessages } from '../../src/messages/index.js'
-import { createAdapter } from '../../src/socket.io/index.js'
-import type { Answer, Order, ServerPlan } from './orders.js'
+import { Adapter } from 'socket.io-adapter'
+import { adapters, type Plan, type System } from './adapters.js'
 
+/** `perTurn` messages in each turn of the event loop, or every `intervalMs`. */
+export interface Load {
+  readonly messages: number
+  readonly bytes: number
+  readonly perTurn: number
+  readonly intervalMs?: number
+}
+
+/** All processes of a machine share this clock. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
-const tell = (answer: Answer): void => void process.send?.(answer)
 
-/** The adapter under test, and how the next server finds this one. */
-const makeAdapter = async ({ system, name, seed, redisPort, packages }: ServerPlan) => {
-  if (system === 'ours') {
-    const gossip = createGossip({ cluster: 'bench', name, seeds: seed === undefined ? [] : [seed] })
-    const messages = await createMessages(gossip)
-    return { adapter: createAdapter(gossip, messages), seed: `127.0.0.1:${gossip.address.port}` }
-  }
-  const load = createRequire(`${packages}/`)
-  const { createClient } = load('redis') as {
-    createClient: (options: object) => { connect(): Promise<unknown>; duplicate(): { connect(): Promise<unknown> } }
-  }
-  const redis = load('@socket.io/redis-adapter') as {
-    createAdapter: (...clients: unknown[]) => ReturnType<typeof createAdapter>
-  }
-  const publisher = createClient({ socket: { host: '127.0.0.1', port: redisPort } })
-  const subscriber = publisher.duplicate()
-  await Promise.all([publisher.connect(), subscriber.connect()])
-  return { adapter: redis.createAdapter(publisher, subscriber), seed: '' }
+const http = createServer()
+const io = new Server(http)
+io.on('connection', (socket) => void socket.join('room'))
+
+let withClients = true
+let arrived: ((sentMs: number) => void) | undefined
+
+// Each adapter ends in this method of its base class, which writes to the local clients. The path between servers ends here.
+const toClients = Adapter.prototype.broadcast
+Adapter.prototype.broadcast = function (packet: { data: [event: string, sentMs: number] }, options) {
+  arrived?.(packet.data[1])
+  if (withClients) toClients.call(this, packet, options)
 }
 
-const start = async (plan: ServerPlan) => {
-  const { adapter, seed } = await makeAdapter(plan)
-  const http = createServer()
-  const io = new Server(http, { adapter })
-  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve))
-  const latencies: number[] = []
-  let count = 0
-  io.on('connection', (socket) => {
-    void socket.join('room')
-    // called for each broadcast when this server sends it on: the time between the servers, without that of the client
-    socket.onAnyOutgoing((_event, sentMs: number) => {
-      count += 1
-      latencies.push(nowMs() - sentMs)
+let recording: Promise<{ latenciesMs: number[]; cpuMs: number; endMs: number }>
+
+const commands = {
+  async start(system: System, plan: Plan) {
+    const { adapter, seed } = await adapters[system](plan)
+    io.adapter(adapter)
+    await once(http.listen(0, '127.0.0.1'), 'listening')
+    return { seed, port: (http.address() as AddressInfo).port }
+  },
+
+  /** Resolves when this server has its client and knows so many servers. */
+  async ready(servers: number) {
+    while (io.sockets.sockets.size === 0 || (await io.sockets.adapter.serverCount()) < servers) await setTimeout(20)
+  },
+
+  /** Records the next messages. A flood has no meaningful latency, so it is spared the cost of the clock. */
+  record({ messages, intervalMs }: Load, clients: boolean) {
+    withClients = clients
+    const latenciesMs: number[] = []
+    const before = process.cpuUsage()
+    let missing = messages
+    const all = new Promise<void>((resolve) => {
+      arrived = (sentMs) => {
+        if (intervalMs !== undefined) latenciesMs.push(nowMs() - sentMs)
+        if (--missing === 0) resolve(setImmediate()) // the last writes follow in this turn
+      }
     })
-    tell({ kind: 'joined' })
-  })
-  tell({ kind: 'started', seed, port: (http.address() as AddressInfo).port })
+    recording = all.then(() => {
+      const { user, system } = process.cpuUsage(before)
+      return { latenciesMs, cpuMs: (user + system) / 1000, endMs: nowMs() }
+    })
+  },
 
-  /** Emits `perTurn` messages, `intervalMs` apart, or in each turn of the event loop. */
-  const emit = async (messages: number, bytes: number, perTurn: number, intervalMs: number): Promise<void> => {
+  recorded: () => recording,
+
+  /** Returns when it began. */
+  async emit({ messages, bytes, perTurn, intervalMs }: Load) {
     const text = 'x'.repeat(bytes)
+    const startMs = nowMs()
     for (let sent = 0; sent < messages; sent += perTurn) {
-      for (let i = 0; i < perTurn; i++) io.to('room').emit('message', nowMs(), text)
-      await new Promise((resolve) => (intervalMs > 0 ? setTimeout(resolve, intervalMs) : setImmediate(resolve)))
+      const sentMs = nowMs()
+      for (let i = 0; i < perTurn; i++) io.to('room').emit('message', sentMs, text)
+      await (intervalMs === undefined ? setImmediate() : setTimeout(intervalMs))
     }
-  }
+    return startMs
+  },
 
-  process.on('message', (order: Order) => {
-    switch (order.kind) {
-      case 'servers':
-        return void io
-          .of('/')
-          .adapter.serverCount()
-          .then((servers) => tell({ kind: 'servers', servers }))
-      case 'reset':
-        latencies.length = 0
-        count = 0
-        return tell({ kind: 'reset' })
-      case 'emit':
-        return void emit(order.messages, order.bytes, order.perTurn, order.intervalMs).then(() =>
-          tell({ kind: 'emitted' }),
-        )
-      case 'figures': {
-        const { user, system } = process.cpuUsage()
-        return tell({
-          kind: 'figures',
-          count,
-          latencies,
-          cpuMs: (user + system) / 1000,
-          rss: process.memoryUsage.rss(),
-        })
-      }
-      case 'fetch': {
-        const startedMs = nowMs()
-        const done = (error?: unknown): void =>
-          tell({ kind: 'fetched', tookMs: nowMs() - startedMs, failed: error !== undefined })
-        return void io.fetchSockets().then(() => done(), done)
-      }
-    }
-  })
+  /** By how many bytes the resident memory grows at most while this server emits. */
+  async growth(load: Load) {
+    const samples = [process.memoryUsage.rss()]
+    const sampling = setInterval(() => samples.push(process.memoryUsage.rss()), 50)
+    await commands.emit(load)
+    clearInterval(sampling)
+    return Math.max(...samples) - samples[0]!
+  },
+
+  async fetchSockets() {
+    const startMs = nowMs()
+    const sockets = await io.fetchSockets().catch(() => undefined)
+    return { tookMs: nowMs() - startMs, sockets: sockets?.length }
+  },
 }
 
-process.once('message', (plan: ServerPlan) => void start(plan))
+export type Commands = typeof commands
+
+process.on('message', ([name, ...parameters]: [keyof Commands, ...unknown[]]) => {
+  const command = commands[name] as (...parameters: unknown[]) => unknown
+  void Promise.resolve(command(...parameters)).then((result) => process.send?.({ result }))
+})
 process.on('disconnect', () => process.exit(0))

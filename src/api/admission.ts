@@ -28,8 +28,17 @@ export function admitted(
 const forOther: WireError = { kind: 'repeated', detail: 'a question to another node' }
 
 const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
-  if (isLeft(content)) return undefined
-  const { name } = content.right.sender
+  if (isLeft(content) || (names === undefined && admit === undefined)) return undefined
+  return admissionFault(content.right.sender.name, parseAddress(from)?.host ?? from, names, admit)
+}
+
+/** Why a sender may not take part, if there is a reason. `names` are those in its certificate. */
+export const admissionFault = (
+  name: string,
+  address: string,
+  names: readonly string[] | undefined,
+  admit: Admit | undefined,
+): WireError | undefined => {
   if (names !== undefined && !isNamed(name, names)) {
     const issuedFor = names.length === 0 ? 'no name' : names.join(', ')
     return {
@@ -42,9 +51,7 @@ const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): 
       },
     }
   }
-  if (admit === undefined || admits(admit, { name, address: parseAddress(from)?.host ?? from, names: names ?? [] })) {
-    return undefined
-  }
+  if (admit === undefined || admits(admit, { name, address, names: names ?? [] })) return undefined
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: name } as const
   return { kind: 'not-admitted', detail: `${name} is refused by the option "admit"`, refusal }
 }

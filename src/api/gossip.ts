@@ -50,8 +50,8 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   #hasReportedLateWrite = false
 
   constructor(
-    private readonly config: Config,
-    environment: GossipEnvironment,
+    readonly config: Config,
+    readonly environment: GossipEnvironment,
   ) {
     const values = new TypedValues<V>(config, jsonSizes)
     const streams = new Streams(values)

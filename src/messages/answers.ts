@@ -1,46 +1,57 @@
-import { defer, first, type ObservableInput, type SchedulerLike, Subscription, takeUntil, timer } from 'rxjs'
+import { defer, finalize, map, type ObservableInput, Subscription, take, takeUntil, throwIfEmpty, timer } from 'rxjs'
 import { LifecycleError, type PeerName } from '../index.js'
+import type { Context } from './context.js'
+import type { Outbox } from './outbox.js'
+import type { Topics } from './topics.js'
 
-/** Answers a question with the first value. */
+/** Its first value answers the question. */
 export type Answer = (value: unknown, peer: PeerName) => ObservableInput<unknown>
 
-/** How a question was dealt with. */
-interface Outcome {
-  readonly answer: (value: unknown) => void
-  readonly refuse: (why: string) => void
-}
+/** The reason of a refusal is cut to this length, which fits the smallest `maxMessageBytes` in any encoding. */
+const maxReasonLength = 500
 
 /** What this node answers, by topic. */
 export class Answers {
   readonly #answers = new Map<string, Answer>()
-  readonly #working = new Subscription()
+  readonly #inProgress = new Set<Subscription>()
 
-  constructor(private readonly scheduler: SchedulerLike) {}
+  constructor(
+    private readonly context: Context,
+    private readonly topics: Topics,
+    private readonly outbox: Outbox,
+  ) {}
 
-  add(topic: string, project: Answer): Subscription {
-    if (this.#answers.has(topic))
-      throw new LifecycleError(`requests about "${topic}" are answered already: end that first`)
-    this.#answers.set(topic, project)
+  add(topic: string, answer: Answer): Subscription {
+    this.topics.check(topic)
+    if (this.#answers.has(topic)) {
+      throw new LifecycleError(`requests about "${topic}" are answered already: unsubscribe that answer first`)
+    }
+    this.#answers.set(topic, answer)
     return new Subscription(() => this.#answers.delete(topic))
   }
 
-  /** The first value is the answer. `decode` returns the question, or throws why it does not fit. Nobody waits for one after `timeoutMs`. */
-  give(peer: PeerName, topic: string, decode: () => unknown, timeoutMs: number, outcome: Outcome): void {
-    const project = this.#answers.get(topic)
-    if (project === undefined) return outcome.refuse(`nobody answers requests about "${topic}" there`)
-    const work = defer(() => project(decode(), peer))
-      // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an answer without a value is an error
-      .pipe(first(), takeUntil(timer(timeoutMs, this.scheduler)))
-      .subscribe({
-        next: outcome.answer,
-        error: (cause: unknown) => outcome.refuse(cause instanceof Error ? cause.message : String(cause)),
-      })
-    this.#working.add(work)
+  /** Sends an answer or a refusal. Gives up after `timeoutMs`, when the peer no longer waits. */
+  reply(peer: PeerName, topic: string, question: unknown, id: string, timeoutMs: number): void {
+    const { context, topics, outbox } = this
+    const refuse = (why: string): void => void outbox.send(peer, topic, ['refusal', id, why.slice(0, maxReasonLength)])
+    const answer = this.#answers.get(topic)
+    if (answer === undefined) return refuse(`nobody answers requests about "${topic}" there`)
+    const work = new Subscription()
+    this.#inProgress.add(work)
+    const sent$ = defer(() => answer(topics.decode(topic, question), peer)).pipe(
+      take(1),
+      throwIfEmpty(() => new Error('the answer completed without a value')),
+      map((value) => outbox.send(peer, topic, ['answer', id, topics.encode(topic, value, 'answer')])),
+      takeUntil(timer(timeoutMs, context.scheduler)),
+      finalize(() => this.#inProgress.delete(work)),
+    )
+    work.add(
+      sent$.subscribe({ error: (cause: unknown) => refuse(cause instanceof Error ? cause.message : String(cause)) }),
+    )
   }
 
-  /** Gives no more answers. */
-  stop(): void {
+  close(): void {
     this.#answers.clear()
-    this.#working.unsubscribe()
+    for (const work of this.#inProgress) work.unsubscribe()
   }
 }

@@ -8,9 +8,9 @@ export interface Detached {
   readonly binaries: readonly Uint8Array[]
 }
 
-/** Takes the binary parts (`Buffer`, typed arrays, `ArrayBuffer`) out of a value, which JSON cannot carry. */
-export const detach = (value: unknown): Detached => {
-  if (!hasBinary(value)) return { json: value, places: [], binaries: [] }
+/** Takes the binary parts (`Buffer`, typed arrays, `ArrayBuffer`) out of a value. Returns `undefined` if it has none. */
+export const detach = (value: unknown): Detached | undefined => {
+  if (!hasBinary(value)) return undefined
   const places: Place[] = []
   const binaries: Uint8Array[] = []
   const json = without(value, [], (path, bytes) => {
@@ -20,18 +20,15 @@ export const detach = (value: unknown): Detached => {
   return { json, places, binaries }
 }
 
-/** Puts the binary parts back, which follow each other in `bytes`. Throws if they do not fit the value. */
-export const attach = (json: unknown, places: readonly Place[], bytes: Buffer): unknown => {
+/** Puts the binary parts back, which `next` supplies in order. Throws if they do not fit the value. */
+export const attach = ({ json, places }: Omit<Detached, 'binaries'>, next: (bytes: number) => Buffer): unknown => {
   const root = { value: json }
-  let start = 0
-  for (const [path, length] of places) {
+  for (const [path, bytes] of places) {
     const steps = ['value', ...path]
     const last = steps.pop() as string
-    const holder = steps.reduce(ownProperty, root)
+    const holder = steps.reduce(ownProperty, root) as Record<string, unknown>
     if (ownProperty(holder, last) !== null) throw new Error('no place for a binary part')
-    if (!(length >= 0 && start + length <= bytes.length)) throw new Error('a binary part is missing')
-    ;(holder as Record<string, unknown>)[last] = bytes.subarray(start, start + length)
-    start += length
+    holder[last] = next(bytes)
   }
   return root.value
 }
@@ -48,7 +45,7 @@ const binaryOf = (value: object): Uint8Array | undefined => {
   return value instanceof ArrayBuffer ? new Uint8Array(value) : undefined
 }
 
-/** What decides itself how it is written, as a `Date` does, has no parts of its own. */
+/** An object with `toJSON`, such as a `Date`, is not searched for binary parts. */
 const isWhole = (value: object): boolean => typeof (value as { toJSON?: unknown }).toJSON === 'function'
 
 const hasBinary = (value: unknown): boolean => {

@@ -1,20 +1,28 @@
-import type { Address } from '../index.js'
+import type { Address, PeerName } from '../index.js'
 
-/** What happens to a connection, told to its owner. */
+/** What happens on a connection. No event occurs during a call of one of the connection's methods. */
 export interface ConnectionEvents {
   readonly received: (bytes: Buffer) => void
-  /** Told once. `detail` says what went wrong, if anything did. */
+  /** Called at most once. `detail` says what went wrong. */
   readonly closed: (detail: string) => void
 }
 
 /** One end of an ordered and reliable stream of bytes. */
 export interface Connection {
   readonly write: (bytes: Buffer) => void
-  /** Closes after everything written has left. */
-  readonly end: () => void
-  /** Closes at once and drops what has not left yet. */
-  readonly destroy: () => void
+  /** The side that connected drops all bytes that have not arrived yet. The side that accepted still sends its last ones. */
+  readonly close: () => void
 }
+
+/** Who opened a connection, as far as the network knows. */
+export interface Caller {
+  /** The IP address. */
+  readonly address: string
+  readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
+}
+
+/** Takes a connection that another process opened. */
+export type Accept = (connection: Connection, caller: Caller) => ConnectionEvents
 
 /** A port on which others connect. */
 export interface Listener {
@@ -25,7 +33,7 @@ export interface Listener {
 /** How processes connect to each other: by TCP, or in tests by a simulated network. */
 export interface Connections {
   /** Rejects with a `BindError` if it cannot listen there. */
-  readonly listen: (at: Address, accept: (connection: Connection) => ConnectionEvents) => Promise<Listener>
-  /** May be written to at once. If nobody can be reached, the connection closes. */
-  readonly connect: (to: Address, events: ConnectionEvents) => Connection
+  readonly listen: (at: Address, accept: Accept) => Promise<Listener>
+  /** The connection takes writes at once. It closes if the peer cannot be reached. */
+  readonly connect: (peer: PeerName, at: Address, events: ConnectionEvents) => Connection
 }

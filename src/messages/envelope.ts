@@ -1,101 +1,72 @@
 import { attach, detach, type Place } from './binaries.js'
-import { frameOf, headerBytes } from './frames.js'
 
-/** What each kind of frame carries. `confirm` and `refuse` go back over the connection that brought the others. */
-interface Bodies {
-  /** Who connects, and whom it looks for: the first frame of each connection. */
-  readonly hello: Hello
-  readonly message: readonly [topic: string, value: unknown]
-  readonly question: readonly [topic: string, value: unknown, id: number, timeoutMs: number]
-  readonly answer: readonly [id: number, value: unknown]
-  /** There is no answer to a question, and why. */
-  readonly refusal: readonly [id: number, why: string]
-  /** How many frames after the hello have arrived. */
-  readonly confirm: readonly [frames: number]
-  /** This connection is closed, and why. */
-  readonly refuse: readonly [why: string]
-}
+/** The version of the protocol for messages. */
+export const version = 1
 
+/** The first envelope of each connection. */
 export type Hello = readonly [
+  kind: 'hello',
   version: number,
   name: string,
-  /** The run of the sender. */
-  from: string,
-  /** The run that is looked for: another process may have the port by now. */
+  /** The `Endpoint` of the sender, so that the receiver can reply before gossip has spread it. */
+  from: unknown,
+  /** The run that the sender expects. Another process may have the port by now. */
   to: string,
-  /** Counts the connections of the sender to this peer. A later one replaces an earlier one. */
+  /** The sender numbers its connections. */
   connection: number,
 ]
 
-export type Kind = keyof Bodies
-export type Envelope = { readonly [K in Kind]: { readonly kind: K; readonly body: Bodies[K] } }[Kind]
+/** What one application sends to another. */
+export type Content =
+  | readonly [kind: 'message', topic: string, value: unknown]
+  | readonly [kind: 'question', topic: string, value: unknown, id: string, timeoutMs: number]
+  | readonly [kind: 'answer', id: string, value: unknown]
+  | readonly [kind: 'refusal', id: string, why: string]
 
-const anything = (): boolean => true
-const text = (value: unknown): boolean => typeof value === 'string'
-const count = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0
+/** The receiver counts what has arrived since its last confirmation. It repeats the hello, so a recording fits no other connection. */
+type Confirmation = readonly [kind: 'confirm', run: string, connection: number, messages: number]
 
-/** What the parts of each body must be. The position is the code of the kind on the wire. */
-const shapes: readonly (readonly [Kind, ...((value: unknown) => boolean)[]])[] = [
-  ['hello', count, text, text, text, count],
-  ['message', text, anything],
-  ['question', text, anything, count, count],
-  ['answer', count, anything],
-  ['refusal', count, text],
-  ['confirm', count],
-  ['refuse', text],
-]
-const codes = Object.fromEntries(shapes.map(([kind], code) => [kind, code])) as Readonly<Record<Kind, number>>
+export type Envelope = Hello | Content | Confirmation
 
-/** The first byte of a frame that says why the connection is closed. */
-export const refuseCode = codes.refuse
-
-/** Set in the first byte if binary parts follow the text. */
-const binaryFlag = 0x80
-
-/**
- * A frame: one byte for the kind, then the body as JSON. If there are binary parts, the length of the JSON text comes before it, the
- * text ends with their places, and they follow it.
- */
-export const encode = <K extends Kind>(kind: K, body: Bodies[K]): Buffer => {
-  const { json, places, binaries } = detach(body)
-  if (binaries.length === 0) {
-    const text = JSON.stringify(json)
-    const frame = frameOf(1 + Buffer.byteLength(text))
-    frame[headerBytes] = codes[kind]
-    frame.write(text, headerBytes + 1)
-    return frame
-  }
-  const text = Buffer.from(JSON.stringify([json, places]))
-  const size = binaries.reduce((sum, { length }) => sum + length, 0)
-  const frame = frameOf(5 + text.length + size)
-  frame[headerBytes] = codes[kind] | binaryFlag
-  frame.writeUInt32BE(text.length, headerBytes + 1)
-  let end = headerBytes + 5 + text.copy(frame, headerBytes + 5)
-  for (const part of binaries) {
-    frame.set(part, end)
-    end += part.length
-  }
-  return frame
+/** An envelope as JSON, and the binary parts that JSON cannot carry. */
+export interface Encoded {
+  readonly text: string
+  readonly binary: Buffer | undefined
+  /** The size of both together. */
+  readonly bytes: number
 }
 
-/** Reads a frame. Throws if it is none. */
-export const decode = (frame: Buffer): Envelope => {
-  const code = frame[0] ?? 0
-  const [kind, ...parts] = shapes[code & ~binaryFlag] ?? []
-  const body = (code & binaryFlag) === 0 ? (JSON.parse(frame.toString('utf8', 1)) as unknown) : withBinaries(frame)
-  if (
-    kind === undefined ||
-    !Array.isArray(body) ||
-    body.length !== parts.length ||
-    !parts.every((is, i) => is(body[i]))
-  ) {
-    throw new Error(`a frame that this version does not know (${code})`)
-  }
-  return { kind, body } as unknown as Envelope
+/** Copies everything, so the caller may change its value afterwards. Throws where `JSON.stringify` does. */
+export const encode = (envelope: Envelope): Encoded => {
+  const parts = detach(envelope)
+  const text = JSON.stringify(parts === undefined ? envelope : { json: parts.json, places: parts.places })
+  const binary = parts && Buffer.concat(parts.binaries)
+  return { text, binary, bytes: Buffer.byteLength(text) + (binary?.length ?? 0) }
 }
 
-const withBinaries = (frame: Buffer): unknown => {
-  const textEnd = 5 + frame.readUInt32BE(1)
-  const [json, places] = JSON.parse(frame.toString('utf8', 5, textEnd)) as [unknown, readonly Place[]]
-  return attach(json, places, frame.subarray(textEnd))
+/** Checks the parsed text of an envelope. `nextBinary` supplies its binary parts in order. */
+export const decode = (parsed: unknown, nextBinary: (bytes: number) => Buffer): Envelope => {
+  const envelope = Array.isArray(parsed) ? parsed : attach(parsed as { json: unknown; places: Place[] }, nextBinary)
+  if (Array.isArray(envelope) && isValid(envelope)) return envelope as unknown as Envelope
+  throw new Error('a message that this version does not know')
 }
+
+type Check = (field: unknown) => boolean
+
+const anything: Check = () => true
+const text: Check = (field) => typeof field === 'string'
+const id: Check = (field) => typeof field === 'string' && field.length <= 64
+const count: Check = (field) => Number.isSafeInteger(field) && (field as number) >= 0
+
+/** The fields that follow each kind. */
+const fields = new Map<unknown, readonly Check[]>([
+  ['hello', [count, text, anything, text, count]],
+  ['message', [text, anything]],
+  ['question', [text, anything, id, count]],
+  ['answer', [id, anything]],
+  ['refusal', [id, text]],
+  ['confirm', [text, count, count]],
+])
+
+const isValid = (envelope: readonly unknown[]): boolean =>
+  fields.get(envelope[0])?.every((check, i) => check(envelope[i + 1])) ?? false

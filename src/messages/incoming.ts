@@ -1,95 +1,141 @@
-import type { SchedulerLike, Subscription } from 'rxjs'
+import type { Subscription } from 'rxjs'
+import { admissionFault } from '../api/admission.js'
 import type { PeerName } from '../index.js'
-import type { Keyring } from '../security/keyring.js'
-import type { Connection, ConnectionEvents } from './connections.js'
-import { encode, type Envelope, type Hello } from './envelope.js'
-import { recordOf, RecordReader, RecordWriter } from './records.js'
+import { batchBytes, batchOf, envelopesIn } from './batch.js'
+import type { Caller, Connection, ConnectionEvents } from './connections.js'
+import type { Context } from './context.js'
+import { type Endpoint, readEndpoint } from './directory.js'
+import { type Content, encode, type Envelope, version } from './envelope.js'
+import { Records, refusalOf } from './records.js'
 
-/** What an incoming connection needs of its node. */
-export interface Receiver {
-  readonly run: string
-  readonly maxMessageBytes: number
-  readonly scheduler: SchedulerLike
-  readonly keyring: Keyring | undefined
-  /** A peer has introduced itself. Returns `false` if it has a later connection already. */
-  readonly met: (hello: Hello, connection: Connection) => boolean
-  readonly take: (peer: PeerName, envelope: Envelope) => void
+/** What a peer said in its hello. */
+export interface Sender {
+  readonly peer: PeerName
+  readonly endpoint: Endpoint
+  readonly connection: number
 }
 
-/** Whoever connects must introduce itself within this time. */
-const helloTimeoutMs = 5000
-/** Confirmations let the sender drop what it keeps, so they are sent after so many bytes, or after a while. */
-const confirmAfterBytes = 64 * 1024
+/** What an incoming connection tells its owner. */
+export interface IncomingEvents {
+  /** Throws to refuse the connection. */
+  readonly introduced: (sender: Sender) => void
+  readonly received: (peer: PeerName, content: Content) => void
+  readonly closed: () => void
+}
+
+/** A connection ends if gossip has not listed its sender for this long: it is a stranger, or its machine is gone. */
+const strangerTimeoutMs = 10_000
+/** One confirmation covers the messages of this time, or a full batch. */
 const confirmAfterMs = 50
 
-/** Messages of one peer, over a connection that it opened. */
+/** A connection over which one peer sends. */
 export class Incoming implements ConnectionEvents {
-  readonly #reader: RecordReader
-  readonly #writer: RecordWriter
-  readonly #helloTimer: Subscription
-  #peer: PeerName | undefined
-  #unconfirmed = 0
-  #bytes = 0
+  readonly #records: Records
+  #sender: Sender | undefined
+  #unconfirmed = { messages: 0, bytes: 0 }
   #confirmTimer: Subscription | undefined
-  #isClosed = false
+  #strangerTimer: Subscription | undefined
+  #isOpen = true
 
   constructor(
     private readonly connection: Connection,
-    private readonly receiver: Receiver,
+    private readonly caller: Caller,
+    private readonly context: Context,
+    private readonly events: IncomingEvents,
   ) {
-    this.#reader = new RecordReader(receiver.maxMessageBytes, receiver.keyring)
-    this.#writer = new RecordWriter(receiver.keyring)
-    this.#helloTimer = receiver.scheduler.schedule(() => this.#refuse('no introduction'), helloTimeoutMs)
+    this.#records = new Records(context.keyring)
+    this.checkDirectory()
+  }
+
+  get run(): string | undefined {
+    return this.#sender?.endpoint.run
   }
 
   readonly received = (bytes: Buffer): void => {
-    if (this.#isClosed) return
     try {
-      this.#reader.read(bytes, (envelope) => this.#take(envelope))
+      if (this.#isOpen) this.#records.read(bytes, this.#take)
     } catch (cause) {
-      this.#refuse((cause as Error).message)
+      this.close((cause as Error).message)
     }
-    this.#bytes += bytes.length
-    if (this.#unconfirmed === 0) return
-    if (this.#bytes >= confirmAfterBytes) this.#confirm()
-    else this.#confirmTimer ??= this.receiver.scheduler.schedule(() => this.#confirm(), confirmAfterMs)
   }
 
   readonly closed = (): void => {
-    this.#isClosed = true
-    this.#helloTimer.unsubscribe()
+    this.#isOpen = false
     this.#confirmTimer?.unsubscribe()
+    this.#strangerTimer?.unsubscribe()
+    this.events.closed()
+    if (this.#sender !== undefined) this.context.directory.removeCaller(this.#sender.peer, this.#sender.endpoint)
   }
 
-  #take(envelope: Envelope): void {
-    if (this.#isClosed) return
-    if (this.#peer !== undefined) {
-      this.#unconfirmed += 1
-      this.receiver.take(this.#peer, envelope)
-      return
+  /** Confirms what has arrived, and tells the sender why nothing more will. */
+  close(why: string): void {
+    if (!this.#isOpen) return
+    this.#confirm()
+    this.connection.write(refusalOf(why))
+    this.connection.close()
+    this.closed()
+  }
+
+  checkDirectory(): void {
+    const { directory, scheduler } = this.context
+    if (this.#sender !== undefined && directory.published.get(this.#sender.peer)?.run === this.run) {
+      this.#strangerTimer?.unsubscribe()
+      this.#strangerTimer = undefined
+    } else {
+      this.#strangerTimer ??= scheduler.schedule(() => this.close('the sender is no live peer'), strangerTimeoutMs)
     }
-    if (envelope.kind !== 'hello') return this.#refuse('no introduction')
-    const [version, name, , to] = envelope.body
-    if (version !== 1) return this.#refuse(`version ${version} of the protocol for messages is unknown here`)
-    if (to !== this.receiver.run) return this.#refuse('another process has this port now')
-    if (!this.receiver.met(envelope.body, this.connection)) return this.#refuse('there is a later connection')
-    this.#helloTimer.unsubscribe()
-    this.#peer = name
+  }
+
+  readonly #take = (batch: Buffer): void => {
+    if (!this.#isOpen) return
+    if (this.#sender === undefined) return this.#introduce(envelopesIn(batch)[0])
+    const { peer, endpoint } = this.#sender
+    const { directory } = this.context
+    this.#admit(peer)
+    // A peer that is wrongly considered failed still gets its answers.
+    if (directory.find(peer) === undefined) directory.addCaller(peer, endpoint)
+    this.#deliver(peer, batch)
+  }
+
+  #deliver(peer: PeerName, batch: Buffer): void {
+    for (const envelope of envelopesIn(batch)) {
+      if (envelope[0] === 'hello' || envelope[0] === 'confirm') throw new Error(`an unexpected ${envelope[0]}`)
+      this.#unconfirmed.messages += 1
+      this.events.received(peer, envelope)
+      if (!this.#isOpen) return // a subscriber has closed the node
+    }
+    this.#unconfirmed.bytes += batch.length
+    if (this.#unconfirmed.bytes >= batchBytes) this.#confirm()
+    else this.#confirmTimer ??= this.context.scheduler.schedule(() => this.#confirm(), confirmAfterMs)
+  }
+
+  #introduce(hello: Envelope | undefined): void {
+    if (hello?.[0] !== 'hello') throw new Error('a connection must begin with a hello')
+    const [, theirVersion, peer, from, to, connection] = hello
+    const endpoint = readEndpoint(from)
+    if (theirVersion !== version || endpoint === undefined) throw new Error('a hello that this version does not know')
+    if (to !== this.context.run) throw new Error('another process has this port now')
+    this.#admit(peer)
+    const sender = { peer, endpoint, connection }
+    this.events.introduced(sender)
+    this.#sender = sender
+    this.#records.allowMessages(this.context.maxMessageBytes)
+    this.context.directory.addCaller(peer, endpoint)
+  }
+
+  #admit(peer: PeerName): void {
+    const { address, certificate } = this.caller
+    const fault = certificate?.fault ?? admissionFault(peer, address, certificate?.names, this.context.admit)?.detail
+    if (fault !== undefined) throw new Error(fault)
   }
 
   #confirm(): void {
+    const { messages } = this.#unconfirmed
+    this.#unconfirmed = { messages: 0, bytes: 0 }
     this.#confirmTimer?.unsubscribe()
     this.#confirmTimer = undefined
-    if (this.#isClosed || this.#unconfirmed === 0) return
-    this.connection.write(this.#writer.write(recordOf(encode('confirm', [this.#unconfirmed]))))
-    this.#unconfirmed = 0
-    this.#bytes = 0
-  }
-
-  #refuse(why: string): void {
-    if (this.#isClosed) return
-    this.closed()
-    this.connection.write(recordOf(encode('refuse', [why])))
-    this.connection.end()
+    if (this.#sender === undefined || messages === 0) return
+    const { endpoint, connection } = this.#sender
+    this.connection.write(this.#records.wrap(batchOf([encode(['confirm', endpoint.run, connection, messages])])))
   }
 }

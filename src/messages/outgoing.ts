@@ -1,128 +1,129 @@
+import type { Subscription } from 'rxjs'
 import type { PeerName } from '../index.js'
-import type { Keyring } from '../security/keyring.js'
-import type { Connections } from './connections.js'
-import { encode } from './envelope.js'
-import { Fifo } from './fifo.js'
-import { recordOf, RecordReader, RecordWriter } from './records.js'
-import type { Place } from './directory.js'
+import { batchOf, envelopesIn } from './batch.js'
+import type { Connection } from './connections.js'
+import type { Context } from './context.js'
+import { type Endpoint, isSameEndpoint } from './directory.js'
+import { encode, type Encoded, version } from './envelope.js'
+import { Records } from './records.js'
 import type { LostMessage } from './types.js'
 
-/** What is known of a message once it is encoded. */
-export interface Sent {
+/** What the sender keeps of a message until the peer confirms it. */
+export interface Receipt {
   readonly topic: string
-  /** The number of the request, if it is one. */
-  readonly request?: number | undefined
+  readonly bytes: number
 }
 
-/** What an outgoing connection needs of its node. */
-export interface Sender {
-  readonly name: PeerName
-  readonly run: string
-  readonly maxQueuedBytes: number
-  readonly connections: Connections
-  /** The keys of the cluster, if it has any. */
-  readonly keyring: Keyring | undefined
-  readonly lost: (peer: PeerName, sent: Sent, reason: LostMessage['reason'], detail: string) => void
-  /** The connection to a peer could not be opened, or broke. */
-  readonly disconnected: (peer: PeerName, detail: string) => void
-}
+/** Why messages were lost. */
+export type Cause = Pick<LostMessage, 'reason' | 'detail'>
 
-/** The connection to a peer, which takes records. */
-interface Link {
-  readonly write: (record: Buffer) => void
-  readonly close: () => void
-}
+/** Timeouts count ticks, so a pause of this process counts as one tick at most. */
+const tickMs = 1000
+/** Gossip spreads the endpoint of a new peer well within this time. */
+const endpointTimeoutMs = 3000
+/** TCP alone would retransmit for a quarter of an hour, and gossip keeps a peer alive that only this node cannot reach. */
+const confirmTimeoutMs = 10_000
 
-/** `confirm` and `refuse` are short. */
-const maxBytesBack = 4096
-
-let connectionsMade = 0
-
-/** Messages to one peer: the connection, and what the peer has not confirmed yet. */
+/** The queue for one peer, and its connection. Both end together, and the next message starts new ones. */
 export class Outgoing {
-  readonly #unconfirmed = new Fifo<Sent & { readonly bytes: number }>()
+  readonly #records: Records
+  readonly #unconfirmed: Receipt[] = []
   #unconfirmedBytes = 0
-  /** Encoded in this turn of the event loop; written at its end. */
-  #frames: Buffer[] = []
-  #connection: Link | undefined
+  #unwritten: Encoded[] = []
+  #link: { readonly endpoint: Endpoint; readonly connection: Connection } | undefined
+  #timer: Subscription | undefined
+  #waitedMs = 0
+  #hasEnded = false
 
   constructor(
-    readonly peer: PeerName,
-    readonly place: Place,
-    private readonly sender: Sender,
-  ) {}
-
-  get isIdle(): boolean {
-    return this.#unconfirmed.size === 0
+    private readonly peer: PeerName,
+    /** The port of this node, and the number of this connection. */
+    private readonly own: { readonly port: number; readonly connection: number },
+    private readonly context: Context,
+    private readonly ended: (lost: readonly Receipt[], cause: Cause) => void,
+  ) {
+    this.#records = new Records(context.keyring)
   }
 
-  /** Takes a frame to be written by `flush`. A message that is larger than the whole queue may travel alone. */
-  send(frame: Buffer, sent: Sent): void {
-    const bytes = frame.length
-    if (this.#unconfirmedBytes > 0 && this.#unconfirmedBytes + bytes > this.sender.maxQueuedBytes) {
-      const detail = `${this.#unconfirmedBytes} bytes wait for it already`
-      this.sender.lost(this.peer, sent, 'full', detail)
-      return
-    }
-    this.#unconfirmed.push({ ...sent, bytes })
-    this.#unconfirmedBytes += bytes
-    this.#frames.push(frame)
+  get queuedBytes(): number {
+    return this.#unconfirmedBytes
   }
 
-  /** Writes the frames of this turn in the records that `join` makes of them. */
-  flush(join: (frames: readonly Buffer[]) => readonly Buffer[]): void {
-    const frames = this.#frames
-    if (frames.length === 0) return
-    this.#frames = []
-    this.#connection ??= this.#connect()
-    for (const record of join(frames)) this.#connection.write(record)
+  add(envelope: Encoded, receipt: Receipt): void {
+    this.#unwritten.push(envelope)
+    this.#unconfirmed.push(receipt)
+    this.#unconfirmedBytes += receipt.bytes
+    this.#timer ??= this.context.scheduler.schedule(this.#tick, tickMs)
   }
 
-  /** Gives up what has not been confirmed. */
-  drop(reason: LostMessage['reason'], detail: string): void {
-    const connection = this.#connection
-    this.#connection = undefined
-    this.#frames = []
-    this.#unconfirmedBytes = 0
-    connection?.close()
-    for (const sent of this.#unconfirmed.take()) this.sender.lost(this.peer, sent, reason, detail)
+  /** Writes what was added, if the endpoint of the peer is known. */
+  flush(batchesOf: (envelopes: readonly Encoded[]) => readonly Buffer[]): void {
+    if (this.#unwritten.length === 0) return
+    const connection = this.#link?.connection ?? this.#connect()
+    if (connection === undefined) return
+    for (const batch of batchesOf(this.#unwritten)) connection.write(this.#records.wrap(batch))
+    this.#unwritten = []
   }
 
-  #connect(): Link {
-    const { connections, keyring, name, run } = this.sender
-    const reader = new RecordReader(maxBytesBack, keyring)
-    const writer = new RecordWriter(keyring)
-    let refusal: string | undefined
-    const socket = connections.connect(this.place.address, {
-      received: (bytes) => {
-        if (this.#connection !== connection) return
-        try {
-          reader.read(bytes, ({ kind, body }) => {
-            if (kind === 'confirm') this.#confirmed(body[0])
-            else if (kind === 'refuse') refusal = `it refused the connection: ${body[0]}`
-            else throw new Error(`it sent a ${kind}`)
-          })
-        } catch (cause) {
-          refusal = `an answer that this node does not understand: ${(cause as Error).message}`
-          socket.destroy()
-        }
-      },
-      closed: (detail) => {
-        if (this.#connection !== connection) return
-        this.drop('disconnected', refusal ?? detail)
-        this.sender.disconnected(this.peer, refusal ?? detail)
-      },
+  checkDirectory(): void {
+    const { directory } = this.context
+    const endpoint = this.#link?.endpoint
+    const isGone = endpoint ? !isSameEndpoint(endpoint, directory.find(this.peer)) : directory.isGone(this.peer)
+    if (isGone) this.end('gone', 'it has left, failed or restarted')
+  }
+
+  /** Gives up all messages that the peer has not confirmed. */
+  end(reason: Cause['reason'], detail: string): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.#timer?.unsubscribe()
+    this.#link?.connection.close()
+    this.ended(this.#unconfirmed.splice(0), { reason, detail })
+  }
+
+  #connect(): Connection | undefined {
+    const { connections, directory, gossip, run } = this.context
+    const endpoint = directory.find(this.peer)
+    if (endpoint === undefined) return undefined
+    const connection = connections.connect(this.peer, endpoint, {
+      received: (bytes) => this.#read(bytes),
+      closed: (detail) => this.end('disconnected', detail),
     })
-    const connection = {
-      close: () => socket.destroy(),
-      write: (record: Buffer) => socket.write(writer.write(record)),
-    }
-    connectionsMade += 1
-    connection.write(recordOf(encode('hello', [1, name, run, this.place.run, connectionsMade])))
+    const from: Endpoint = { host: gossip.address.host, port: this.own.port, run }
+    const hello = encode(['hello', version, gossip.name, from, endpoint.run, this.own.connection])
+    connection.write(this.#records.wrap(batchOf([hello])))
+    this.#link = { endpoint, connection }
     return connection
   }
 
-  #confirmed(frames: number): void {
-    for (let i = 0; i < frames; i++) this.#unconfirmedBytes -= this.#unconfirmed.shift()?.bytes ?? 0
+  #read(bytes: Buffer): void {
+    try {
+      this.#records.read(bytes, (batch) => this.#takeConfirmation(batch))
+    } catch (cause) {
+      this.end('disconnected', (cause as Error).message)
+    }
+  }
+
+  #takeConfirmation(batch: Buffer): void {
+    for (const [kind, run, connection, messages] of envelopesIn(batch)) {
+      if (kind !== 'confirm' || run !== this.context.run || connection !== this.own.connection) {
+        throw new Error('its reply is no confirmation for this connection')
+      }
+      for (const { bytes } of this.#unconfirmed.splice(0, messages)) this.#unconfirmedBytes -= bytes
+      this.#waitedMs = 0
+    }
+  }
+
+  readonly #tick = (): void => {
+    this.#timer = undefined
+    if (this.#unconfirmed.length === 0) return
+    this.#waitedMs += tickMs
+    if (this.#link === undefined && this.#waitedMs >= endpointTimeoutMs) {
+      this.end('gone', 'no live peer of this name takes messages')
+    } else if (this.#waitedMs >= confirmTimeoutMs) {
+      this.end('disconnected', `it has confirmed nothing for ${confirmTimeoutMs} ms; is its port for messages open?`)
+    } else {
+      this.#timer = this.context.scheduler.schedule(this.#tick, tickMs)
+    }
   }
 }

@@ -1,68 +1,76 @@
 import type { Keyring } from '../security/keyring.js'
 import { RecordOpener, RecordSealer } from '../security/records.js'
-import { sealBytes, sealedMark } from '../security/sealed-frame.js'
-import { decode, type Envelope, refuseCode } from './envelope.js'
-import { eachFrame, frameOf, headerBytes, RecordSplitter } from './frames.js'
+import { sealedMark } from '../security/sealed-frame.js'
+import { batchBytes } from './batch.js'
 
-/** Frames of one turn of the event loop travel together, in records of about this size. */
-const recordBytes = 64 * 1024
+const lengthBytes = 4
+/** Room for a hello, a confirmation or a refusal, and for what encryption adds. */
+const shortRecordBytes = 4096
+const refusalMark = '!'
 
-/** Puts frames together into records, in order. */
-export const recordsOf = (frames: readonly Buffer[]): Buffer[] => {
-  const records: Buffer[] = []
-  for (let first = 0, last = 0; first < frames.length; first = last) {
-    let bytes = 0
-    for (; last < frames.length && (bytes === 0 || bytes < recordBytes); last++)
-      bytes += (frames[last] as Buffer).length
-    const record = frameOf(bytes)
-    let end = headerBytes
-    for (let i = first; i < last; i++) end += (frames[i] as Buffer).copy(record, end)
-    records.push(record)
-  }
-  return records
+const recordOf = (content: Buffer): Buffer => {
+  const record = Buffer.allocUnsafe(lengthBytes + content.length)
+  record.writeUInt32BE(content.length)
+  record.set(content, lengthBytes)
+  return record
 }
 
-/** A record of one frame. */
-export const recordOf = (frame: Buffer): Buffer => recordsOf([frame])[0] as Buffer
+/** The last record of a connection that the receiver refuses. It is not encrypted, because the reason may be the key. */
+export const refusalOf = (why: string): Buffer => recordOf(Buffer.from(refusalMark + why.slice(0, 1000)))
 
-/** Encrypts the records of one direction of a connection, if the node has keys. */
-export class RecordWriter {
+/** The byte streams of one connection. Each record is a length and a batch, which is encrypted if the node has keys. */
+export class Records {
   readonly #sealer: RecordSealer | undefined
+  readonly #opener: RecordOpener | undefined
+  #maxBytes = shortRecordBytes
+  /** The beginning of an incomplete record. */
+  #chunks: Buffer[] = []
+  #missingBytes = 0
 
   constructor(keyring: Keyring | undefined) {
-    if (keyring !== undefined) this.#sealer = new RecordSealer(keyring)
+    this.#sealer = keyring && new RecordSealer(keyring)
+    this.#opener = keyring && new RecordOpener(keyring)
   }
 
-  /** The bytes to write for a record. */
-  write(record: Buffer): Buffer {
-    if (this.#sealer === undefined) return record
-    const sealed = this.#sealer.seal(record.subarray(headerBytes))
-    const frame = frameOf(sealed.length)
-    sealed.copy(frame, headerBytes)
-    return frame
-  }
-}
-
-/** Reads what a {@link RecordWriter} has written. */
-export class RecordReader {
-  readonly #records: RecordSplitter
-  readonly #opener: RecordOpener | undefined
-
-  constructor(maxMessageBytes: number, keyring: Keyring | undefined) {
-    this.#records = new RecordSplitter(maxMessageBytes + recordBytes + sealBytes)
-    if (keyring !== undefined) this.#opener = new RecordOpener(keyring)
+  /** Only short records are read before this call, so that a stranger cannot fill the memory. */
+  allowMessages(maxMessageBytes: number): void {
+    this.#maxBytes = shortRecordBytes + batchBytes + maxMessageBytes
   }
 
-  /** Hands on every envelope that is complete now. Throws an error that says why the connection must end. */
-  read(bytes: Buffer, take: (envelope: Envelope) => void): void {
-    this.#records.read(bytes, (record) => eachFrame(this.#open(record), (frame) => take(decode(frame))))
+  /** The bytes to write for the next batch. */
+  wrap(batch: Buffer): Buffer {
+    return recordOf(this.#sealer?.seal(batch) ?? batch)
   }
 
-  /** A peer that refuses the connection says so without encryption: its reason may be the key. */
-  #open(record: Buffer): Buffer {
-    if (record[0] !== sealedMark && record[headerBytes] === refuseCode) return record
-    if (this.#opener !== undefined) return this.#opener.open(record)
-    if (record[0] === sealedMark) throw new Error('it is encrypted, and this node has no keys')
-    return record
+  /** Passes on each batch that is complete now. Throws an error that says why the connection must end. */
+  read(chunk: Buffer, take: (batch: Buffer) => void): void {
+    this.#chunks.push(chunk)
+    this.#missingBytes -= chunk.length
+    if (this.#missingBytes > 0) return
+    const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks)
+    let start = 0
+    let end = this.#endOfRecord(bytes, start)
+    while (end <= bytes.length) {
+      take(this.#open(bytes.subarray(start + lengthBytes, end)))
+      start = end
+      end = this.#endOfRecord(bytes, start)
+    }
+    this.#chunks = start === bytes.length ? [] : [bytes.subarray(start)]
+    this.#missingBytes = end - bytes.length
+  }
+
+  /** If the length has not arrived yet, returns where the length ends. */
+  #endOfRecord(bytes: Buffer, start: number): number {
+    const length = start + lengthBytes <= bytes.length ? bytes.readUInt32BE(start) : 0
+    if (length <= this.#maxBytes) return start + lengthBytes + length
+    throw new Error(`${length} bytes at once are too many; do both nodes have the same "maxMessageBytes"?`)
+  }
+
+  #open(content: Buffer): Buffer {
+    const mark = content[0]
+    if (mark === refusalMark.charCodeAt(0)) throw new Error(`it refused the connection: ${content.toString('utf8', 1)}`)
+    if (this.#opener !== undefined) return this.#opener.open(content)
+    if (mark === sealedMark) throw new Error('it is encrypted, and this node has no keys')
+    return content
   }
 }

@@ -1,48 +1,104 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { type Address, BindError } from '../index.js'
-import type { Connection, ConnectionEvents, Connections, Listener } from './connections.js'
+import { isNamed } from '../api/certificate-names.js'
+import { type Address, BindError, type PeerName } from '../index.js'
+import { withoutMapping } from '../transport/ip.js'
+import { readCertificate } from '../transport/tcp/tls/certificate.js'
+import type { Tls } from '../transport/tcp/tls/tls.js'
+import type { Accept, Caller, Connection, ConnectionEvents, Connections, Listener } from './connections.js'
 
-/** A machine that is gone does not refuse, it stays silent. */
-const connectTimeoutMs = 3000
+const handshakeTimeoutMs = 10_000
+/** Twenty times the size of the clusters that a full mesh suits. */
+const maxConnections = 1000
+/** How long a caller has to read why it was refused. */
+const lingerMs = 1000
 
-/** Connections over TCP. */
-export const tcpConnections: Connections = {
-  listen: (at, accept) => {
-    const sockets = new Set<Socket>()
-    const server = createServer({ noDelay: true }, (socket) => {
-      sockets.add(socket)
-      socket.on('close', () => sockets.delete(socket))
-      follow(socket, accept(connectionOf(socket)))
-    })
-    const close = (): Promise<void> =>
-      new Promise((resolve) => {
-        server.close(() => resolve())
-        for (const socket of sockets) socket.destroy()
-      })
-    return new Promise<Listener>((resolve, reject) => {
-      server.once('error', (cause: NodeJS.ErrnoException) => reject(bindError(at, cause)))
-      server.listen({ ...at, exclusive: true }, () => resolve({ port: (server.address() as AddressInfo).port, close }))
-    })
-  },
-
-  connect: (to, events) => {
-    const socket = connect({ ...to, noDelay: true })
-    const timer = setTimeout(
-      () => socket.destroy(new Error(`no connection in ${connectTimeoutMs} ms`)),
-      connectTimeoutMs,
-    )
-    const settled = (): void => clearTimeout(timer)
-    socket.once('connect', settled).once('close', settled)
+/** Connections over TCP, with TLS if the node has certificates. */
+export const tcpConnections = (tls?: Tls): Connections => ({
+  listen: (at, accept) => listen(at, accept, tls),
+  connect: (peer, at, events) => {
+    const socket = connect({ host: at.host, port: at.port, noDelay: true })
+    if (tls !== undefined) return secure(socket, peer, events, tls)
     follow(socket, events)
-    return connectionOf(socket)
+    return { write: (bytes) => void socket.write(bytes), close: () => reset(socket) }
   },
+})
+
+const listen = (at: Address, accept: Accept, tls: Tls | undefined): Promise<Listener> => {
+  const serve = (socket: Socket, certificate?: Caller['certificate']): void => {
+    const address = withoutMapping(socket.remoteAddress ?? 'unknown')
+    follow(socket, accept(accepted(socket), { address, certificate }))
+  }
+  const tlsServer = tls?.serve(
+    handshakeTimeoutMs,
+    (socket) => serve(socket, readCertificate(socket, Date.now())),
+    (_error, socket) => socket.destroy(),
+  )
+  const sockets = new Set<Socket>()
+  const server = createServer({ noDelay: true }, (socket) => {
+    sockets.add(socket.on('close', () => sockets.delete(socket)))
+    if (tlsServer === undefined) serve(socket)
+    else tlsServer.accept(socket)
+  })
+  server.maxConnections = maxConnections
+  const close = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(() => resolve())
+      for (const socket of sockets) socket.destroy()
+    })
+  return new Promise((resolve, reject) => {
+    server.on('error', (cause) => {
+      reject(new BindError(`cannot listen for messages: ${cause.message}; choose another port, or port 0`, { cause }))
+    })
+    // Without `exclusive`, the workers of node:cluster would share the port.
+    server.listen({ ...at, exclusive: true }, () => resolve({ port: (server.address() as AddressInfo).port, close }))
+  })
 }
 
-const connectionOf = (socket: Socket): Connection => ({
-  write: (bytes) => void socket.write(bytes),
-  end: () => void socket.end(),
-  destroy: () => void socket.destroy(),
+const accepted = (socket: Socket): Connection => ({
+  // This side writes only confirmations. They fill the buffers only if the caller never reads.
+  write: (bytes) => void (socket.write(bytes) || socket.destroy()),
+  close: () => {
+    socket.end()
+    setTimeout(() => socket.destroy(), lingerMs).unref()
+  },
 })
+
+/** Holds back all writes until the other side has presented a valid certificate for that peer. */
+const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: Tls): Connection => {
+  const heldBack: Buffer[] = []
+  const handshake = new AbortController()
+  let secured: Socket | undefined
+  const fail = ({ message }: Pick<Error, 'message'>): void => {
+    if (handshake.signal.aborted || secured !== undefined) return
+    handshake.abort()
+    socket.destroy()
+    events.closed(message)
+  }
+  const shakeHands = async (): Promise<void> => {
+    const result = await tls.client.secure(socket, handshakeTimeoutMs, handshake.signal)
+    if (isLeft(result)) return fail(result.left)
+    const { names } = result.right.certificate
+    if (!isNamed(peer, names)) return fail({ message: `its certificate is for ${names.join(', ') || 'no name'}` })
+    secured = result.right.socket
+    follow(secured, events)
+    for (const bytes of heldBack.splice(0)) secured.write(bytes)
+  }
+  socket.on('error', fail).once('connect', () => void shakeHands())
+  return {
+    write: (bytes) => void (secured === undefined ? heldBack.push(bytes) : secured.write(bytes)),
+    close: () => {
+      handshake.abort()
+      reset(socket, secured)
+    },
+  }
+}
+
+/** After a normal close the kernel keeps retransmitting, and would deliver stale messages when a partition heals. A reset drops them. */
+const reset = (socket: Socket, stream = socket): void => {
+  if (!socket.pending && stream.writable) socket.resetAndDestroy()
+  stream.destroy()
+}
 
 const follow = (socket: Socket, { received, closed }: ConnectionEvents): void => {
   let detail = 'closed by the other side'
@@ -50,8 +106,3 @@ const follow = (socket: Socket, { received, closed }: ConnectionEvents): void =>
   socket.on('error', ({ message }) => (detail = message))
   socket.on('close', () => closed(detail))
 }
-
-const bindError = ({ host, port }: Address, cause: NodeJS.ErrnoException): BindError =>
-  new BindError(`cannot listen for messages on ${host}, port ${port}: ${cause.message}; choose another, or port 0`, {
-    cause,
-  })

@@ -1,3 +1,4 @@
+import { isReserved } from '../api/typed-values.js'
 import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
 import { show } from '../lib/show.js'
 import { type ValueCodec, valueCodecOf } from '../lib/value-codec.js'
@@ -26,7 +27,7 @@ type Role = 'question' | 'answer'
 
 const anything: ValueCodec = { encode: (value) => value, decode: (value) => value }
 
-/** Checks values by the schema, if there is one. */
+/** Checks values by the schema, if there is one. The topics of this package's integrations are exempt. */
 export class Topics {
   readonly #codecs: ReadonlyMap<string, Readonly<Record<Role, ValueCodec>>> | undefined
 
@@ -42,7 +43,7 @@ export class Topics {
 
   /** What travels for a value of this node. Throws an `UnknownKeyError` or a `ValueError`. */
   encode(topic: string, value: unknown, role: Role = 'question'): unknown {
-    const codec = this.codec(topic, role)
+    const codec = this.#codec(topic, role)
     try {
       return codec.encode(value)
     } catch (cause) {
@@ -52,12 +53,17 @@ export class Topics {
 
   /** A value from a peer. Throws an error that says why it does not fit. */
   decode(topic: string, value: unknown, role: Role = 'question'): unknown {
-    return this.codec(topic, role).decode(value as Json)
+    return this.#codec(topic, role).decode(value as Json)
   }
 
   /** Throws an `UnknownKeyError` for a topic that is not in the schema. */
-  codec(topic: string, role: Role = 'question'): ValueCodec {
-    if (this.#codecs === undefined) return anything
+  check(topic: string): void {
+    this.#codec(topic, 'question')
+  }
+
+  #codec(topic: string, role: Role): ValueCodec {
+    if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
+    if (this.#codecs === undefined || isReserved(topic)) return anything
     const codec = this.#codecs.get(topic)
     if (codec !== undefined) return codec[role]
     const known = [...this.#codecs.keys()].map(show).join(', ')

@@ -9,16 +9,15 @@ export interface Received<T> {
   readonly value: T
 }
 
-/** A message that was lost. */
+/** A message that was lost. With `gone` and `disconnected` it may have arrived, and only its confirmation is missing. */
 export interface LostMessage {
   /** The peer that it was for; with `invalid`, the peer that sent it. */
   readonly peer: PeerName
   readonly topic: string
   /**
    * - `gone`: the peer is not alive, is unknown, or takes no messages.
-   * - `full`: more than `maxQueuedBytes` wait for this peer.
-   * - `disconnected`: the connection could not be opened, or broke before the peer confirmed the message. The message may have
-   *   arrived.
+   * - `full`: `maxQueuedBytes` wait for this peer already.
+   * - `disconnected`: the connection could not be opened or broke, or the peer confirmed nothing for 10 s.
    * - `invalid`: a message from the peer does not fit the schema of this node.
    */
   readonly reason: 'gone' | 'full' | 'disconnected' | 'invalid'
@@ -47,7 +46,7 @@ export interface Messages {
   of$<T = unknown>(topic: string): Observable<Received<T>>
   /** Sends to all live peers. Not to this node itself. */
   broadcast(topic: string, value: unknown): void
-  /** Sends to one peer, or to this node itself by its own name. */
+  /** Sends to one peer, or to this node itself by its own name. Waits up to 3 s for gossip to bring the port of a new peer. */
   send(peer: PeerName, topic: string, value: unknown): void
   /**
    * Asks one peer, or this node itself. Cold: each subscription asks once, emits the answer and completes. Otherwise it errors

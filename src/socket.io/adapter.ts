@@ -40,13 +40,13 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
-    this.messages.broadcast(this.#topic, message)
+    orWarn(() => this.messages.broadcast(this.#topic, message))
     return Promise.resolve('')
   }
 
   protected override doPublishResponse(id: string, response: ClusterResponse): Promise<void> {
     const peer = this.#peers.get(id)
-    if (peer !== undefined) this.messages.send(peer, this.#topic, response)
+    if (peer !== undefined) orWarn(() => this.messages.send(peer, this.#topic, response))
     return Promise.resolve()
   }
 
@@ -86,5 +86,14 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
   /** What the adapter of another server would say. */
   #tell(uid: string, type: MessageType.HEARTBEAT | MessageType.ADAPTER_CLOSE): void {
     this.onMessage({ uid, nsp: this.namespace.name, type })
+  }
+}
+
+/** A value may be too long or circular. The base class has no way to tell the application, so this is a warning of the process. */
+const orWarn = (send: () => void): void => {
+  try {
+    send()
+  } catch (cause) {
+    process.emitWarning(`a Socket.IO packet stays on this server: ${(cause as Error).message}`, 'GrapevineWarning')
   }
 }

@@ -5,7 +5,7 @@
  */
 import type { Adapter } from 'socket.io-adapter'
 import type { Gossip } from '../index.js'
-import type { Messages } from '../messages/index.js'
+import type { Messages, MessageSchema, TypedMessages } from '../messages/index.js'
 import { GossipAdapter } from './adapter.js'
 
 /** What a Socket.IO server makes for each namespace. */
@@ -18,8 +18,12 @@ export type AdapterFactory = (this: unknown, namespace: { readonly name: string 
  * const messages = await createMessages(gossip, { port: 9100 })
  * const io = new Server(httpServer, { adapter: createAdapter(gossip, messages) })
  */
-export const createAdapter = <V extends object>(gossip: Gossip<V>, messages: Messages): AdapterFactory =>
+export const createAdapter = <V extends object, S extends MessageSchema>(
+  gossip: Gossip<V>,
+  messages: Messages | TypedMessages<S>,
+): AdapterFactory =>
   // no arrow function: Socket.IO calls it with `new`
   function (namespace) {
-    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages)
+    // The casts: schemas do not apply to the keys and topics of the adapter.
+    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages as Messages)
   }

@@ -88,7 +88,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
    * @example const messages = await createMessages(cluster.gossip('a'), {}, cluster.messaging('a'))
    */
   messaging(name: string): { readonly connections: Connections; readonly scheduler: SchedulerLike } {
-    return { connections: this.#messaging.of(name), scheduler: this.time(name) }
+    return { connections: this.#messaging.of(name, this.time(name)), scheduler: this.time(name) }
   }
 
   /** The clocks of a running node. */
@@ -178,6 +178,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
   crash(name: string): void {
     const process = this.#process(name)
     process.transport.crash()
+    this.#messaging.crash(process.time)
     void process.gossip.stop()
     this.#ended(name, process)
   }

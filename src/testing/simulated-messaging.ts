@@ -1,103 +1,109 @@
 import type { SchedulerLike } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import { BindError } from '../lib/errors.js'
-import type { Connection, ConnectionEvents, Connections } from '../messages/connections.js'
+import type { Accept, Connection, ConnectionEvents, Connections, Listener } from '../messages/connections.js'
+import type { NodeTime } from './node-time.js'
 import type { SimulatedNetwork } from './simulated-network.js'
-
-type Accept = Parameters<Connections['listen']>[1]
 
 /** How often a connection across a partition tries again, as TCP does. */
 const retryMs = 100
 const firstFreePort = 20_000
+
+/** One end of a connection. A process is identified by its `NodeTime`. */
+interface End {
+  readonly host: string
+  process?: NodeTime
+  events?: ConnectionEvents
+  /** What will happen at the other end, in order. */
+  readonly inTransit: (() => void)[]
+}
 
 /**
  * Connections for `grapevine-rx/messages` in virtual time, over the links of a simulated network. A partition holds back what is
  * written until it heals.
  */
 export class SimulatedMessaging {
-  readonly #listeners = new Map<string, Accept>()
+  readonly #listeners = new Map<string, { readonly process: NodeTime; readonly accept: Accept }>()
+  /** Each open end, and its other end. */
+  readonly #open = new Map<End, End>()
+  readonly #crashed = new WeakSet<NodeTime>()
 
   constructor(
     private readonly network: SimulatedNetwork,
     private readonly scheduler: SchedulerLike,
   ) {}
 
-  /** Those of one host. */
-  of(host: string): Connections {
+  /** The connections of one process. */
+  of(host: string, process: NodeTime): Connections {
     return {
-      listen: (at, accept) => this.#listen(at, accept),
-      connect: (to, events) => this.#connect(host, to, events),
+      listen: ({ port }, accept) => this.#listen({ host, port }, process, accept),
+      connect: (_peer, at, events) => this.#connect({ host, process, events, inTransit: [] }, at),
     }
   }
 
-  #listen({ host, port }: Address, accept: Accept): ReturnType<Connections['listen']> {
+  /** Closes the ports and connections of a process, as its operating system would. */
+  crash(process: NodeTime): void {
+    this.#crashed.add(process)
+    for (const [key, listener] of this.#listeners) if (listener.process === process) this.#listeners.delete(key)
+    for (const end of this.#open.keys()) if (end.process === process) this.#close(end)
+  }
+
+  #listen({ host, port }: Address, process: NodeTime, accept: Accept): Promise<Listener> {
     let free = port === 0 ? firstFreePort : port
     while (port === 0 && this.#listeners.has(formatAddress({ host, port: free }))) free += 1
     const key = formatAddress({ host, port: free })
     if (this.#listeners.has(key)) return Promise.reject(new BindError(`cannot listen on ${key}: the port is in use`))
-    this.#listeners.set(key, accept)
+    this.#listeners.set(key, { process, accept })
     const close = (): Promise<void> => {
-      this.#listeners.delete(key)
+      if (!this.#crashed.has(process)) this.#listeners.delete(key)
       return Promise.resolve()
     }
     return Promise.resolve({ port: free, close })
   }
 
-  #connect(host: string, to: Address, events: ConnectionEvents): Connection {
-    const near = new End(events)
-    const accept = this.#listeners.get(formatAddress(to))
-    if (accept === undefined) {
-      this.network.later(() => near.close('nobody listens there'))
-      return near
+  #connect(near: Required<End>, at: Address): Connection {
+    const far: End = { host: at.host, inTransit: [] }
+    if (!this.#crashed.has(near.process)) this.#open.set(near, far).set(far, near)
+    this.#send(near, () => {
+      const listener = this.#listeners.get(formatAddress(at))
+      if (listener === undefined) return this.#close(far, 'nobody listens there')
+      const connection = { write: (bytes: Buffer) => this.#write(far, bytes), close: () => this.#close(far) }
+      far.process = listener.process
+      far.events = listener.accept(connection, { address: near.host })
+    })
+    const reset = (): void => {
+      near.inTransit.fill(() => undefined)
+      this.#close(near)
     }
-    const far = new End()
-    near.carry = this.#carrier(host, to.host, far)
-    far.carry = this.#carrier(to.host, host, near)
-    far.events = accept(far)
-    return near
+    return { write: (bytes) => this.#write(near, bytes), close: reset }
   }
 
-  /** Does things at the other end in order, each after the latency of the link. */
-  #carrier(from: string, to: string, end: End): End['carry'] {
-    const waiting: ((end: End) => void)[] = []
-    const next = (): void => {
-      if (!this.network.connects(from, to)) return void this.scheduler.schedule(next, retryMs)
-      waiting.shift()?.(end)
-      if (waiting.length > 0) this.scheduler.schedule(next)
+  #write(end: End, bytes: Buffer): void {
+    this.#send(end, (other) => other.events?.received(bytes))
+  }
+
+  #close(end: End, detail = 'closed by the other side'): void {
+    this.#send(end, (other) => {
+      this.#open.delete(other)
+      other.events?.closed(detail)
+    })
+    this.#open.delete(end)
+  }
+
+  /** Does something at the other end after the latency of the link, when the process there runs. */
+  #send(from: End, work: (to: End) => void): void {
+    const to = this.#open.get(from)
+    if (to === undefined) return
+    const arrive = (): void => {
+      if (this.#open.has(to)) work(to)
     }
-    return (work) => {
-      if (waiting.push(work) === 1) this.network.later(next)
+    const transmit = (): void => {
+      if (!this.network.connects(from.host, to.host)) return void this.scheduler.schedule(transmit, retryMs)
+      for (const next of from.inTransit.splice(0)) {
+        if (to.process === undefined) next()
+        else to.process.whenRunning(next)
+      }
     }
-  }
-}
-
-/** One end of a simulated connection. */
-class End implements Connection {
-  carry: (work: (other: End) => void) => void = () => undefined
-  #isClosed = false
-
-  constructor(public events?: ConnectionEvents) {}
-
-  readonly write = (bytes: Buffer): void => {
-    if (!this.#isClosed) this.carry((other) => other.receive(bytes))
-  }
-
-  readonly end = (): void => this.destroy()
-
-  readonly destroy = (): void => {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    this.carry((other) => other.close('closed by the other side'))
-    this.events?.closed('closed here')
-  }
-
-  receive(bytes: Buffer): void {
-    if (!this.#isClosed) this.events?.received(bytes)
-  }
-
-  close(detail: string): void {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    this.events?.closed(detail)
+    if (from.inTransit.push(arrive) === 1) this.network.later(transmit)
   }
 }

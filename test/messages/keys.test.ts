@@ -5,6 +5,7 @@ import { tcpConnections } from '../../src/messages/tcp.js'
 import { generateKey } from '../../src/security/key.js'
 
 const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }
+const tcp = tcpConnections()
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
 
@@ -13,11 +14,11 @@ type Keys = readonly string[] | Observable<readonly string[]>
 /** Two nodes, and all bytes that the first one writes. */
 const pair = async (keys: Keys) => {
   const written: Buffer[] = []
-  const open: { to: Parameters<Connections['connect']>[0]; connection: Connection }[] = []
+  const open: { to: Parameters<Connections['connect']>[1]; connection: Connection }[] = []
   const tapped: Connections = {
-    listen: tcpConnections.listen,
-    connect: (to, events) => {
-      const connection = tcpConnections.connect(to, events)
+    listen: tcp.listen,
+    connect: (peer, to, events) => {
+      const connection = tcp.connect(peer, to, events)
       open.push({ to, connection })
       const write = (bytes: Buffer): void => {
         written.push(bytes)
@@ -92,10 +93,7 @@ test('recorded and changed messages have no effect', async () => {
     new Promise((resolve) => {
       const answers: Buffer[] = []
       const events = { received: (answer: Buffer) => answers.push(answer), closed: () => resolve(String(answers[0])) }
-      const connection = tcpConnections.connect(open[0]!.to, {
-        ...events,
-        received: (answer) => void answers.push(answer),
-      })
+      const connection = tcp.connect('b', open[0]!.to, events)
       for (const part of bytes) connection.write(part)
     })
   expect(await replay(record)).toContain('there is a later connection')
@@ -103,5 +101,6 @@ test('recorded and changed messages have no effect', async () => {
   changed[0]![30]! ^= 1
   expect(await replay(changed)).toContain('changed or recorded')
   expect(await replay([Buffer.from([0, 0, 0, 6, 0, 0, 0, 2, 1, 0x5b])])).toContain('is required')
+  expect(await replay([Buffer.from([0, 1, 0, 0])])).toContain('too many') // before a hello
   expect(values).toEqual([1])
 })

@@ -121,44 +121,22 @@ describe('requests', () => {
     await asked
     await members[1]!.gossip.stop()
     expect(await failure).toMatchObject({ code: 'GONE' })
-    expect(await lastValueFrom(a.request('nobody', 'x', 1)).catch((error: unknown) => error)).toMatchObject({
-      code: 'GONE',
-    })
   })
 })
 
-describe('lost messages', () => {
-  test('are reported: to an unknown peer, and to one that is gone', async () => {
-    const [a] = (await joinAll('a', 'b')) as [Messages]
-    const lost = firstValueFrom(a.lost$.pipe(take(2), toArray()))
-    a.send('nobody', 'chat', 1)
-    await members[1]!.gossip.stop()
-    a.send('b', 'chat', 2)
-    expect(await lost).toMatchObject([
-      { peer: 'nobody', topic: 'chat', reason: 'gone' },
-      { peer: 'b', topic: 'chat', reason: 'disconnected' },
-    ])
-  })
-
-  test('a full queue loses messages of that peer only', async () => {
-    const a = await join('a', { maxQueuedBytes: 10_000 })
-    const [, b, c] = (await joinAll('b', 'c')) as [Messages, Messages, Messages]
-    const lost: unknown[] = []
-    a.messages.lost$.subscribe(({ peer, reason }) => lost.push([peer, reason]))
-    const heard = [next(b, 'big', 2), next(c, 'big', 3)]
-    for (const peer of ['b', 'b', 'b', 'c']) a.messages.send(peer, 'big', 'x'.repeat(4000))
-    a.messages.send('c', 'big', 'y')
-    a.messages.send('c', 'big', 'z')
-    await Promise.all(heard)
-    expect(lost).toEqual([['b', 'full']])
-  })
+test('a message to a closed port is reported', async () => {
+  const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
+  const lost = firstValueFrom(a.lost$)
+  void b.close()
+  a.send('b', 'chat', 1)
+  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat' })
 })
 
 test('a value that cannot travel is a mistake of the caller', async () => {
-  const { messages } = await join('a', { maxMessageBytes: 1000 })
+  const { messages } = await join('a', { maxMessageBytes: 5000 })
   const loop: Record<string, unknown> = {}
   loop['self'] = loop
-  for (const value of [1n, loop, 'x'.repeat(1000)]) {
+  for (const value of [1n, loop, 'x'.repeat(5000)]) {
     expect(() => messages.broadcast('chat', value)).toThrow(ValueError)
   }
 })

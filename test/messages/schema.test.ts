@@ -18,8 +18,7 @@ test('a schema types the messages, and both sides check them', async () => {
   const price = { question: t.string, answer: t.number }
   const a = await createMessages(await start('a'), { schema: { chat: t.string, price } })
   const b = await createMessages(await start('b')) // without a schema it sends anything
-  // An answer needs the way back: both must know each other.
-  for (const { peers$ } of [a, b]) await firstValueFrom(peers$.pipe(filter(({ size }) => size === 1)))
+  await firstValueFrom(b.peers$.pipe(filter(({ size }) => size === 1)))
 
   // @ts-expect-error -- not a string
   expect(() => a.broadcast('chat', 1)).toThrow(ValueError)

@@ -39,6 +39,9 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
   return new NssocketTransport(completeNssocketOptions(others), tls === undefined ? undefined : new Tls(tls))
 }
 
+/** The certificates of a transport, if it has any. `grapevine-rx/messages` uses them for its own connections. */
+export const tlsOf = (transport: Transport): Tls | undefined => NssocketTransport.tlsOf(transport)
+
 class NssocketTransport implements Transport {
   readonly #options: NssocketTransportOptions
   readonly #outlets = new Outlets()
@@ -59,6 +62,10 @@ class NssocketTransport implements Transport {
     this.isProtected = tls !== undefined
     const { lookup, connectTimeoutMs } = options
     this.#names = new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: connectTimeoutMs })
+  }
+
+  static tlsOf(transport: Transport): Tls | undefined {
+    return #tls in transport ? transport.#tls : undefined
   }
 
   // Arrow functions: the port's members are plain functions, which may be handed around without their transport.

@@ -16,7 +16,7 @@ export interface TlsOwner {
 /** The credentials of a transport, and both sides of its TLS connections. */
 export class Tls {
   #client: TlsClient | undefined
-  #server: TlsServer | undefined
+  readonly #servers: TlsServer[] = []
   #options: SecureContextOptions | undefined
   #subscription: Subscription | undefined
 
@@ -57,14 +57,15 @@ export class Tls {
     })
   }
 
-  /** Makes the server's side. To be called once, after `open`. */
+  /** Makes the server's side for one port. To be called after `open`. */
   serve(
     handshakeTimeoutMs: number,
     secured: (socket: TLSSocket) => void,
     failed: (error: Error, socket: TLSSocket) => void,
   ): TlsServer {
-    this.#server = new TlsServer(this.#options ?? {}, handshakeTimeoutMs, secured, failed)
-    return this.#server
+    const server = new TlsServer(this.#options ?? {}, handshakeTimeoutMs, secured, failed)
+    this.#servers.push(server)
+    return server
   }
 
   close(): void {
@@ -77,7 +78,7 @@ export class Tls {
     this.#options = options
     if (this.#client === undefined) this.#client = new TlsClient(options)
     else this.#client.renew(options)
-    this.#server?.renew(options)
+    for (const server of this.#servers) server.renew(options)
     return isRenewal
   }
 }

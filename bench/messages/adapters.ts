@@ -1,0 +1,82 @@
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
+import { createGossip } from '../../src/index.js'
+import { createMessages } from '../../src/messages/index.js'
+import { type AdapterFactory, createAdapter } from '../../src/socket.io/index.js'
+import type { Redis } from './redis.js'
+
+/** How a server finds the others. */
+export interface Plan {
+  /** The port of the first server; `undefined` for the first itself. */
+  readonly seed: number | undefined
+  readonly redis: Pick<Redis, 'port' | 'packages'>
+}
+
+type Start = (plan: Plan) => Promise<{ readonly adapter: AdapterFactory | typeof Adapter; readonly seed: number }>
+
+const ours: Start = async ({ seed }) => {
+  const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
+  return { adapter: createAdapter(gossip, await createMessages(gossip)), seed: gossip.address.port }
+}
+
+const redis: Start = async ({ redis: { port, packages } }) => {
+  const load = createRequire(`${packages}/`)
+  const { createClient } = load('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
+  const theirs = load('@socket.io/redis-adapter') as { createAdapter: (...clients: unknown[]) => AdapterFactory }
+  const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
+  return { adapter: theirs.createAdapter(await client(), await client()), seed: port }
+}
+
+/** The floor: the first server writes lines of JSON to a socket. It has no rooms, binary data, limits, confirmations or membership. */
+const bare: Start = async ({ seed }) => {
+  const sockets: Socket[] = []
+  const server = createServer({ noDelay: true }, (socket) => sockets.push(socket.on('error', () => undefined)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const write = (events: readonly unknown[]): void => {
+    if (events.length === 0) return
+    const line = `${JSON.stringify(events)}\n`
+    for (const socket of sockets) socket.write(line)
+  }
+
+  class BareAdapter extends Adapter {
+    #batch: unknown[] | undefined
+
+    override init(): void {
+      if (seed === undefined) return
+      const options = { rooms: new Set(['room']) }
+      let rest = ''
+      const socket = connect(seed, '127.0.0.1').setEncoding('utf8')
+      socket.on('data', (text: string) => {
+        const lines = (rest + text).split('\n')
+        rest = lines.pop()!
+        for (const line of lines) {
+          for (const data of JSON.parse(line) as unknown[]) super.broadcast({ type: 2, data }, options)
+        }
+      })
+    }
+
+    override serverCount(): Promise<number> {
+      return Promise.resolve(1 + sockets.length)
+    }
+
+    override broadcast(packet: { data: unknown }, options: BroadcastOptions): void {
+      if (this.#batch === undefined) {
+        write([packet.data])
+        this.#batch = []
+        setImmediate(() => {
+          write(this.#batch!)
+          this.#batch = undefined
+        })
+      } else this.#batch.push(packet.data)
+      super.broadcast(packet, options)
+    }
+  }
+  return { adapter: BareAdapter, seed: (server.address() as AddressInfo).port }
+}
+
+/** What is compared. */
+export const adapters = { ours, redis, bare }
+
+export type System = keyof typeof adapters

@@ -1,0 +1,20 @@
+import type { SchedulerLike } from 'rxjs'
+import type { Gossip } from '../index.js'
+import type { Admit } from '../options/admit.js'
+import type { Keyring } from '../security/keyring.js'
+import type { Connections } from './connections.js'
+import type { Directory } from './directory.js'
+
+/** What all parts of one node's messages share. */
+export interface Context {
+  readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect'>
+  /** Identifies this process among all that have had its name. */
+  readonly run: string
+  readonly directory: Directory
+  readonly maxMessageBytes: number
+  readonly maxQueuedBytes: number
+  readonly keyring: Keyring | undefined
+  readonly admit: Admit | undefined
+  readonly connections: Connections
+  readonly scheduler: SchedulerLike
+}

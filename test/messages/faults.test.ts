@@ -1,0 +1,193 @@
+import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
+import { isEmpty, map, of, throwError, timer } from 'rxjs'
+import { attach, outcomeOf, startThree } from './simulated.js'
+
+describe('a node that has just started', () => {
+  test.each(['start', 'restart'] as const)('gets replies before gossip has spread its port: %s', async (how) => {
+    const { cluster, a } = await startThree()
+    a.answer('ping', () => of('pong'))
+    a.of$('hello').subscribe(({ peer }) => a.send(peer, 'x', 'welcome'))
+    const host = how === 'start' ? 'd' : 'c'
+    const gossip = cluster[how](host)
+    cluster.runUntil(() => gossip.value(a.name, 'grapevine-rx/messages') !== undefined, 5000, 1)
+    jest.spyOn(gossip, 'set').mockReturnValue() // the port stays unpublished
+    const newcomer = await attach(cluster, host)
+    const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
+    newcomer.send(a.name, 'hello', null)
+    cluster.advanceBy(20)
+    expect([outcome, newcomer.received]).toEqual([['pong'], ['welcome']])
+  })
+
+  test('can be asked as soon as it owns keys', async () => {
+    const { cluster, a } = await startThree()
+    const { name } = cluster.start('d')
+    cluster.advanceBy(2000)
+    const outcome = outcomeOf(a.request(name, 'ping', null))
+    cluster.advanceBy(100)
+    const d = await attach(cluster, 'd')
+    d.answer('ping', () => of('pong'))
+    cluster.advanceBy(1000)
+    expect(outcome).toEqual(['pong'])
+  })
+
+  test('does not get the answers for the process before it', async () => {
+    const { cluster, a, c } = await startThree()
+    a.answer('echo', (value) => timer(5000, cluster.scheduler).pipe(map(() => value)))
+    outcomeOf(c.request(a.name, 'echo', 'old'))
+    cluster.advanceBy(100)
+    cluster.restart('c')
+    const restarted = await attach(cluster, 'c')
+    cluster.advanceBy(3000)
+    const outcome = outcomeOf(restarted.request(a.name, 'echo', 'new'))
+    cluster.advanceBy(6000)
+    expect(outcome).toEqual(['new'])
+  })
+})
+
+describe('partitions', () => {
+  test('a short one delays messages and loses none', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.network.partition(['b'])
+    a.broadcast('x', 1)
+    cluster.advanceBy(1000)
+    cluster.network.heal()
+    a.broadcast('x', 2)
+    cluster.advanceBy(20_000)
+    expect([b.received, a.lost]).toEqual([[1, 2], []])
+  })
+
+  test('the queue of a failed peer is dropped, so nothing stale arrives', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.network.partition(['b'])
+    a.broadcast('x', 'stale')
+    cluster.runUntil(() => a.lost.length > 0, 60_000)
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    a.broadcast('x', 'fresh')
+    cluster.advanceBy(1000)
+    expect(b.received).toEqual(['fresh'])
+    expect(a.lost).toMatchObject([{ peer: b.name, reason: 'gone' }])
+  })
+
+  test('a cut link is reported, although other nodes keep the peer alive', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.network.cut('a', 'b')
+    a.broadcast('x', 'stale')
+    cluster.advanceBy(12_000)
+    expect(a.lost).toMatchObject([{ peer: b.name, reason: 'disconnected' }])
+    cluster.network.heal()
+    cluster.advanceBy(1000)
+    expect(b.received).toEqual([])
+  })
+})
+
+test('a peer that hangs loses what exceeds its queue, and other peers lose nothing', async () => {
+  const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 10_000 })
+  cluster.pause('b')
+  for (let i = 0; i < 20; i++) {
+    a.broadcast('x', 'x'.repeat(2000))
+    cluster.advanceBy(60)
+  }
+  cluster.resume('b')
+  cluster.advanceBy(1000)
+  expect([b.received.length, c.received.length]).toEqual([5, 20])
+  expect(a.lost).toMatchObject(Array(15).fill({ peer: b.name, reason: 'full' }))
+})
+
+test('a live peer that takes no messages is gone', async () => {
+  const { cluster, a } = await startThree()
+  const { name } = cluster.start('d')
+  cluster.advanceBy(2000)
+  a.broadcast('x', 1)
+  const outcome = outcomeOf(a.request(name, 'ping', null))
+  cluster.advanceBy(4000)
+  expect([outcome, a.lost]).toMatchObject([['GONE'], [{ topic: 'ping', reason: 'gone' }]])
+})
+
+test('a peer that publishes an invalid port is ignored', async () => {
+  const { cluster, a, b, c } = await startThree()
+  cluster.start('d').set('grapevine-rx/messages', { port: 100_000, run: 'run' })
+  cluster.advanceBy(3000)
+  expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
+})
+
+describe('the end', () => {
+  test('a node that leaves delivers its last messages', async () => {
+    const { cluster, a, b } = await startThree()
+    for (const value of [1, 2]) a.broadcast('x', value)
+    cluster.leave('a')
+    cluster.advanceBy(1000)
+    expect([b.received, a.lost]).toEqual([[1, 2], []])
+  })
+
+  test('a node that crashes receives nothing more', async () => {
+    const { cluster, a, b } = await startThree()
+    b.broadcast('x', 'not confirmed yet')
+    cluster.crash('b')
+    a.send(b.name, 'x', 1)
+    cluster.advanceBy(100)
+    expect([b.received, a.lost]).toMatchObject([[], [{ reason: 'disconnected' }]])
+  })
+
+  test('close confirms what has arrived, and the peers stop sending', async () => {
+    const { cluster, a, b, c } = await startThree()
+    a.broadcast('x', 1)
+    cluster.advanceBy(10)
+    await b.close()
+    cluster.advanceBy(3000)
+    a.broadcast('x', 2)
+    cluster.advanceBy(1000)
+    expect([b.received, a.lost, outcomeOf(a.peers$)]).toEqual([[1], [], [new Set([c.name])]])
+  })
+
+  test('after close, streams are complete, requests fail, and new messages can be created', async () => {
+    const { cluster, a, b } = await startThree()
+    await expect(attach(cluster, 'a')).rejects.toThrow(LifecycleError)
+    await a.close()
+    const outcomes = [a.of$('new').pipe(isEmpty()), a.request(b.name, 'x', 1), a.request(a.name, 'x', 1)].map(outcomeOf)
+    const again = await attach(cluster, 'a')
+    again.broadcast('x', 1)
+    cluster.advanceBy(100)
+    expect([...outcomes, b.received]).toEqual([[true], ['GONE'], ['GONE'], [1]])
+  })
+})
+
+describe('unusual input', () => {
+  test('a timeout may be a fraction, and must fit a timer', async () => {
+    const { cluster, a, b } = await startThree()
+    b.answer('ping', () => of('pong'))
+    const outcome = outcomeOf(a.request(b.name, 'ping', null, { timeoutMs: 1000 / 3 }))
+    cluster.advanceBy(100)
+    expect(outcome).toEqual(['pong'])
+    for (const timeoutMs of [-1, NaN, Infinity]) {
+      expect(() => a.request(b.name, 'ping', null, { timeoutMs })).toThrow(ValueError)
+    }
+  })
+
+  test('an answer or an error that is too long refuses the request', async () => {
+    const { cluster, a, b } = await startThree({ maxMessageBytes: 4096 })
+    const long = 'x'.repeat(100_000)
+    b.answer('answer', () => of(long))
+    b.answer('error', () => throwError(() => new Error(long)))
+    const outcomes = ['answer', 'error'].map((topic) => outcomeOf(a.request(b.name, topic, null)))
+    cluster.advanceBy(100)
+    expect(outcomes).toEqual([['REFUSED'], ['REFUSED']])
+  })
+
+  test('a buffer may be changed after it was sent', async () => {
+    const { cluster, a, b } = await startThree()
+    const buffer = Buffer.alloc(1)
+    for (const byte of [1, 2, 3]) a.broadcast('x', ['é', buffer.fill(byte)])
+    cluster.advanceBy(100)
+    expect(b.received).toEqual([1, 2, 3].map((byte) => ['é', Buffer.of(byte)]))
+  })
+
+  test('a topic that is no string, and invalid options, are mistakes of the caller', async () => {
+    const { cluster, a } = await startThree()
+    expect(() => a.broadcast(7 as never, 1)).toThrow(ValueError)
+    cluster.start('d')
+    for (const options of [{ maxQueuedBytes: NaN }, { maxMessageBytes: 0 }, { port: 'any' }, { prot: 1 } as never]) {
+      await expect(attach(cluster, 'd', options)).rejects.toThrow(ConfigError)
+    }
+  })
+})

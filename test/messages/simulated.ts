@@ -1,0 +1,38 @@
+import { createMessages, type LostMessage, type MessagesOptions } from 'grapevine-rx/messages'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import type { Observable } from 'rxjs'
+
+/** Adds messages to a simulated node. Records what it receives about the topic `x`, and what it loses. */
+export const attach = async (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
+  const gossip = cluster.gossip(host)
+  const messages = await createMessages(gossip, options, cluster.messaging(host))
+  const received: unknown[] = []
+  const lost: LostMessage[] = []
+  messages.of$('x').subscribe(({ value }) => received.push(value))
+  messages.lost$.subscribe((message) => lost.push(message))
+  return { ...messages, name: gossip.name, received, lost }
+}
+
+export type Member = Awaited<ReturnType<typeof attach>>
+
+/** Three nodes with open connections between all of them. */
+export const startThree = async (options: MessagesOptions = {}) => {
+  const cluster = new SimulatedCluster({ seed: 7 })
+  cluster.startMany(['a', 'b', 'c'])
+  const start = (host: string): Promise<Member> => attach(cluster, host, options)
+  const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
+  cluster.advanceBy(5000)
+  for (const member of [a, b, c]) member.broadcast('connect', null)
+  cluster.advanceBy(1000)
+  return { cluster, a, b, c }
+}
+
+/** Collects the values of a stream, and the code of its error. */
+export const outcomeOf = (stream$: Observable<unknown>): unknown[] => {
+  const outcome: unknown[] = []
+  stream$.subscribe({
+    next: (value) => outcome.push(value),
+    error: (error: unknown) => outcome.push((error as { code: string }).code),
+  })
+  return outcome
+}
