@@ -8,7 +8,7 @@ import { ConfigError } from '../lib/errors.js'
 import type { Transport } from '../transport/port.js'
 import { jsonSizes } from '../wire/sizes.js'
 
-/** A digest must hold this node's own row, half of a message the same, and half one entry: else neither would ever be sent. */
+/** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {
   const { cluster, maxMessageBytes, maxDigestBytes } = settings
   const name = given ?? formatAddress(address)
@@ -30,22 +30,19 @@ export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }:
   )
 }
 
-/** The seeds at other addresses than that of this node. */
+/** The seeds without this node's own address. */
 export const otherSeeds = ({ seeds }: Config, address: Address): readonly Address[] =>
   seeds.filter((seed) => !isSameAddress(seed, address))
 
-/**
- * What is to be said of seeds that are but this node. All nodes may have the same list, so that is no fault: it is the one that others
- * find. By itself it would wait for ever, though.
- */
+/** The diagnostic for a node that is its own only seed. This is valid, because all nodes may share one list of seeds. */
 export const selfAsOnlySeed = (config: Config, address: Address): Diagnostic | undefined => {
   if (config.seeds.length === 0 || otherSeeds(config, address).length > 0) return undefined
   const own = formatAddress(address)
-  const message = `the only seed, ${own}, is this node itself: it waits for others to come; if it should look for them, name another seed`
+  const message = `the only seed, ${own}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
   return { kind: 'self-as-seed', message, address: own }
 }
 
-/** What to report of a node whose messages anybody on the network can read and forge, unless its options say that this is fine. */
+/** The diagnostic for a node that listens on a network without encryption. `keys: ['plain']` turns it off. */
 export const unencrypted = ({ keys }: Config, address: Address, { isProtected }: Transport): Diagnostic | undefined => {
   if (keys !== undefined || isProtected === true || isLoopback(address.host)) return undefined
   const message =
@@ -55,8 +52,9 @@ export const unencrypted = ({ keys }: Config, address: Address, { isProtected }:
 }
 
 /**
- * Whoever is met on a network is told where this node is; were that a loopback address, they would dial themselves, and two such
- * nodes of one port would go by one name. What the DNS name of a seed stands for is not known yet.
+ * Throws if a node with a remote seed advertises a loopback address. Its peers would dial themselves.
+ *
+ * Only seeds with an IP address are checked, because DNS names are not resolved yet.
  */
 export const refuseLoopbackOnNetwork = ({ seeds, settings }: Config, address: Address): void => {
   if (settings.isObserver) return // nobody dials it

@@ -7,17 +7,16 @@ import { SealingCodec } from '../security/sealing-codec.js'
 import type { WireBounds } from '../wire/bounds.js'
 import { jsonCodec } from '../wire/codec.js'
 
-/** A UTF-16 unit takes at most so many bytes of UTF-8. */
+/** The maximum size of a UTF-16 code unit in UTF-8. */
 const bytesPerUnit = 3
 
 /** The codecs that were made last. They hold no state, so nodes with the same bounds can share them. */
 let latest: { readonly key: string; readonly json: TextCodec; readonly plain: Codec } | undefined
 
 /**
- * The wire format within the bounds that a node is configured for; encrypted if the node has keys.
+ * The wire format with the limits of a node; encrypted if the node has keys.
  *
- * Nodes of one process that have the same bounds share the codec of the JSON text: it is some 17 KB of closures, and what one
- * node has warmed up is warm for the next.
+ * Nodes with equal limits share the JSON codec. This saves 17 KB for each node of a simulation.
  *
  * @param wallMs Reads the wall clock.
  */

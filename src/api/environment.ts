@@ -12,24 +12,24 @@ import { processScheduler } from './process-scheduler.js'
 import { isOption } from '../options/option-codecs.js'
 import { show } from '../lib/show.js'
 
-/** What a node takes from the world; each part can be replaced, by a virtual one in tests. */
+/** The external dependencies of a node. Tests can replace each of them. */
 export interface GossipEnvironment {
-  /** How messages travel: one for each node. Default `nssocketTransport()`. */
+  /** Sends and receives messages. Each node needs its own. Default `nssocketTransport()`. */
   readonly transport: Transport
-  /** Carries every timer of the node. Default: one in which the nodes of a process wake together. */
+  /** Runs all timers of the node. Default: real time, with timer coalescing. */
   readonly scheduler: SchedulerLike
   /** Reads the monotonic and the wall clock. Default `performance.now()` and `Date.now()`. */
   readonly clock: Clock
-  /** Chance, in [0, 1). Default `Math.random`. */
+  /** Returns a random number in [0, 1). Default `Math.random`. */
   readonly random: Random
-  /** Sees every step of the state machine, after it was taken and before anybody is told: for simulations and debugging. */
+  /** Is called after each step of the state machine, before its effects are carried out. For simulations and debugging. */
   readonly watch: (node: GossipNode, input: Input, effects: readonly Effect[]) => void
 }
 
 const unseen = (): void => undefined
 const systemClock: Clock = () => ({ monotonicMs: performance.now(), wallMs: Date.now() })
 
-/** The world as it is, with the given parts replaced. Throws a `ConfigError` where there is no such part, or it is none. */
+/** Adds the default for each missing part. Throws a `ConfigError` if a part is unknown or invalid. */
 export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
   const fault = environmentFault(given)
   if (fault !== undefined) throw new ConfigError(fault)
@@ -42,7 +42,7 @@ export const completeEnvironment = (given: Overrides<GossipEnvironment>): Gossip
   }
 }
 
-/** None where the part is a plain function. */
+/** The methods that each part must have. An empty list means that the part is a function. */
 const methodsOf: { readonly [K in keyof GossipEnvironment]: readonly (keyof GossipEnvironment[K] & string)[] } = {
   transport: ['listen', 'send', 'close'],
   scheduler: ['schedule', 'now'],
@@ -51,23 +51,23 @@ const methodsOf: { readonly [K in keyof GossipEnvironment]: readonly (keyof Goss
   watch: [],
 }
 
-/** What is to be said of options, or what was given in their place, with a part of the environment among them. */
+/** The error message for options that contain a part of the environment. */
 export const misplacedPart = (options: unknown): string | undefined => {
   const given = Object.entries(Object(options) as object).filter(([, value]) => value !== undefined)
   const part = given.map(([option]) => option).find((option) => Object.hasOwn(methodsOf, option))
   if (part === undefined) return undefined
-  return `"${part}" is no option but a part of the environment: createGossip(options, { ${part} })`
+  return `"${part}" belongs in the environment, not in the options: createGossip(options, { ${part} })`
 }
 
-/** What is wrong with the parts of an environment that are given. */
+/** The error message for an invalid environment. */
 const environmentFault = (given: unknown): string | undefined => {
   if (typeof given !== 'object' || given === null) return `an environment must be an object, not ${show(given)}`
   for (const [part, replacement] of Object.entries(given)) {
     if (replacement === undefined) continue
-    // a transport in place of an environment that has one, for instance: without a word another would be used
+    // catches `createGossip(options, transport)`, which would silently use the default transport
     if (!Object.hasOwn(methodsOf, part)) {
       if (isOption(part))
-        return `"${part}" is no part of the environment but an option: createGossip({ ${part} }, environment)`
+        return `"${part}" belongs in the options, not in the environment: createGossip({ ${part} }, environment)`
       return `there is no part "${part}" of the environment (it has ${Object.keys(methodsOf).join(', ')})`
     }
     const wanted = wantedInstead(replacement, methodsOf[part as keyof GossipEnvironment])
@@ -79,5 +79,5 @@ const environmentFault = (given: unknown): string | undefined => {
 const wantedInstead = (given: unknown, methods: readonly string[]): string | undefined => {
   if (methods.length === 0) return typeof given === 'function' ? undefined : 'a function'
   const has = (method: string): boolean => typeof (given as Record<string, unknown>)[method] === 'function'
-  return given !== null && methods.every(has) ? undefined : `one with the methods ${methods.join(', ')}`
+  return given !== null && methods.every(has) ? undefined : `an object with the methods ${methods.join(', ')}`
 }

@@ -27,7 +27,7 @@ import type { Expiry, Gossip, NodeStatus, Peer, PhiSample, Update, Writable } fr
 /** Before the start. */
 const noPressure: Pressure = { limitPerSecond: initialWritesPerSecond, wantedPerSecond: 0, waitingKeys: 0 }
 
-/** The node behind `createGossip`, with the seams that virtual time needs. */
+/** The object that `createGossip` returns. `Gossip` documents its members. */
 export class GossipInstance<V extends object> implements Gossip<V> {
   readonly status$: Observable<NodeStatus>
   readonly updates$: Observable<Update<V>>

@@ -19,7 +19,7 @@ export class KeySource {
 
   constructor(
     private readonly keys: () => Observable<unknown>,
-    /** Receives each list that is in use from now on. */
+    /** Is called when a new list takes effect. */
     private readonly changed: () => void,
     private readonly report: (diagnostic: Diagnostic) => void,
   ) {}
@@ -58,7 +58,7 @@ export class KeySource {
     return this.#opening
   }
 
-  /** Follows the lists no longer. If the first one has not arrived, `open` rejects with the cause. */
+  /** Unsubscribes. If the first list has not arrived, `open` rejects with the cause. */
   close(cause: Error): void {
     this.#subscription.unsubscribe()
     this.#abandon(cause)

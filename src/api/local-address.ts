@@ -14,7 +14,7 @@ export const advertisedAddress = ({ advertise }: Config, bound: Address): Addres
 export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
   advertise === undefined && isWildcard(bound.host)
 
-/** How often a node that found its address by itself looks whether the machine still has it. */
+/** How often a node checks that the machine still has the discovered address. */
 const checkIntervalMs = 5000
 
 /** Emits the new address each time the machine moves: it got another DHCP lease, or is in another network. */
@@ -40,7 +40,7 @@ const reachedHost = (bound: Address): string => {
   const found = external.length === 0 ? 'none' : external.join(', ')
   throw new ConfigError(
     `bound to every interface (${bound.host}), and this machine's external addresses are: ${found}; ` +
-      'say which others shall use with the option "advertise"',
+      'choose one with the option "advertise"',
   )
 }
 

@@ -6,7 +6,7 @@ import type { Running } from './running.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
 
-/** What this node publishes, as the application writes and reads it: before the start, while a write has its turn, and after. */
+/** Writes and reads this node's values. A read returns the latest write, even if the core has not handled that write yet. */
 export class OwnValues<V extends object> {
   /** Values set before `start`, in the order of writing. `expiresAt` is in Unix ms. */
   readonly #beforeStart = new Map<string, { readonly value: Json; readonly expiresAt: number }>()
@@ -18,7 +18,7 @@ export class OwnValues<V extends object> {
     private readonly clock: Clock,
   ) {}
 
-  /** The node runs: what was written before is written now. Whoever is told of it may already write, and read, what is not yet. */
+  /** Publishes the values that were set before the start. Subscribers may read and write during this loop. */
   start(running: Running, now: Instant): void {
     this.#running = running
     for (const [key, { value, expiresAt }] of this.#beforeStart) {
@@ -51,7 +51,7 @@ export class OwnValues<V extends object> {
     return json === undefined ? undefined : (this.values.valueOf('this node', key, json) as V[K] | undefined)
   }
 
-  /** Whether there is no room for the key; those that have yet to have their turn take room too. */
+  /** Whether the key would exceed `maxKeysPerPeer`. Queued writes count, too. */
   #exceedsMaxKeys(key: string): boolean {
     const running = this.#running
     const waiting = this.#beforeStart.size

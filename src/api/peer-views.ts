@@ -8,13 +8,13 @@ import type { PeerState } from '../core/state/peer-state.js'
 import { isReserved, type TypedValues } from './typed-values.js'
 import type { Peer } from './types.js'
 
-/** A value that is shown, and as what it travelled. */
+/** A decoded value and the JSON that it came from. */
 export interface Decoded<T> {
   readonly value: T
   readonly json: Json
 }
 
-/** What the application sees of the cluster: the peers that it has been told of, with the values that fit its schema. */
+/** The application's view of the cluster: the peers that `membership$` has announced, and their values that fit the schema. */
 export class PeerViews<V extends object> {
   readonly #lastFailures = new Map<PeerName, Failure>()
 
@@ -53,7 +53,7 @@ export class PeerViews<V extends object> {
     return lastFailure === undefined ? peer : { ...peer, lastFailure }
   }
 
-  /** The names of the live ones. */
+  /** The names of the live peers. */
   *liveNames(): Generator<PeerName> {
     for (const { name, announced } of this.node()?.peers.live ?? []) if (announced) yield name
   }
@@ -78,7 +78,7 @@ export class PeerViews<V extends object> {
     return values
   }
 
-  /** Who has what under a key, live peers only. */
+  /** The value of each live peer that has this key. */
   byPeer<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Decoded<V[K]>> {
     const byPeer = new Map<PeerName, Decoded<V[K]>>()
     for (const replica of this.node()?.peers.live ?? []) {
@@ -95,7 +95,7 @@ export class PeerViews<V extends object> {
     return value === undefined ? undefined : { value, json }
   }
 
-  /** This node, or a peer that the application has been told of. */
+  /** The state of this node, or of an announced peer. */
   #stateOf(member: PeerName): PeerState | undefined {
     const node = this.node()
     if (member === node?.own.name) return node.own
@@ -104,10 +104,7 @@ export class PeerViews<V extends object> {
   }
 }
 
-/**
- * Whether two answers to "who has what" are the same, judged by what has travelled: of what an application's codec makes of it
- * nobody here can say whether it is equal to another.
- */
+/** Compares two results of `byPeer` by their JSON, because decoded values may have any type. */
 export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyMap<PeerName, Decoded<T>>): boolean => {
   if (a.size !== b.size) return false
   for (const [peer, { json }] of a) {
@@ -117,6 +114,6 @@ export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyM
   return true
 }
 
-/** The values alone. */
+/** Drops the JSON. */
 export const valuesOf = <T>(byPeer: ReadonlyMap<PeerName, Decoded<T>>): ReadonlyMap<PeerName, T> =>
   new Map([...byPeer].map(([peer, { value }]) => [peer, value]))

@@ -5,8 +5,9 @@ import type { TransportProblem } from '../transport/port.js'
 type ProblemInput = Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>
 
 /**
- * What a transport's problem is to the node. What was dropped is only reported: with what to do about it, and by the host where
- * somebody else dialled, who does so from another port each time.
+ * Converts a problem of the transport to an input of the node.
+ *
+ * Reports about inbound connections are throttled by host, because each connection has a different source port.
  */
 export const problemInput = ({ kind, address, outbound, detail }: TransportProblem): ProblemInput => {
   switch (kind) {
@@ -28,10 +29,10 @@ export const problemInput = ({ kind, address, outbound, detail }: TransportProbl
 
 const advice: Readonly<Record<Exclude<TransportProblem['kind'], 'unreachable' | 'disconnected' | 'not-sent'>, string>> =
   {
-    'slow-reader': 'that process, or the way to it, is too slow',
+    'slow-reader': 'that process or its network link is too slow',
     oversized: 'give all nodes the same "maxMessageBytes", no more than the transport carries',
-    stalled: 'look at the network, and at who connects to this port',
+    stalled: 'check the network, and which programs connect to this port',
     'too-many-connections': 'raise the limit of the transport, or find out who connects to this port',
     credentials: 'correct what the option "tls" emits',
-    'socket-error': 'look at the network',
+    'socket-error': 'check the network',
   }

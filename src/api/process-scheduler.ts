@@ -3,17 +3,13 @@ import { toSlot } from '../lib/timer-slots.js'
 
 type Work<T> = (this: SchedulerAction<T>, state?: T) => void
 
-/**
- * Real time, as a scheduler under which the nodes of one process wake together: long delays end in common slots.
- *
- * `now` is the monotonic clock, in milliseconds.
- */
+/** A real-time scheduler that coalesces timers: see `toSlot`. `now` returns the monotonic clock in milliseconds. */
 export const processScheduler: SchedulerLike = {
   now: () => performance.now(),
   schedule: <T>(work: Work<T>, delay = 0, state?: T) => new TimedAction(work).schedule(state, delay),
 }
 
-/** One piece of work, and its timer. It may be scheduled anew, while it runs or before: the latest counts. */
+/** Scheduled work and its timer. Scheduling it again replaces the timer. */
 class TimedAction<T> extends Subscription implements SchedulerAction<T> {
   #timer: NodeJS.Timeout | undefined
 
@@ -40,5 +36,4 @@ class TimedAction<T> extends Subscription implements SchedulerAction<T> {
   }
 }
 
-/** One for all timers. */
 const run = (action: TimedAction<unknown>, state: unknown): void => action.run(state)

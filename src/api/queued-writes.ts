@@ -1,13 +1,13 @@
 import type { Json } from '../core/lib/json.js'
 
-/** A write that was asked for and is not yet in the node's map; `value` is undefined for a deletion. */
+/** A write that the core has not handled yet. `value` is `undefined` for a deletion. */
 export interface QueuedWrite {
   readonly value: Json | undefined
-  /** Whether it, or one before it in the queue, sets the key. What is set and then deleted leaves a tombstone, which counts. */
+  /** Whether any queued write sets this key. The key then counts towards the limit even after a deletion, as a tombstone. */
   readonly sets: boolean
 }
 
-/** Writes made while a step is being told: they wait for their turn, and until then are read from here. */
+/** Writes that subscribers make while effects are being emitted. They wait in `inOrder`, and `get` reads them from here. */
 export class QueuedWrites {
   readonly #latest = new Map<string, QueuedWrite>()
   #waiting = 0
@@ -22,18 +22,18 @@ export class QueuedWrites {
     return this.#latest.get(key)
   }
 
-  /** One has had its turn. */
+  /** Records that the core has handled one write. */
   taken(): void {
     this.#waiting -= 1
     if (this.#waiting === 0) this.#latest.clear()
   }
 
-  /** No fewer than the keys they add to those that the node has, and known at once. */
+  /** The number of queued keys: a cheap upper bound for `newKeys`. */
   get size(): number {
     return this.#latest.size
   }
 
-  /** How many keys they add to those that the node `has`. */
+  /** How many keys the queued writes will add to the node. */
   newKeys(has: (key: string) => boolean): number {
     let keys = 0
     for (const [key, { sets }] of this.#latest) if (sets && !has(key)) keys += 1

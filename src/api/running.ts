@@ -17,7 +17,7 @@ import type { GossipEnvironment } from './environment.js'
 import { problemInput } from './problem-input.js'
 import { QueuedWrites } from './queued-writes.js'
 
-/** A node that runs: the protocol over a transport that is bound. */
+/** Creates the state machine, and connects it to a bound transport, to timers and to the application. */
 export class Running implements Stepper {
   readonly node: GossipNode
   readonly queued = new QueuedWrites()
@@ -42,7 +42,7 @@ export class Running implements Stepper {
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
   }
 
-  /** What follows from everything that happens to the node, until `stop`. What it sends is sent by whoever listens. */
+  /** The effects of the node until `stop`. The subscriber must pass each one to `perform`. */
   effects$(): Observable<Effect> {
     const { config, environment } = this
     const { transport, scheduler, clock, random } = environment
@@ -81,7 +81,7 @@ export class Running implements Stepper {
     this.#asides.next({ kind: 'reported', diagnostic })
   }
 
-  /** Asks for phi of each live peer now, which comes with the effects: in its turn, as all else that is told. */
+  /** Requests a `phi` effect with the current phi of each live peer. */
   sample(): void {
     this.#asides.next({ kind: 'sample' })
   }
@@ -96,18 +96,18 @@ export class Running implements Stepper {
     this.#asides.next({ kind: 'suspected', peer })
   }
 
-  /** Carries out what the node wants sent. */
+  /** Sends the message of a `send` or `reply` effect. */
   perform(effect: Effect): void {
     if (effect.kind === 'send') this.environment.transport.send(effect.to, effect.message, effect.route)
     else if (effect.kind === 'reply') effect.channel.reply(effect.message)
   }
 
-  /** Ends the effects, in turn: after what was asked for before, and after everybody has been told. */
+  /** Completes the effects after all earlier inputs have been handled. */
   stop(): void {
     this.#stop.next()
   }
 
-  /** Takes a step of the node, seen by whoever watches. */
+  /** Takes one step of the node, and shows it to `environment.watch`. */
   step(input: Input, now: Instant): readonly Effect[] {
     const { node, environment, queued } = this
     const effects = node.step(input, now)

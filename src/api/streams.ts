@@ -24,7 +24,7 @@ export class Streams<V extends object> {
   readonly failures$ = this.#membership.pipe(filter((event): event is Failure => event.kind === 'failed'))
   /** Emits after each change of the peer table. */
   readonly peerChanges$ = this.#peerChanges.asObservable()
-  /** Emits when this node has an address, and another one. */
+  /** Emits when this node gets its address, and when the address changes. */
   readonly selfChanges$ = this.#selfChanges.asObservable()
   readonly diagnostics$ = this.#diagnostics.asObservable()
   readonly rounds$ = this.#rounds.asObservable()
@@ -34,7 +34,7 @@ export class Streams<V extends object> {
 
   constructor(private readonly values: TypedValues<V>) {}
 
-  /** Emits what an effect means for the application. Effects that send messages mean nothing to it. */
+  /** Emits an effect on the matching stream, if there is one. */
   emit(effect: Effect): void {
     switch (effect.kind) {
       case 'update': {

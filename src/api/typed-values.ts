@@ -12,7 +12,7 @@ import { type ValueCodec, valueCodecOf } from '../lib/value-codec.js'
 /** A value of a peer that fits the schema, or the diagnostic to report instead. */
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }
 
-/** What a core update means for the application. */
+/** The update and the diagnostic that result from an update of the core. */
 export interface TypedUpdate<V extends object> {
   readonly update?: Update<V>
   readonly refused?: Diagnostic
@@ -76,34 +76,34 @@ export class TypedValues<V extends object> {
     if (this.#codecs === undefined || isReserved(key)) return { value: json }
     const codec = this.#codecs.get(key)
     if (codec === undefined) {
-      const message = `${peer} publishes ${show(key)}, which is not in this node's schema: not shown; add it, or expect it while versions of the program differ`
+      const message = `${peer} publishes ${show(key)}, which is not in this node's schema: the value is hidden; add the key, or ignore this during a rolling update`
       return { refused: { kind: 'unknown-key', message, peer, key } }
     }
     try {
       return { value: codec.decode(json) }
     } catch (cause) {
       const why = cause instanceof Error ? cause.message : show(cause)
-      const message = `${peer} publishes under ${show(key)} a value that does not fit the schema (${why}): not shown; bring the schemas together`
+      const message = `${peer} publishes under ${show(key)} a value that does not fit the schema (${why}): the value is hidden; use compatible schemas on all nodes`
       return { refused: { kind: 'value-refused', message, peer, key } }
     }
   }
 
-  /** The value alone, or nothing. */
+  /** Like `read`, but returns `undefined` for an invalid value. */
   valueOf(peer: PeerName, key: string, json: Json): unknown {
     const reading = this.read(peer, key, json)
     return 'value' in reading ? reading.value : undefined
   }
 
-  /** What the application is to be told of a core update, and what is to be reported. */
+  /** Applies the schema to an update of the core. */
   update(core: CoreUpdate): TypedUpdate<V> {
     const { peer, key, kind, value, previous: before } = core
     const previous = before === undefined ? undefined : this.valueOf(peer, key, before)
     const gone = { ...core, value: undefined, previous, expiresAt: undefined }
-    // a value that was never shown does not go either
+    // the application never saw an invalid value, so it does not see its removal
     if (kind !== 'set') return previous === undefined ? {} : { update: gone as unknown as Update<V> }
     const reading = this.read(peer, key, value as Json)
     if ('value' in reading) return { update: { ...core, value: reading.value, previous } as unknown as Update<V> }
-    // what was shown is no longer true, and what took its place cannot be shown
+    // an invalid value that replaces a valid one appears as a deletion
     const { refused } = reading
     return previous === undefined
       ? { refused }
@@ -123,12 +123,7 @@ export class TypedValues<V extends object> {
 const copy = (json: Json): Json =>
   typeof json === 'object' && json !== null ? (JSON.parse(JSON.stringify(json)) as Json) : json
 
-/**
- * The same value, which nobody can change any more, in depth.
- *
- * Frozen means frozen in depth: the parts come first, and what comes from JSON.parse is not frozen before. A value is therefore
- * gone through once, however often it is read; a primitive costs nothing.
- */
+/** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
 const deepFreeze = <T extends Json>(json: T): T => {
   if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
   for (const part of Object.values<Json>(json)) deepFreeze(part)

@@ -38,7 +38,7 @@ export interface Failure extends PeerEvent {
     readonly unanswered: number
     /** Attempts of this node to connect to the peer that were refused or timed out. */
     readonly refused: number
-    /** Other nodes that held the peer as failed already. */
+    /** Other nodes that had already declared the peer failed. */
     readonly witnesses: number
     /** Nodes that reported the suspicion, this one included: at most six. */
     readonly accusers: number
@@ -52,7 +52,7 @@ export type MembershipEvent =
 /** A problem that a node reports. It never ends a stream. */
 export interface Diagnostic {
   readonly kind:
-    | 'refused-message' // something arrived that is no valid message
+    | 'refused-message' // data arrived that is not a valid message
     | 'wrong-cluster' // a node of another cluster sent a message
     | 'refused-by-peer' // another node refused a message of this one: it has another cluster, protocol version or key
     | 'other-key' // a node uses a key that this one does not accept, or none
@@ -63,7 +63,7 @@ export interface Diagnostic {
     | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent
     | 'self-as-seed' // a seed leads to this node
     | 'address-unreachable' // no peer reaches this node at the address that it advertises
-    | 'address-changed' // this node discovered its address by itself, and it is another one now
+    | 'address-changed' // the automatically discovered address has changed
     | 'outbid' // an earlier run of this node looks newer; this run takes a later generation
     | 'name-conflict' // another process uses this name, and this one stops
     | 'far-future-generation' // a peer's clock is more than a year ahead; it is ignored

@@ -9,7 +9,7 @@ import { protocolVersion } from './messages/protocol-version.js'
 import { senderOf } from './state/peer-state.js'
 import type { Channel, Context } from './step.js'
 
-/** How many addresses are remembered as reported; when there are more, remembering starts over. */
+/** How many reported addresses are remembered. */
 const maxReported = 1024
 
 const oneVersion = 'give all nodes one version of the library'
@@ -23,9 +23,9 @@ const againstRefusal: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>,
   admission: 'check the option "admit" there',
 }
 
-const strangers = 'find out who speaks to this port'
+const strangers = 'find out which program connects to this port'
 
-/** What to do about something that is not an acceptable message. A repeated message is not reported: networks repeat some. */
+/** The advice for each kind of invalid message. Duplicates are not reported, because networks produce them. */
 const againstFault: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, string>> = {
   'not-json': strangers,
   'wrong-shape': strangers,
@@ -38,7 +38,7 @@ const againstFault: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, stri
   stale: 'if a clock is wrong, set it; this node asks the sender whether it is there',
 }
 
-/** Which diagnostic reports it, where that is not `refused-message`. */
+/** The kind of diagnostic, if it is not `refused-message`. */
 const diagnosticOf: { readonly [K in WireError['kind']]?: Diagnostic['kind'] } = {
   'other-key': 'other-key',
   'refused-key': 'refused-by-peer',
@@ -46,16 +46,17 @@ const diagnosticOf: { readonly [K in WireError['kind']]?: Diagnostic['kind'] } =
 }
 
 /**
- * Accepts the messages of this cluster and this protocol, and answers others with a refusal that says what does not match. Reports
- * each address once: a misconfigured neighbour speaks every second.
+ * Accepts the messages of this cluster and protocol version. Answers all others with a refusal that names the mismatch.
+ *
+ * Reports each address only once, because a misconfigured node sends every second.
  */
 export class Gate {
   readonly #reported = new Set<string>()
-  /** To whom this node has sent a refusal. */
+  /** Throttles the refusals that this node sends. */
   readonly #refusals = new OnceAMinute()
-  /** From whom it has reported one. */
+  /** Throttles reports of refusals that it receives. */
   readonly #keyRefusals = new OnceAMinute()
-  /** Whom it has asked. */
+  /** Throttles probes of the senders of stale messages. */
   readonly #questions = new OnceAMinute()
 
   constructor(
@@ -63,7 +64,7 @@ export class Gate {
     private readonly peers: PeerTable,
   ) {}
 
-  /** Whether the message is for this cluster to handle. */
+  /** Returns true for a message of this cluster. Refuses and reports all others. */
   accept(message: InnerMessage, channel: Channel): boolean {
     const { settings, report } = this.context
     const { cluster, sender } = message
@@ -90,7 +91,7 @@ export class Gate {
     }
   }
 
-  /** Reports that a peer refused what this node said, or that it refused a process that uses its name. */
+  /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received }: RefusalMessage, channel: Channel): void {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
     if (!this.#isNews('refused-by-peer', sender)) return
@@ -103,7 +104,7 @@ export class Gate {
   refuse({ kind, detail, refusal }: WireError, channel: Channel): void {
     if (kind === 'repeated') return
     const { monotonicMs } = this.context.now
-    // Anybody can make up such a refusal, each time with other keys.
+    // These refusals are not authenticated, so an attacker could flood the log with them.
     if (kind === 'refused-key' && !this.#keyRefusals.admits(hostOf(channel.from), monotonicMs)) return
     const subject = kind === 'refused-key' ? `${channel.from} cannot read the messages of this node` : channel.from
     const message = `${subject}: ${detail}; ${againstFault[kind]}`
@@ -116,13 +117,13 @@ export class Gate {
       const expected = `protocol version ${protocolVersion}`
       this.#answer({ reason: 'protocol-version', expected, received: detail }, channel)
     }
-    // Nobody has proved to be the sender: a node must not send much to an address that somebody else may have forged.
+    // The source address may be forged, so this node sends it at most one refusal a minute.
     if (refusal !== undefined && this.#refusals.admits(hostOf(channel.from), monotonicMs)) {
       this.#answer(refusal, channel)
     }
   }
 
-  /** Whether to ask the sender of a message that may be a recording. Not often: an attacker can repeat a recording. */
+  /** Returns whether to probe the sender of a message that may be a replay, and records the probe. The limit is one a minute. */
   asks(sender: Address | undefined): sender is Address {
     if (sender === undefined || !isDialable(sender)) return false
     return this.#questions.admits(formatAddress(sender), this.context.now.monotonicMs)

@@ -130,7 +130,7 @@ const makeContext = (
   const lossRate = new LossRate()
   const roundTrips = new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs)
   const coverage = new DigestCoverage(now.monotonicMs)
-  // Each named, not spread: V8 gives what is added to a spread object a shape of its own, here one for each node of a heap.
+  // No spread here: V8 would create a hidden class for each node, which slows down simulations.
   const context = { settings, random, sizes, own, lossRate, roundTrips, writeRates, coverage, now, emit, report }
   return context
 }

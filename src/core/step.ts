@@ -43,7 +43,7 @@ export type Input =
   | { readonly kind: 'unreachable'; readonly address: string; readonly detail: string }
   /** The other side closed a connection that this node had opened. Its process may have ended. */
   | { readonly kind: 'disconnected'; readonly address: string }
-  /** Nothing could be sent to an address, for want of something here. */
+  /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */
   | { readonly kind: 'unsent'; readonly address: string; readonly detail: string }
   /** The transport dropped a connection. `about`: the peer, if its address differs each time. */
   | { readonly kind: 'dropped'; readonly address: string; readonly detail: string; readonly about?: string }
@@ -80,13 +80,13 @@ export interface Environment {
 /** What all parts of a node use. */
 export interface Context extends Environment {
   readonly own: OwnPeer
-  /** How often exchanges fail here that should not. */
+  /** The share of exchanges with live peers that fail. */
   readonly lossRate: LossRate
-  /** How long answers take here. */
+  /** The estimated round-trip time. */
   readonly roundTrips: RoundTripTimes
   /** How fast this node may write. */
   readonly writeRates: WriteRates
-  /** What share of the peers digests have held. */
+  /** The share of the peers that recent digests covered. */
   readonly coverage: DigestCoverage
   /** When the step happens. */
   readonly now: Instant

@@ -8,7 +8,7 @@ export const bindError = (bind: Address, cause: NodeJS.ErrnoException): BindErro
 const advice = (cause: NodeJS.ErrnoException): string => {
   switch (cause.code) {
     case 'EADDRINUSE':
-      return 'the port is in use; stop whoever has it, choose another, or port 0 for any free one'
+      return 'the port is in use; stop the process that uses it, choose another port, or port 0 for any free one'
     case 'EADDRNOTAVAIL':
       return "that is not an address of this machine; listen on one that is, or on '0.0.0.0' (IPv4) or '::' (all)"
     case 'EACCES':

@@ -8,22 +8,22 @@ export abstract class GossipError extends Error {
   }
 }
 
-/** An option is missing, out of its range, or contradicts another. Thrown by `createGossip`, `start`, and what makes a transport. */
+/** An option is missing, is out of range, or contradicts another. Thrown by `createGossip`, `start` and transport factories. */
 export class ConfigError extends GossipError {
   readonly code = 'CONFIG'
 }
 
-/** `start` could not listen: the port is in use, the address is not this machine's, permission is lacking. */
+/** `start` could not listen: the port is in use, the address is not local, or permission was denied. */
 export class BindError extends GossipError {
   readonly code = 'BIND'
 }
 
-/** A value, key or expiry that cannot be published. Thrown by `set`, for a key by whatever takes one; nothing was written. */
+/** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
 }
 
-/** The key is not in the schema, or no string. */
+/** The key is not in the schema, or is not a string. */
 export class UnknownKeyError extends GossipError {
   readonly code = 'UNKNOWN_KEY'
 }

@@ -1,19 +1,16 @@
-/** Whether listening there means every interface. Dialled, it means whoever dials. */
+/** Whether the host stands for all interfaces, like `0.0.0.0`. */
 export const isWildcard = (host: string): boolean => wildcards.has(canonical(host))
 
-/** Whether it means the machine on which it is used, and nowhere else the same one. */
+/** Whether the host stands for the local machine, like `127.0.0.1`. */
 export const isLoopback = (host: string): boolean => loopback.test(canonical(host))
 
-/** Whether it is what a template makes of a variable that is not set. */
+/** Whether the host looks like an unset variable in a template string, like `undefined`. */
 export const isUnset = (host: string): boolean => host === 'undefined' || host === 'null'
 
 const wildcards: ReadonlySet<string> = new Set(['', '0.0.0.0', '[::]', '[::ffff:0:0]'])
 const loopback = /^127(\.\d+){3}$|^\[::1\]$|^\[::ffff:7f..:|^(.+\.)?localhost\.?$/
 
-/**
- * A host in one spelling: URLs have their own for each address, and know `0`, `127.1` and the like as the system does. IPv6 is
- * in brackets.
- */
+/** Normalizes a host with the URL parser, which also understands `0` and `127.1`. IPv6 addresses get brackets. */
 const canonical = (host: string): string => {
   const url = host.includes(':') ? `http://[${host}]/` : `http://${host}/`
   return URL.canParse(url) ? new URL(url).hostname : host

@@ -1,4 +1,4 @@
-/** The word that a mistyped one was probably meant to be, if any is close. */
+/** The known word that is closest to a mistyped one, if any is close. */
 export const nearest = (typed: string, words: readonly string[]): string | undefined => {
   const closest = words
     .map((word) => ({ word, distance: distance(typed, word) }))
@@ -7,7 +7,7 @@ export const nearest = (typed: string, words: readonly string[]): string | undef
   return closest !== undefined && closest.distance <= Math.max(1, typed.length / 3) ? closest.word : undefined
 }
 
-/** The same as the end of a message that says what there is not; nothing where no word is close. */
+/** A "did you mean" suffix for an error message; empty if no word is close. */
 export const meantInstead = (typed: string, words: readonly string[]): string => {
   const like = nearest(typed, words)
   return like === undefined ? '' : `; did you mean "${like}"?`

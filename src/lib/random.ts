@@ -2,14 +2,14 @@ import { uniformInt } from 'pure-rand/distribution/uniformInt'
 import { xoroshiro128plus } from 'pure-rand/generator/xoroshiro128plus'
 import type { Random } from '../core/lib/random.js'
 
-/** Chance as the platform has it. */
+/** The default source of random numbers. */
 export const systemRandom: Random = () => Math.random()
 
-/** Neighbouring seeds start alike and part after a few draws. */
+/** How many numbers to discard. Similar seeds begin with similar numbers. */
 const warmUp = 32
 
 /**
- * Chance from a seed: the same seed gives the same sequence, on every machine.
+ * A deterministic generator: the same seed gives the same sequence on every machine.
  *
  * @example const random = seededRandom(42)
  */

@@ -1,8 +1,7 @@
 /**
- * Rendezvous hashing (Thaler and Ravishankar 1996): of several names, the one that scores highest with a key.
+ * Rendezvous hashing (Thaler and Ravishankar 1996): returns the name with the highest score for a key.
  *
- * Everybody who compares the same names finds the same one, in whatever order. A name that comes or goes moves the keys that it
- * wins or had won, and no others.
+ * The order of the names does not matter. Adding or removing a name moves only the keys of that name.
  */
 export const highestScoring = (key: string, names: Iterable<string>): string | undefined => {
   const keyHash = hash(firstHash, key)

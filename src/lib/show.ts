@@ -1,12 +1,12 @@
 const longest = 80
 
-/** A value in an error message: short, and never a reason to throw. */
+/** Formats a value briefly for an error message. Never throws. */
 export const show = (value: unknown): string => {
   const text = textOf(value)
   return text.length > longest ? `${text.slice(0, longest - 3)}...` : text
 }
 
-/** What was thrown, which may be anything, as words. */
+/** The message of a thrown value of any type. */
 export const wordsOf = (cause: unknown): string => (cause instanceof Error ? String(cause) : show(cause))
 
 const textOf = (value: unknown): string => {

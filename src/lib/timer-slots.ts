@@ -1,15 +1,13 @@
-/** So far apart are the moments at which timers gather. */
+/** Coalesced timers fire at multiples of this time. */
 export const slotMs = 50
 
-/** Who waits for less than so many slots is woken to the millisecond. */
+/** Delays shorter than this many slots are not changed. */
 const fewSlots = 8
 
 /**
- * How long to wait in place of `delayMs`, in milliseconds: until the nearest moment at which the other timers of this process run out,
- * too. That is at most half a slot sooner or later; a short delay stays as it is.
+ * Timer coalescing: changes a long delay by at most half a slot, so that the timers of this process fire together.
  *
- * A node at rest is mostly woken to find little to do, and to be woken costs as much as what it finds. (Timer coalescing, as in the
- * timer wheels of operating systems.) Between processes nothing gathers: each counts from its own start.
+ * For an idle node, waking up costs as much CPU as the work that follows.
  *
  * @example setTimeout(look, toSlot(6_000))
  */

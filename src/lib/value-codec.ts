@@ -4,7 +4,7 @@ import type { Json } from '../core/lib/json.js'
 import { show, wordsOf } from './show.js'
 import { isStandardSchema, type Schema, type StandardSchema } from '../options/schema.js'
 
-/** Translates between the application's values of one key and the JSON that travels. Both directions throw what does not fit. */
+/** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
 export interface ValueCodec {
   readonly encode: (value: unknown) => unknown
   readonly decode: (json: Json) => unknown
@@ -39,7 +39,7 @@ const isOf = (codec: t.Type<unknown>, value: unknown): boolean => {
   }
 }
 
-/** What a validator of Standard Schema answers. */
+/** The result of a Standard Schema validator. */
 type Answer =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }

@@ -10,13 +10,13 @@ export interface Advertised {
   readonly port: number | undefined
 }
 
-/** Where to listen unless told: nothing listens on a network unasked. */
+/** Loopback, so that a node listens on a network only if the application asks for it. */
 const defaultHost = '127.0.0.1'
 
 /** The address to listen on, without a port. */
 export const hostOf = ({ host = defaultHost }: PlaceOptions): string => host
 
-/** What is wrong with where a node is to listen, how it is to be reached, or whom it looks for. */
+/** The error message for an invalid `host`, `advertise` or `seeds`. */
 export const addressFault = (options: PlaceOptions): string | undefined => {
   const { host, advertise, seeds = [] } = options
   if (!isBindable({ host: hostOf(options), port: 0 })) {
@@ -29,7 +29,7 @@ export const addressFault = (options: PlaceOptions): string | undefined => {
   if (advertised !== undefined && isWildcard(advertised.host)) {
     return (
       `option "advertise" must be an address or a name of this machine that others can dial, not ${show(advertise)}: ` +
-      'that means every interface, and to the others themselves'
+      'a wildcard means every interface, so peers would dial themselves'
     )
   }
   const bad = seeds.find((seed) => parseSeed(seed) === undefined)
@@ -41,10 +41,10 @@ export const addressFault = (options: PlaceOptions): string | undefined => {
   )
 }
 
-/** Such a name is as good as any other, and nobody has it. */
+/** `undefined:9000` is a valid address, but always a mistake. */
 const unsetFault = (option: string, given: string | undefined, host: string | undefined): string | undefined =>
   host !== undefined && isUnset(host)
-    ? `option "${option}": ${show(given)} is what a template makes of a variable that is not set: set it, or leave the option out`
+    ? `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`
     : undefined
 
 export const parseSeed = (text: string): Address | undefined => {
@@ -61,6 +61,6 @@ export const parseAdvertised = (text: string): Advertised | undefined => {
   return !text.includes(':') && isAddress({ host: text, port: 0 }) ? { host: text, port: undefined } : undefined
 }
 
-/** A host with a colon in it is an IPv6 address, or somebody wrote a port. */
+/** A host may contain a colon only if it is an IPv6 address. */
 const isBindable = (address: Address): boolean =>
   isAddress(address) && (!address.host.includes(':') || isIPv6(address.host))

@@ -10,7 +10,7 @@ import { type Advertised, hostOf, parseAdvertised, parseSeed } from './addresses
 import { sealBytes } from '../security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
-/** Options checked, completed by defaults, and sorted by who needs them. */
+/** The validated options, with defaults. */
 export interface Config {
   /** The address to listen on, and the ports of which the first free one is taken. */
   readonly host: string
@@ -20,7 +20,7 @@ export interface Config {
   readonly seeds: readonly Address[]
   readonly settings: Settings
   readonly roundJitterMs: number
-  /** Most bytes of a message as it travels. `settings` say how many of them the core may fill. */
+  /** The maximum size of a message on the wire. `settings.maxMessageBytes` excludes the overhead of encryption. */
   readonly maxMessageBytes: number
   readonly maxEntryBytes: number
   readonly maxKeyBytes: number
@@ -34,7 +34,7 @@ export interface Config {
 /** The options, with defaults for those that were left out. */
 export type Completed = { readonly [K in keyof typeof defaults]: NonNullable<AllOptions[K]> } & AllOptions
 
-/** Among fewer nodes a digest by name is hardly longer than one in columns, and needs no roster in common. */
+/** With fewer peers, a digest with names is hardly longer than a positional digest. */
 const positionalDigestMinPeers = 8
 
 export const configOf = ({ keys, ...all }: Completed): Config => ({
@@ -67,7 +67,7 @@ export const configOf = ({ keys, ...all }: Completed): Config => ({
   },
 })
 
-/** What is usual among dozens of nodes at a fan-out of 1: about one newer heartbeat in two exchanges. */
+/** The initial estimate. With dozens of nodes and a fanout of 1, every second exchange brings a newer heartbeat of a peer. */
 const assumedIntervals = ({ heartbeatIntervalMs, roundIntervalMs }: Completed): AssumedIntervals => {
   const meanMs = 2 * Math.max(heartbeatIntervalMs, roundIntervalMs)
   return { meanMs, deviationMs: meanMs / 2, weight: 8 }

@@ -1,27 +1,27 @@
 import type { DetectionOptions, LimitOptions, PaceOptions } from './options.js'
 
-/** What applies where an option is left out. What each trades is said at the option. */
+/** The default of each option. `options.ts` describes the trade-offs. */
 export const defaults = {
   roundIntervalMs: 1000,
   roundJitterMs: 100,
   fanout: 1,
-  /** With rounds of a second each is met every 4 s: within the 6 s for which the TCP transport keeps a connection. */
+  /** Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
   partners: 4,
   heartbeatIntervalMs: 1000,
-  /** A quarter of a heartbeat: the grain of detection, and of what counts as an own pause. */
+  /** A quarter of the heartbeat interval. */
   evaluationIntervalMs: 250,
-  /** Two rounds: an answer that takes longer is as good as none. */
+  /** Two rounds. A later reply is outdated. */
   exchangeTimeoutMs: 2000,
-  /** An isolated node is back within this time of its seed's return. */
+  /** An isolated node rejoins within this time after its seed returns. */
   seedBackoffCapMs: 4_000,
-  /** Many, as any of them may leave at the same moment. Each tells three others several times: a few more are little. */
+  /** High, because the receivers may leave at the same moment. */
   goodbyeFanout: 16,
   newsPauseMs: 20,
   newsFanout: 3,
   newsRepeats: 3,
-  /** What a writer of 1,000 a second pays for it: at 500 half as much again. On a bad network less would leave gaps. */
+  /** A shorter overlap leaves gaps on a lossy network. At 1,000 writes a second, 500 ms cost 50 % more bytes. */
   newsOverlapMs: 200,
-  /** However congested the cluster: presence and the like need no more. */
+  /** Enough for presence and similar data. */
   minWritesPerSecond: 1,
 
   phiDistribution: 'normal',
@@ -37,9 +37,9 @@ export const defaults = {
   tombstoneGraceMs: 10 * 60_000,
 
   maxMessageBytes: 64 * 1024,
-  /** Some 1,000 peers in sections, 2,000 in columns with versions; by name some 160. */
+  /** Holds about 160 peers with names, 1,000 in sections, or 2,000 by position. */
   maxDigestBytes: 8 * 1024,
-  /** Up to there every exchange at rest compares all, and beyond a node takes no more. */
+  /** Up to this cluster size, every idle exchange compares all peers. */
   maxDigestPeers: 128,
   /** An eighth of a message: several fit beside a digest. */
   maxEntryBytes: 8 * 1024,

@@ -2,18 +2,19 @@ import type { Observable } from 'rxjs'
 import type { Admit } from './admit.js'
 import type { Schema } from './schema.js'
 
-/** Where a node listens, who it is, and whom it looks for. */
+/** The name and address of a node, and how it finds the cluster. */
 export interface PlaceOptions {
   /** The cluster's name. Nodes of different clusters refuse each other. */
   readonly cluster: string
   /**
-   * Port to listen on; 0 takes a free one. Default 0. Of a range like `'9000-9015'` the node takes the first free port: for several
-   * processes on one machine.
+   * The port to listen on. Default 0, which takes any free port. With a range like `'9000-9015'`, the node takes the
+   * first free port.
    */
   readonly port?: number | string | undefined
   /**
-   * Address to bind to. Default `127.0.0.1`: nothing that is not encrypted and authenticated should listen on every
-   * interface unasked. On several machines: an address that the others can reach. In a container: `0.0.0.0`.
+   * The address to bind to. Default `127.0.0.1`, because messages are not encrypted by default.
+   *
+   * On several machines, use an address that the others can reach. In a container, use `0.0.0.0`.
    */
   readonly host?: string | undefined
   /**
@@ -23,7 +24,7 @@ export interface PlaceOptions {
   readonly advertise?: string | undefined
   /** Stable name of this node. Default: the advertised `host:port`. Give one if addresses change and identity must not. */
   readonly name?: string | undefined
-  /** `host:port` of nodes to find the cluster through. Names are resolved anew at each attempt. Default none. */
+  /** The `host:port` of nodes through which this node joins. Each attempt resolves DNS names again. Default: none. */
   readonly seeds?: readonly string[] | undefined
   /**
    * The node sees the cluster without being a member: no peer learns about it, and its own values reach nobody. For tools that
@@ -59,92 +60,93 @@ export interface SecurityOptions {
 /** How fast the protocol runs. */
 export interface PaceOptions {
   /**
-   * Time between two gossip rounds, which bring what pushed news missed, and all heartbeats.
-   * Traffic and CPU are in inverse proportion to it.
+   * The time between two gossip rounds. Rounds spread heartbeats and repair what rumors missed. Half the time doubles
+   * the traffic.
    */
   readonly roundIntervalMs?: number | undefined
-  /** Rounds vary by up to this much either way, so that nodes do not march in step. */
+  /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
   readonly roundJitterMs?: number | undefined
-  /** Live peers contacted in each round. Traffic is in proportion; the time to spread shrinks with its logarithm. */
+  /** How many live peers a node contacts in each round. Traffic grows in proportion. */
   readonly fanout?: number | undefined
   /**
-   * Live peers that a node contacts in turn, so that their connections serve many rounds; one is replaced by a random other
-   * peer in one of 32 contacts, and at once when it fails or does not answer. 0: a random peer each time, over TCP mostly by a
-   * new connection.
+   * The size of the active view: the live peers that a node contacts in turn, so that it can reuse their connections.
+   *
+   * One contact in 32 replaces a partner at random. A partner that does not reply is replaced at once. With 0, each
+   * round picks a random peer.
    */
   readonly partners?: number | undefined
-  /** How often the own heartbeat is raised. Detection cannot be faster than a few of these. */
+  /** How often a node raises its heartbeat. Detecting a silent peer takes a few of these intervals. */
   readonly heartbeatIntervalMs?: number | undefined
-  /** How often a peer in doubt is probed. Also the grain of the own-pause guard. */
+  /** How often the failure detector evaluates a silent peer. Also the resolution at which a node detects its own pauses. */
   readonly evaluationIntervalMs?: number | undefined
-  /**
-   * How long a reply is waited for before the exchange is given up, and a seed left alone for a while. Where answers usually
-   * take longer, more is allowed, up to eight times as much.
-   */
+  /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
   readonly exchangeTimeoutMs?: number | undefined
   /** Longest pause between two attempts at a seed that does not answer. */
   readonly seedBackoffCapMs?: number | undefined
   /**
-   * How many live peers are told directly when this node leaves; they tell the others. If all of them leave at that moment,
-   * too, nobody does, and this node is called failed.
+   * How many live peers receive this node's goodbye and pass it on. If all of them stop at that moment, this node is
+   * declared failed.
    */
   readonly goodbyeFanout?: number | undefined
   /**
-   * How long news (a write, a join, a departure) waits for more of it; longer, up to a round, after news that this process was
-   * late with. Each hop to everybody takes that much longer.
+   * How long a node collects rumors (writes, joins, departures) before it pushes them. Each hop adds this delay. An
+   * overloaded node waits longer, up to one round.
    */
   readonly newsPauseMs?: number | undefined
-  /** Live peers to whom news is pushed at once; 0 leaves writes to the rounds. Suspicions are pushed all the same. */
+  /** How many live peers receive each push of rumors. With 0, only rounds spread writes; suspicions are still pushed. */
   readonly newsFanout?: number | undefined
   /**
-   * How often each node pushes the same news, in a cluster of up to 100 nodes on a good network. Where messages are lost, and
-   * with the logarithm of a greater size, it becomes more. One item costs about newsFanout x newsRepeats messages per node.
+   * How often each node pushes a rumor. The number grows with message loss, and above 100 nodes. A rumor costs about
+   * `newsFanout` x `newsRepeats` messages for each node.
    */
   readonly newsRepeats?: number | undefined
-  /** News starts with what is that much older, so that a lost push leaves no gap. Costs bytes while writes are dense. */
+  /** A push repeats the writes of this period, so that a lost push leaves no gap. This costs bytes when writes are frequent. */
   readonly newsOverlapMs?: number | undefined
-  /** Writes a second that this node may always make, however congested the cluster is. */
+  /** Flow control never limits this node to fewer writes a second. */
   readonly minWritesPerSecond?: number | undefined
 }
 
 /** When a peer is declared failed, and for how long it is remembered. */
 export interface DetectionOptions {
-  /** The law that intervals between heartbeats are taken to follow; `normal` is the quicker, `exponential` the calmer. */
+  /** The assumed distribution of heartbeat intervals. `normal` reacts sooner, and `exponential` tolerates more variation. */
   readonly phiDistribution?: 'normal' | 'exponential' | undefined
   /** Phi, of silence and failed probes, at which a peer is suspected. It fails unless it refutes the suspicion. */
   readonly phiThreshold?: number | undefined
-  /** Phi of its silence at which a peer is probed. Below `phiThreshold`. */
+  /** A silent peer is probed when its phi reaches this value. Must be below `phiThreshold`. */
   readonly suspectPhi?: number | undefined
   /** An ack that takes longer is overdue. Where acks usually take longer, more is allowed. */
   readonly probeTimeoutMs?: number | undefined
   /** About how many nodes probe a silent or suspected peer at a time. */
   readonly probers?: number | undefined
-  /** Over how many intervals a peer's rhythm is averaged. More react later to a change of rhythm. */
+  /** How many heartbeat intervals are averaged. A larger window adapts more slowly. */
   readonly phiWindow?: number | undefined
-  /** Least standard deviation assumed; three quarters of the mean are assumed in any case. Higher is slower and calmer. */
+  /** The minimum standard deviation of heartbeat intervals; at least 75 % of the mean is used. A higher value delays probes. */
   readonly phiMinDeviationMs?: number | undefined
-  /** Silence beyond the mean that is forgiven. Every detection takes that much longer. */
+  /** Additional silence that is tolerated. It delays the detection of a silent peer by the same time. */
   readonly phiAcceptablePauseMs?: number | undefined
-  /** A longer silence is an outage and not a sample of the rhythm. By default at least 20 rounds or heartbeats. */
+  /** Longer heartbeat intervals count as outages and are not averaged. The default is at least 20 rounds or heartbeats. */
   readonly maxIntervalMs?: number | undefined
-  /** A failed or left peer is forgotten after this time, and spoken of for half of it. Longer partitions need a seed. */
+  /**
+   * A peer that failed or left is forgotten after this time. Digests include it for half of the time. A longer
+   * partition heals only through a seed.
+   */
   readonly failedGraceMs?: number | undefined
-  /** Tombstones are kept for this long. A peer that was away for longer copies the map anew. */
+  /** How long tombstones are kept. A peer that was away for longer copies the whole map again. */
   readonly tombstoneGraceMs?: number | undefined
 }
 
-/** What a node puts up with. All nodes of a cluster should agree on them. */
+/** Limits on sizes and counts. All nodes of a cluster should use the same values. */
 export interface LimitOptions {
-  /** No message is longer, in encoded bytes. */
+  /** The maximum size of an encoded message. */
   readonly maxMessageBytes?: number | undefined
   /**
-   * No digest takes more of a message, nor more than half of it. In a cluster whose digest would be longer each exchange
-   * compares a part of it.
+   * The maximum size of a digest; never more than half of a message. If not all peers fit, each exchange compares some
+   * of them.
    */
   readonly maxDigestBytes?: number | undefined
   /**
-   * No digest at rest, while nobody comes, goes or writes, holds more peers. In a larger cluster each exchange compares a part:
-   * traffic and CPU do not grow with it, the time to hear of everybody does, in proportion.
+   * The maximum number of peers in a digest while nothing changes. In a larger cluster, idle traffic and CPU stay
+   * constant, and heartbeats spread more slowly.
    */
   readonly maxDigestPeers?: number | undefined
   /** `set` refuses an entry (key and value, encoded) that is larger. At most a quarter of `maxMessageBytes`. */
@@ -153,24 +155,21 @@ export interface LimitOptions {
   readonly maxKeyBytes?: number | undefined
   /** Deepest nesting of a value. */
   readonly maxDepth?: number | undefined
-  /** Most keys that one peer may have, tombstones included. */
+  /** The maximum number of keys of one peer, including tombstones. */
   readonly maxKeysPerPeer?: number | undefined
-  /** Most peers taken in. */
+  /** The maximum number of peers that a node stores. */
   readonly maxPeers?: number | undefined
-  /** Most encoded bytes held of all peers together. What is beyond is not taken in, and reported. */
+  /** The maximum encoded size of the values of all peers. A node refuses further values and reports it. */
   readonly maxStateBytes?: number | undefined
 }
 
-/** All options of a node. One that is `undefined` is as good as left out: it may come from a variable. */
+/** All options of a node. `undefined` selects the default. */
 export interface AllOptions<S extends Schema = Schema>
   extends PlaceOptions, SecurityOptions, PaceOptions, DetectionOptions, LimitOptions {
-  /** An io-ts codec for each key. With it, keys and values are checked by the compiler and at run time. */
+  /** An io-ts codec or Standard Schema validator for each key. It checks keys and values at compile time and at run time. */
   readonly schema?: S | undefined
 }
 
-/**
- * Everything that `createGossip` takes. Where values are to be those of a schema it has to be given, or nobody would check what
- * peers publish.
- */
+/** The options of `createGossip`. If `S` is a specific schema, `schema` is required, so that the values of peers are checked. */
 export type GossipOptions<S extends Schema = Schema> = AllOptions<S> &
   (string extends keyof S ? unknown : { readonly schema: S })

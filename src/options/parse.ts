@@ -28,10 +28,9 @@ export const parseOptions = <S extends Schema>(options: AllOptions<S>): Either<s
   return fault === undefined ? right(configOf(all)) : left(fault)
 }
 
-/** An interval of less than so many rounds, or heartbeats where these are slower, is an interval and no outage. */
+/** By default, a silence counts as an outage only after this many rounds or heartbeats. */
 const minOutageIntervals = 20
 
-/** What is left out goes by the defaults, and those by one another. */
 const withDefaults = (given: Partial<AllOptions>): Partial<Completed> => {
   const all = { ...defaults, ...given } as Completed
   const slowestMs = Math.max(all.roundIntervalMs, all.heartbeatIntervalMs)

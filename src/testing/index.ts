@@ -1,18 +1,18 @@
 /**
- * Whole clusters in one process and in virtual time, to test with.
+ * Runs whole clusters in one process and in virtual time, for tests.
  *
  * @module
  */
 
-/** Chance from a seed, for whatever else a test draws. */
+/** A deterministic random number generator. */
 export { seededRandom } from '../lib/random.js'
-/** How a link treats messages, and one that treats them well. */
+/** The latency and faults of a link. */
 export { type LinkRule, perfectLink } from './link.js'
-/** One process's clocks and scheduler: they drift, step and stand still. */
+/** The clocks and scheduler of one process. They can drift, jump and pause. */
 export { NodeTime, simulationEpochMs } from './node-time.js'
-/** One core that the processes of a cluster share, so that they can have too much to do. */
+/** A shared CPU core, for simulating overload. */
 export { SimulatedCore } from './simulated-core.js'
-/** A scheduler whose time moves only when told to, fast enough for whole clusters. */
+/** A virtual-time scheduler that is fast enough for whole clusters. */
 export { VirtualScheduler } from './virtual-scheduler.js'
 /** A network in virtual time: delay, loss, duplication, partitions, one-way cuts, counters. */
 export { SimulatedNetwork, type SimulatedNetworkOptions, type Tap, type Traffic } from './simulated-network.js'
@@ -33,7 +33,7 @@ export {
   withCluster,
   type WithClusterOptions,
 } from './marbles/index.js'
-/** A simulated network without faults, in real time unless told otherwise. */
+/** A simulated network without faults, by default in real time. */
 export { memoryNetwork, type MemoryNetworkOptions } from './memory-network.js'
-/** What every transport must do, for whoever writes one. */
+/** Conformance checks for custom transports. */
 export { type ConformanceCheck, transportConformance, type TransportHarness } from './conformance/index.js'

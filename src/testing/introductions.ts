@@ -11,7 +11,7 @@ export interface Member {
   readonly nowMs: number
 }
 
-/** For each member the message by which it learns of all of them as they are now, said by the one before it. */
+/** For each member, a message from the previous member that contains the current state of all members. */
 export const introductionsAmong = (members: readonly Member[], cluster: string): DeltasMessage[] => {
   const deltas = members.map(({ node, nowMs }) => wholeMap(node.own, nowMs))
   return members.map((_, i) => {

@@ -4,7 +4,7 @@ import { type Random, randomBelow } from '../core/lib/random.js'
 export interface LinkRule {
   /** How long a message travels. */
   readonly latencyMs: number
-  /** How much longer it may take, at random: what makes messages overtake each other. */
+  /** The maximum random delay on top of the latency. It can reorder messages. */
   readonly jitterMs: number
   /** Probability that a message is lost. */
   readonly loss: number
@@ -12,7 +12,7 @@ export interface LinkRule {
   readonly duplication: number
   /** Probability that a message is held up for ten times the latency and jitter, so that later ones overtake it. */
   readonly reordering: number
-  /** Messages queue for their turn at this rate; `Infinity` for no limit. */
+  /** The bandwidth; `Infinity` for no limit. */
   readonly bytesPerSecond: number
 }
 

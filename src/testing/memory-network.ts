@@ -13,8 +13,7 @@ export interface MemoryNetworkOptions {
 }
 
 /**
- * A simulated network without faults, for tests without sockets that need no virtual time: transports made by one of
- * them reach each other and nobody else.
+ * An in-memory network without faults, for tests in real time. Its transports reach only each other.
  *
  * @example
  * const network = memoryNetwork({ latencyMs: 5 })

@@ -1,18 +1,17 @@
 import type { SchedulerLike } from 'rxjs'
 
-/** A moment to come for each of many; one that has passed is as good as none, and is not kept for long. */
+/** A future time for each key. Times in the past are removed now and then. */
 export class Moments {
   readonly #moments = new Map<string, number>()
   #sweepAt = 1024
 
   constructor(private readonly scheduler: SchedulerLike) {}
 
-  /** How many are kept. */
   get size(): number {
     return this.#moments.size
   }
 
-  /** `-Infinity` where there is none. */
+  /** `-Infinity` for an unknown key. */
   of(key: string): number {
     return this.#moments.get(key) ?? -Infinity
   }

@@ -6,8 +6,8 @@ import type { SimulatedCore } from './simulated-core.js'
 export const simulationEpochMs = Date.UTC(2026, 0, 1)
 
 /**
- * One process's time inside a simulation: its own monotonic and wall clock, which drift and step, and a scheduler that
- * stands still while the process is paused, and is late when the core it runs on has too much to do.
+ * The time of one simulated process. Its clocks can drift and jump. Its timers wait while the process is paused or its
+ * CPU core is busy.
  */
 export class NodeTime implements SchedulerLike {
   #rate = 1
@@ -19,9 +19,9 @@ export class NodeTime implements SchedulerLike {
 
   constructor(
     private readonly scheduler: SchedulerLike,
-    /** What the monotonic clock shows at first: a process does not know when its machine was started. */
+    /** The initial value of the monotonic clock. */
     originMs = 0,
-    /** What it runs on; without one its work takes no time. */
+    /** Without a core, work takes no time. */
     private readonly core?: SimulatedCore,
   ) {
     this.#baseMs = scheduler.now()
@@ -50,12 +50,12 @@ export class NodeTime implements SchedulerLike {
     return this.#paused
   }
 
-  /** Stops the process where it stands: nothing runs, nothing is received, its clocks go on. */
+  /** Pauses the process. Timers and messages wait, and the clocks keep running. */
   pause(): void {
     this.#paused = true
   }
 
-  /** Lets it go on: all that became due in the meantime happens at once, in order. */
+  /** Resumes the process. All work that became due during the pause runs at once, in order. */
   resume(): void {
     this.#paused = false
     const late = this.#late
@@ -63,7 +63,7 @@ export class NodeTime implements SchedulerLike {
     for (const work of late) this.whenRunning(work)
   }
 
-  /** Runs the work now, or when the process goes on and has its turn. */
+  /** Runs the work as soon as the process is not paused and its core is free. */
   whenRunning(work: () => void): void {
     const unlessPaused = (): void => {
       if (this.#paused) this.#late.push(work)
@@ -77,7 +77,7 @@ export class NodeTime implements SchedulerLike {
     return new NodeAction(this, this.scheduler, work).schedule(state, delay)
   }
 
-  /** @internal How long a delay by this clock is by the simulation's. */
+  /** @internal Converts a delay on this clock to simulation time. */
   toSimulated(delayMs: number): number {
     return delayMs / this.#rate
   }
@@ -91,7 +91,7 @@ export class NodeTime implements SchedulerLike {
   }
 }
 
-/** Work of one process: it waits by that process's clock, and does not run while the process is paused or has no turn. */
+/** Scheduled work of one process. */
 class NodeAction<T> extends Subscription implements SchedulerAction<T> {
   #appointment: Subscription | undefined
 
@@ -106,7 +106,7 @@ class NodeAction<T> extends Subscription implements SchedulerAction<T> {
 
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
-    this.#appointment?.unsubscribe() // as with rxjs's own actions, the latest counts
+    this.#appointment?.unsubscribe() // as in RxJS, scheduling again replaces the timer
     const appointment = this.scheduler.schedule(
       () => this.time.whenRunning(() => this.#run(appointment, state)),
       this.time.toSimulated(Math.max(0, delay)),
@@ -115,7 +115,7 @@ class NodeAction<T> extends Subscription implements SchedulerAction<T> {
     return this
   }
 
-  /** What was held back may have been cancelled or appointed anew in the meantime. */
+  /** The work may have been cancelled or rescheduled while it waited. */
   #run(appointment: Subscription, state?: T): void {
     if (this.closed || this.#appointment !== appointment) return
     this.work.call(this, state)

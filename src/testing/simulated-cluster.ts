@@ -42,19 +42,19 @@ export const simulatedPort = 7000
  * cluster.runUntil(() => b.value('a:7000', 'load') === 0.3, 10_000)
  */
 export class SimulatedCluster<S extends Schema = Schema> {
-  /** The time of all: moves by `advanceBy` and `runUntil`. */
+  /** The virtual time of the cluster. `advanceBy` and `runUntil` advance it. */
   readonly scheduler = new VirtualScheduler()
-  /** Chance from the seed, for whatever else a test draws. */
+  /** Seeded random numbers, which tests may use, too. */
   readonly random: Random
-  /** What all nodes are connected by. */
+  /** The network between the nodes. */
   readonly network: SimulatedNetwork
-  /** What all nodes run on: shows how busy it is, and may be made slower. */
+  /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
   readonly #messaging: SimulatedMessaging
   readonly #running = new Map<string, Process<ValuesOf<S>>>()
-  /** What binds the transports of those that are prepared and not started yet. */
+  /** For each prepared node, the function that binds its transport. */
   readonly #binds = new Map<string, () => Address>()
-  /** How those were started that do not run any more. */
+  /** The options of stopped nodes, for `restart`. */
   readonly #gone = new Map<string, NodeOptions>()
 
   constructor(private readonly cluster: SimulatedClusterOptions<S> = {}) {
@@ -65,7 +65,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     this.#messaging = new SimulatedMessaging(this.network, this.scheduler)
   }
 
-  /** Names of the processes that run, those that are paused, or prepared and not started yet, included. */
+  /** The names of all running, paused and prepared nodes. */
   get names(): readonly string[] {
     return [...this.#running.keys()]
   }
@@ -75,7 +75,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return this.#process(name).gossip
   }
 
-  /** The state machine of a running node, for whoever checks it. */
+  /** The state machine of a running node. */
   node(name: string): NonNullable<GossipInstance<ValuesOf<S>>['node']> {
     const { node } = this.#process(name).gossip
     if (node === undefined) throw new Error(`${name} does not run yet: call run("${name}") first`)
@@ -116,14 +116,14 @@ export class SimulatedCluster<S extends Schema = Schema> {
     const gossip = new GossipInstance<ValuesOf<S>>({ ...config.right, settings }, environment)
     const process = { gossip, time, transport, nodeOptions }
     this.#running.set(name, process)
-    // also by its own hand: its application may stop it, or another node bears its name
+    // the node may also stop through its own API, or after a name conflict
     const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     this.#binds.set(name, () => transport.bind(gossip.codec(), { host: name, port: simulatedPort }))
     return gossip
   }
 
-  /** Starts a prepared node. One that cannot start is gone. */
+  /** Starts a prepared node. If that fails, the node is removed. */
   run(name: string): void {
     const bind = this.#binds.get(name)
     this.#binds.delete(name)
@@ -153,14 +153,14 @@ export class SimulatedCluster<S extends Schema = Schema> {
   }
 
   /**
-   * Lets all that run know each other at once, as those do who have run together for long. A start of n nodes is some n²
-   * introductions, each told several times over: this is for those who want to see what comes after.
+   * Makes all running nodes know each other at once. This skips the join phase, whose cost grows with the square of the
+   * cluster size.
    */
   introduce(): void {
     Array.from(this.introductions())
   }
 
-  /** The same, one node after the other: with thousands each takes a while, and somebody may want to end it. */
+  /** Like `introduce`, but yields after each node, so that the caller can interrupt it. */
   *introductions(): Generator<string> {
     const { names } = this
     const members = names.map((name) => ({ node: this.node(name), nowMs: this.time(name).now() }))
@@ -174,7 +174,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     }
   }
 
-  /** Kills a process: no goodbye, and what it had not sent is not sent. */
+  /** Kills a process. It sends no goodbye, and loses its unsent writes. */
   crash(name: string): void {
     const process = this.#process(name)
     process.transport.crash()
@@ -197,7 +197,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return this.start(name, { ...former, clockOffsetMs })
   }
 
-  /** Stops a process where it stands, as SIGSTOP or a suspended machine would. */
+  /** Pauses a process, like SIGSTOP. */
   pause(name: string): void {
     this.time(name).pause()
   }
@@ -211,10 +211,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     this.scheduler.advanceBy(ms)
   }
 
-  /**
-   * Lets time pass until the condition holds, looking each `stepMs` and at the end. Returns how long that took, or
-   * `undefined` when it did not hold within `withinMs`.
-   */
+  /** Advances time in steps of `stepMs` until the condition holds. Returns the elapsed time, or `undefined` after `withinMs`. */
   runUntil(condition: () => boolean, withinMs: number, stepMs = 50): number | undefined {
     const startMs = this.scheduler.now()
     while (!condition()) {
@@ -231,7 +228,6 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return process
   }
 
-  /** The process has ended, by somebody's hand or by itself. */
   #ended(name: string, process: Process<ValuesOf<S>>): void {
     if (this.#running.get(name) !== process) return
     this.#running.delete(name)

@@ -1,10 +1,10 @@
 import type { SchedulerLike } from 'rxjs'
 
 /**
- * One core of a machine, shared by the processes that run on it: each thing that happens to one of them, be it a message or a
- * timer, occupies it for `costMs`, and what happens in the meantime waits, first in, first out.
+ * A CPU core that simulated processes share. Each message and timer occupies it for `costMs`. Other work waits in a
+ * FIFO queue.
  *
- * So a simulation shows what becomes of nodes that have more to do than they can: ticks come late, answers are read late.
+ * This simulates overload: timers fire late, and replies are read late.
  *
  * @example
  * const cluster = new SimulatedCluster({ inputCostMs: 1 })
@@ -18,28 +18,28 @@ export class SimulatedCore {
   #busyMs = 0
   #mostLateMs = 0
 
-  /** @param costMs What each thing takes that happens from now on; may be changed at any time. 0: everything is instant. */
+  /** @param costMs The CPU time of each message and timer. It may be changed at any time. */
   constructor(
     private readonly scheduler: SchedulerLike,
     public costMs = 0,
   ) {}
 
-  /** How much time all that has happened so far takes, what still waits included. */
+  /** The total CPU time so far, including queued work. */
   get busyMs(): number {
     return this.#busyMs
   }
 
-  /** How long what happens now has to wait for its turn. */
+  /** How long new work would wait. */
   get lateMs(): number {
     return Math.max(0, this.#freeAtMs - this.scheduler.now())
   }
 
-  /** The longest that anything had to wait so far. */
+  /** The longest wait so far. */
   get mostLateMs(): number {
     return this.#mostLateMs
   }
 
-  /** Does the work when its turn has come: at once when nothing is under way. */
+  /** Runs the work as soon as the core is free. */
   run(work: () => void): void {
     const { lateMs } = this
     this.#freeAtMs = this.scheduler.now() + lateMs + this.costMs

@@ -17,7 +17,7 @@ export interface Traffic {
   messages: number
   /** Encoded bytes, as they would travel. */
   bytes: number
-  /** Of those, the bytes of news. */
+  /** The part of `bytes` that belongs to rumors. */
   newsBytes: number
   /** Encoded bytes of the largest message. */
   largestBytes: number
@@ -25,19 +25,19 @@ export interface Traffic {
   duplicated: number
   /** Messages that arrive before one that was sent earlier on the same link. */
   overtaken: number
-  /** Messages that had to wait for their turn on a slow link. */
+  /** Messages that waited for bandwidth. */
   queued: number
-  /** The longest that any of them was under way, its turn on a slow link included. */
+  /** The longest delivery time, including the wait for bandwidth. */
   slowestMs: number
-  /** Messages that a partition or a cut kept back. */
+  /** Messages that a partition or a cut blocked. */
   cutOff: number
 }
 
 /** How a simulated network is made. */
 export interface SimulatedNetworkOptions {
-  /** Whose time messages travel in. */
+  /** Schedules the deliveries. */
   readonly scheduler: SchedulerLike
-  /** Draws what becomes of each message. */
+  /** Decides loss, duplication and jitter. */
   readonly random: Random
   /** The rule of all links that have none of their own. Default `perfectLink`. */
   readonly link?: Partial<LinkRule>
@@ -47,18 +47,18 @@ export interface SimulatedNetworkOptions {
   readonly connectTimeoutMs?: number
 }
 
-/** Sees every message that is sent, before its fate is drawn; `encoded` as it travels, if the network encodes messages. */
+/** Receives every sent message, even if it is lost later. `encoded` is set if the network encodes messages. */
 export type Tap = (message: Message, from: Address, to: Address, encoded: Encoded | undefined) => void
 
 /**
- * A network in virtual time that implements the transport port: latency and jitter, loss, duplication, reordering,
- * bandwidth, partitions and one-way cuts, all of which may be changed while it runs.
+ * A network in virtual time with latency, jitter, loss, duplication, reordering, bandwidth limits, partitions and
+ * one-way cuts. All of them can change while it runs.
  *
- * Ends of links are named by host, so that a whole machine can be cut off. Hosts are mere names; whoever listens on
- * `0.0.0.0` or `::` is reached by every host with that port.
+ * Links connect hosts, and any name is a valid host. A transport that listens on `0.0.0.0` or `::` receives the
+ * messages for its port on every host.
  */
 export class SimulatedNetwork implements Carrier {
-  /** What was sent since the network was made, and what became of it. */
+  /** Counters since the network was created. */
   readonly traffic: Traffic = emptyTraffic()
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */
   encodes: boolean
@@ -79,7 +79,7 @@ export class SimulatedNetwork implements Carrier {
     this.#latestArrival = new Moments(options.scheduler)
   }
 
-  /** A transport of the process whose time it is; bind it with `listen`, or `bind` where nothing may wait. */
+  /** Creates a transport for a process. Bind it with `listen`, or synchronously with `bind`. */
   transport(time: NodeTime = new NodeTime(this.options.scheduler)): SimulatedTransport {
     return new SimulatedTransport(this, time)
   }
@@ -89,7 +89,7 @@ export class SimulatedNetwork implements Carrier {
     this.#rule = { ...this.#rule, ...rule }
   }
 
-  /** Gives the link from one host to another a rule of its own; `undefined` takes it back. */
+  /** Sets the rule of the link from one host to another. `undefined` restores the default. */
   setLink(from: string, to: string, rule: Partial<LinkRule> | undefined): void {
     if (rule === undefined) this.#links.delete(linkKey(from, to))
     else this.#links.set(linkKey(from, to), rule)
@@ -105,7 +105,7 @@ export class SimulatedNetwork implements Carrier {
     this.#cuts.add(linkKey(from, to))
   }
 
-  /** Ends the partition and every cut, and takes back the links' own rules. */
+  /** Removes the partition, all cuts and all rules of single links. */
   heal(): void {
     this.#groups = undefined
     this.#cuts.clear()
@@ -118,7 +118,7 @@ export class SimulatedNetwork implements Carrier {
     return !split && !this.#cuts.has(linkKey(from, to))
   }
 
-  /** Lets somebody see every message that is sent; `undefined` ends it. */
+  /** Sets a listener for all sent messages. `undefined` removes it. */
   tap(tap: Tap | undefined): void {
     this.#tap = tap
   }
@@ -141,7 +141,7 @@ export class SimulatedNetwork implements Carrier {
     }
   }
 
-  /** @internal Carries a message and draws its fate. */
+  /** @internal Delivers or loses a message, according to the rule of its link. */
   carry(parcel: Parcel): void {
     const { message, encoded, from, to } = parcel
     const bytes = encoded === undefined ? messageBytes(message) : Buffer.byteLength(encoded)
@@ -149,7 +149,7 @@ export class SimulatedNetwork implements Carrier {
     this.#tap?.(message, from, to, encoded)
     if (!this.connects(from.host, to.host)) {
       this.traffic.cutOff += 1
-      // an open connection takes messages for a while that never arrive
+      // an open connection accepts messages for a while, although they never arrive
       if (this.#connections.isOpen(from, to, this.options.scheduler.now())) return
       return this.later(() => parcel.unreachable('timed-out'), this.options.connectTimeoutMs ?? 2000)
     }
@@ -177,7 +177,7 @@ export class SimulatedNetwork implements Carrier {
     else this.#latestArrival.set(key, arrivalMs)
   }
 
-  /** Who receives is asked on arrival: a message under way finds whoever listens by then. */
+  /** Looks up the receiver on arrival, because it may have restarted since the message was sent. */
   #deliver(parcel: Parcel): void {
     const receiver = this.#at(parcel.to)
     if (receiver === undefined) return parcel.unreachable('refused')

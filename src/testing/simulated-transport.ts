@@ -6,7 +6,7 @@ import { BindError } from '../lib/errors.js'
 import type { Codec, Encoded, Received, Transport, TransportProblem, WireError } from '../transport/port.js'
 import type { NodeTime } from './node-time.js'
 
-/** A message under way. */
+/** A message in transit. */
 export interface Parcel {
   readonly message: Message
   /** The message as it travels, if the network encodes messages. */
@@ -45,7 +45,7 @@ export class SimulatedTransport implements Transport {
     private readonly time: NodeTime,
   ) {}
 
-  /** Binds at once: in virtual time nothing may wait for a promise. Throws a `BindError` when it cannot. */
+  /** Binds synchronously, because virtual time cannot wait for a promise. Throws a `BindError` on failure. */
   bind(codec: Codec, address: Address): Address {
     const refuse = (why: string): BindError => new BindError(`cannot listen on ${formatAddress(address)}: ${why}`)
     if (this.#closed) throw refuse('this transport was closed; make a new one')
@@ -70,13 +70,13 @@ export class SimulatedTransport implements Transport {
     }
   }
 
-  /** What was sent before still arrives. */
+  /** Messages in transit still arrive. */
   readonly close = (): Promise<void> => {
     this.crash()
     return Promise.resolve()
   }
 
-  /** Is gone, without a word. */
+  /** Closes at once, as when the process is killed. */
   crash(): void {
     if (this.#end !== undefined && !this.#closed) this.network.unbind(this.#end.bound)
     this.#closed = true
@@ -90,7 +90,7 @@ export class SimulatedTransport implements Transport {
       if (this.#closed || this.#end === undefined) return
       const content: Either<WireError, Message> =
         encoded === undefined ? right(message) : this.#end.codec.decode(encoded)
-      // an answer to somebody who is gone is lost without a word
+      // a reply to a closed transport is lost silently
       const reply = (answer: Message): void => this.#carry(from, answer, () => undefined)
       this.#received.next({ from: formatAddress(from), content, reply })
     })

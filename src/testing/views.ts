@@ -5,7 +5,7 @@ import type { SimulatedCluster } from './simulated-cluster.js'
 export interface Staleness {
   /** Pairs of (observer, owner) in which the observer lacks something the owner wrote, or does not know the owner. */
   readonly stale: number
-  /** Most versions that any observer is behind any owner. */
+  /** The largest number of versions by which a replica is behind. */
   readonly greatest: number
 }
 
@@ -37,8 +37,9 @@ export const staleness = (cluster: SimulatedCluster): Staleness => {
 }
 
 /**
- * What keeps the cluster from having converged, in words; empty when it has: every running node shows exactly the running
- * nodes as alive, in their current generation, and each replica's live values equal the owner's.
+ * Describes why the cluster has not converged; empty if it has.
+ *
+ * In a converged cluster, each node sees exactly the running nodes as alive, with their current generations and values.
  */
 export const differences = (cluster: SimulatedCluster, most = 10): string[] => {
   const found: string[] = []
@@ -60,7 +61,7 @@ export const differences = (cluster: SimulatedCluster, most = 10): string[] => {
   return found
 }
 
-/** How the live values that an observer holds of an owner differ from the owner's; both named by their hosts. */
+/** The differences between an owner's live values and an observer's replica. Both arguments are host names. */
 export const mapDifferences = (cluster: SimulatedCluster, observer: string, owner: string): string[] => {
   const { own } = cluster.node(owner)
   const replica = cluster.node(observer).peers.get(own.name)

@@ -2,10 +2,9 @@ import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/lazy-deletion-heap.js'
 
 /**
- * A scheduler whose time moves only when told to, made for whole clusters.
+ * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.
  *
- * Work waits in a binary heap, so that scheduling costs O(log n); rxjs's own virtual scheduler sorts its queue anew each
- * time. What is due at the same time runs in the order in which it was scheduled.
+ * Scheduling costs O(log n) in a binary heap. The virtual scheduler of RxJS sorts its whole queue each time.
  *
  * @example
  * const scheduler = new VirtualScheduler()
@@ -41,7 +40,7 @@ export class VirtualScheduler implements SchedulerLike {
     this.advanceTo(this.#nowMs + ms)
   }
 
-  /** @internal Appoints an action; what it was appointed to before stays in the queue as waste, and is for the action to ignore. */
+  /** @internal Queues an action. An earlier timer of the action stays in the queue and is ignored. */
   appoint(action: VirtualAction<unknown>, delay: number): Appointment {
     this.#appointed += 1
     const appointment = { dueMs: this.#nowMs + Math.max(0, delay), order: this.#appointed, action }
@@ -50,7 +49,7 @@ export class VirtualScheduler implements SchedulerLike {
   }
 }
 
-/** When an action runs, and in which turn among those of the same time. */
+/** When an action runs. `order` breaks ties. */
 interface Appointment {
   readonly dueMs: number
   readonly order: number
@@ -62,7 +61,7 @@ const sooner = (a: Appointment, b: Appointment): boolean =>
 
 const isAwaited = (appointment: Appointment): boolean => appointment.action.awaits(appointment)
 
-/** One piece of work. It may appoint itself anew, while it runs or before. */
+/** Scheduled work. It may be rescheduled at any time. */
 class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
   #state: T | undefined
   #appointment: Appointment | undefined
@@ -77,11 +76,11 @@ class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
     this.#state = state
-    this.#appointment = this.scheduler.appoint(this as VirtualAction<unknown>, delay) // as with rxjs's own, the latest counts
+    this.#appointment = this.scheduler.appoint(this as VirtualAction<unknown>, delay) // as in RxJS, this replaces an earlier timer
     return this
   }
 
-  /** Whether it is to run then. */
+  /** Whether this timer is still the current one. */
   awaits(appointment: Appointment): boolean {
     return !this.closed && this.#appointment === appointment
   }

@@ -28,7 +28,7 @@ import {
 } from './part-bytes.js'
 
 /**
- * How many bytes a message takes on the wire, exactly, without encoding it: for a network that only counts.
+ * The exact size of a message on the wire. The simulated network uses it to count bytes without encoding.
  *
  * @example messageBytes(message) === Buffer.byteLength(codec.encode(message))
  */

@@ -3,14 +3,14 @@ import type { IndirectProbe, PeerName, DigestRow, Sender, SuspicionReport } from
 import { ageOf, statusNumber } from './codecs/status.js'
 import { numberBytes, stringBytes } from './json-bytes.js'
 
-// How many bytes the parts of messages take that are counted both exactly and at most.
+// The sizes of message parts. Both the exact size (`message-bytes.ts`) and the upper bounds (`sizes.ts`) use them.
 
-/** Each part is counted with the comma behind it: the last one's is a byte too many, and the sum holds in any order. */
+/** Each part includes a trailing comma. The sum is then one byte too high, but independent of the order. */
 export const comma = 1
 
 const frame = (text: string): number => text.replaceAll('_', '').length
 
-/** What surrounds the variable parts, written out: `_` stands for nothing. */
+/** The fixed text around the variable parts. `_` is a placeholder and is not counted. */
 export const frames = {
   digest: frame('{"v":1,"c":_,"t":"digest","s":_,"x":_,"to":_,"full":_,"rows":[_]}'),
   reply: frame('{"v":1,"c":_,"t":"reply","s":_,"x":_,"rows":[_],"deltas":[_]}'),
@@ -46,7 +46,7 @@ export const addressBytes = (address: Address): number => stringBytes(formatAddr
 export const senderBytes = ({ name, address, generation }: Sender): number =>
   frames.sender + stringBytes(name) + addressBytes(address) + numberBytes(generation)
 
-/** A row that shares so much of its name with the one before. Counted from the end, where zeros are left out. */
+/** The size of a row whose name shares a prefix with the previous row. Trailing zeros are left out. */
 export const rowBytes = (row: DigestRow, shared: number, offset: number): number => {
   const age = ageOf(row)
   const status = statusNumber(row.status)

@@ -16,7 +16,7 @@ import {
   suspicionBytes,
 } from './part-bytes.js'
 
-// The base itself needs no room of its own: it takes that of the least generation, whose offset is 1.
+// The base needs no extra space: it replaces the lowest generation, whose offset is 1.
 const leastOffsetBytes = 1
 // generation, heartbeat, age, from, gc version, to version, sender's max
 const deltaNumbers = 7
@@ -24,7 +24,7 @@ const deltaNumbers = 7
 const rateDigits = numberBytes(greatestRate)
 const checkDigits = numberBytes(2 ** 32 - 1)
 
-/** What a packer reserves, in bytes of this wire format; numbers it cannot know yet are counted at their longest. */
+/** Upper bounds for packing messages. Numbers that are not known yet count with their maximum length. */
 export const jsonSizes: Sizes = {
   envelope: (cluster: string, sender: Sender, to: string): number =>
     Math.max(frames.digest + stringBytes(to) + falseBytes, frames.reply) +
@@ -34,12 +34,12 @@ export const jsonSizes: Sizes = {
     frames.base +
     leastOffsetBytes,
   writeRate: Math.max(frames.writeRate + 2 * rateDigits, frames.writeRateChange + '-'.length + rateDigits),
-  // Of all forms the longest, together with a fingerprint of maps and what is between first and second digits.
+  // The longest form, plus a versions fingerprint and the separator before the upper digits.
   positional: frames.positional + ' '.length + 3 * maxDigits + checkDigits,
   sections: frames.sections + 2 * maxDigits,
   number: (value: number): number => numberBytes(value) + comma,
   digit: 1,
-  // A name that shares nothing, and a base of 1: each shared character spares a byte or more, and its count fewer.
+  // The worst case: the name shares no prefix, and the base is 1.
   row: (row: DigestRow): number => rowBytes(row, 0, row.generation) + comma,
   names: frames.declined,
   name: (name: PeerName): number => stringBytes(name) + comma,

@@ -18,16 +18,16 @@ import { RowList } from './row-list.js'
 import { declinedNames } from './declined-names.js'
 
 /**
- * So many runs are in a section on average: all of one that differs are named. Fewer, where the rows of so many would be more
- * than half of what fits. Of very few, the fingerprints would take more room than the names.
+ * The average number of peers in a section. A reply lists all peers of a section that differs, so their rows must fit
+ * into half of a digest. In very small sections, the fingerprints would be longer than the names.
  */
 const mostRuns = 16
 const leastRuns = 2
 
-/** After so many rounds what changed is known nearly everywhere: of who came and went, and of maps. */
+/** After this many rounds, nearly all nodes know about a change of the membership list or of versions. */
 const calmRounds = { roster: 1, maps: 2 } as const
 
-/** What a node says of what it holds: by place where others are likely to understand it, else by name. */
+/** Builds the digests of this node: positional ones if the receiver can probably read them, otherwise with names. */
 export class DigestBuilder {
   readonly #sameList: LikelyAgreement
   readonly #sameVersions: LikelyAgreement

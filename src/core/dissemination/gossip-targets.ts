@@ -22,10 +22,10 @@ export const fanoutOf = ({ newsFanout }: Pick<Settings, 'newsFanout'>): number =
 const roundsToSwap = 8
 
 /**
- * The gossip targets: the live peers to which this node pushes news, in turn.
+ * The gossip targets: the live peers to which this node pushes rumors, in turn.
  *
- * The choice is random, and kept. News spreads as well as with a new choice for each push, but the connections are reused.
- * With a new choice each time, a node that has much to push would dial the whole cluster.
+ * The node picks them at random and keeps them, so that it can reuse connections. With new targets for each push, a
+ * busy node would dial the whole cluster.
  */
 export class GossipTargets {
   /** In the order of their turns. */

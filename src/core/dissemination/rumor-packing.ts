@@ -52,7 +52,7 @@ export class RumorPacking {
     if (this.suspicions.length > 0) this.#bytes += bytes
   }
 
-  /** What is said of a run that lives and is suspected. */
+  /** The suspicion report about a live peer, if it is suspected. */
   suspicionOf({ name, generation }: Run): SuspicionReport | undefined {
     const replica = this.peers.get(name)
     if (replica?.status !== 'alive' || replica.generation !== generation || replica.suspicion === undefined)

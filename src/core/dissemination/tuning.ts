@@ -1,7 +1,7 @@
 /** Status changes are collected for up to this many pauses: a suspicion and its refutation have seconds to spread. */
 export const maxStatusPauses = 10
 
-/** With this many pauses for each waiting rumor, a few rumors at a time are enough for one push in each pause. */
+/** Each waiting rumor extends the collection time by this many pauses. */
 export const pausesPerRumor = 4
 
 /**

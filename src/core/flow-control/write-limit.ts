@@ -88,7 +88,7 @@ export class WriteLimit {
 export const toWriteRate = (perSecond: number): number =>
   Math.round(Math.min(maxWritesPerSecond, perSecond) * writeRateSeconds)
 
-/** What a node has that advertises no rates. */
+/** The assumed rates of a node that advertises none. */
 const idleRate: WriteRate = { limit: toWriteRate(initialWritesPerSecond), wanted: 0 }
 
 /** How much of its limit one node may pass to another in one exchange. */

@@ -16,7 +16,7 @@ import { WriteQueue } from './write-queue.js'
 export class WriteThrottle {
   readonly #queue = new WriteQueue()
   readonly #bucket: TokenBucket
-  /** The pressure that observers were last told. */
+  /** The last pressure that was emitted. */
   #emitted: Pressure | undefined
   /** The state of the own map when the new keys were last counted. */
   #counted: { readonly entries: VersionedMap; readonly removals: number }
@@ -96,8 +96,8 @@ export class WriteThrottle {
   }
 
   /**
-   * Lets own values expire `byMs` sooner, because the monotonic clock did not count that time. Otherwise a lease would outlive a
-   * machine's sleep: the other nodes let it expire in time, and its owner would believe in it and tell newcomers of it.
+   * Makes this node's values expire `byMs` sooner. The monotonic clock stops while a machine is suspended, so a lease
+   * would otherwise last longer on its owner than on the other nodes.
    */
   shortenLeases(byMs: number): void {
     this.#queue.shortenLeases(byMs)
@@ -111,7 +111,7 @@ export class WriteThrottle {
     while (this.#queue.size > 0) this.#publishNext()
   }
 
-  /** Tells observers the pressure, if it changed. */
+  /** Emits the pressure, if it changed. */
   emitPressure(): void {
     const { pressure } = this
     const before = this.#emitted ?? { ...pressure, wantedPerSecond: 0, waitingKeys: 0 }

@@ -21,7 +21,7 @@ export class SuspendedTime {
     return jumpMs < leastMs ? 0 : jumpMs
   }
 
-  /** The same, and begins anew. */
+  /** Like `since`, and resets the measurement. */
   take(now: Instant): number {
     const suspendedMs = this.since(now)
     this.#offsetMs = now.wallMs - now.monotonicMs

@@ -15,23 +15,23 @@ export interface WireError {
     | 'forged' // it does not decrypt: changed on the way, or made without the key
     | 'repeated' // it arrived before: the network repeats it, or an attacker does
     | 'stale' // sent before this node started, by the clocks of both: it may be a recording
-  /** The first thing that is wrong, in words fit for a log; never the whole input. */
+  /** The first error, for a log. It never contains the whole input. */
   readonly detail: string
-  /** What the sender is told, where it can do something about it. */
+  /** The refusal to send back, if the sender can correct the problem. */
   readonly refusal?: Pick<RefusalMessage, 'reason' | 'expected' | 'received'>
-  /** Of a `stale` message: the address of its sender, where this node finds out whether that one is there. */
+  /** For a `stale` message, the address at which this node can probe the sender. */
   readonly sender?: Address
 }
 
 /** A message as it travels: one line of text, or the bytes of an encrypted one. */
 export type Encoded = string | Uint8Array
 
-/** Turns messages into what travels, and back; never throws. Text holds no newline. */
+/** Encodes and decodes messages. It never throws, and its text contains no newline. */
 export interface Codec {
   readonly encode: (message: Message) => Encoded
   /** Takes what `encode` returned, or the bytes of its text. A `Left` says what is wrong. */
   readonly decode: (data: Encoded) => Either<WireError, Message>
-  /** No honest message is longer than this, in bytes, text as UTF-8. */
+  /** The maximum size of an encoded message. */
   readonly maxMessageBytes: number
 }
 

@@ -195,7 +195,7 @@ export interface IndirectProbe {
   readonly result: 'ack' | 'unreachable' | undefined
 }
 
-/** Deltas pushed at once, without a digest (a goodbye, for one), suspicions and indirect probes. */
+/** Deltas that are pushed without a digest, suspicions, and indirect probes. */
 export interface RumorMessage extends Envelope {
   readonly type: 'news'
   readonly deltas: readonly Delta[]

@@ -1,28 +1,25 @@
 import type { Json } from '../lib/json.js'
 import type { Delta, IndirectProbe, PeerName, DigestRow, Sender, SuspicionReport } from './message.js'
 
-/**
- * The encoded size of each part in bytes, upper bounds that hold whatever is put beside it. The wire format supplies
- * them; the core packs by them and knows nothing else of the encoding.
- */
+/** Upper bounds for the encoded size of each part, in bytes. They are all that the core knows about the wire format. */
 export interface Sizes {
-  /** A whole message with no rows, columns, deltas, pace, shift, answer to columns or names of who is unwanted in it. */
+  /** A message with empty lists and without optional properties. */
   readonly envelope: (cluster: string, sender: Sender, to: string) => number
-  /** A pace or a shift. */
+  /** A write rate, or a change of the write limit. */
   readonly writeRate: number
   readonly row: (row: DigestRow) => number
-  /** A list of names with nothing in it. */
+  /** An empty list of names. */
   readonly names: number
   readonly name: (name: PeerName) => number
-  /** Columns with nothing in them, or an answer to columns without a number. */
+  /** An empty positional digest or reply. */
   readonly positional: number
-  /** Sections with nothing in them, or a list of those that are named. */
+  /** An empty list of sections. */
   readonly sections: number
   /** One number in a column. */
   readonly number: (value: number) => number
   /** One character in a column. */
   readonly digit: number
-  /** A list of suspicions with nothing in it. */
+  /** An empty list of suspicions. */
   readonly suspicions: number
   readonly suspicion: (suspicion: SuspicionReport) => number
   /** A list with one indirect probe in it. */

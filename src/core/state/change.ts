@@ -1,7 +1,7 @@
 import type { Json } from '../lib/json.js'
 import type { Entry } from './entry.js'
 
-/** A change of one key that observers see. */
+/** A change of one key that subscribers see. */
 export interface Change {
   readonly key: string
   readonly kind: 'set' | 'deleted' | 'expired'
@@ -14,7 +14,7 @@ export interface Change {
   readonly deadlineMs: number
 }
 
-/** The change when `after` replaces `before`; `undefined` if observers see no difference. */
+/** The change when `after` replaces `before`; `undefined` if subscribers see no difference. */
 export const changeBetween = (before: Entry | undefined, after: Entry): Change | undefined => {
   const previous = before?.kind === 'set' ? before : undefined
   if (after.kind !== 'set' && previous === undefined) return undefined

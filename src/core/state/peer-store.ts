@@ -164,7 +164,7 @@ export class PeerStore {
     this.membershipList.remove(slot, nowMs)
   }
 
-  /** The slots of peers about whom something goes on that is to be looked at now and then: failed probes, a suspicion, or a resync. */
+  /** The slots of the peers that need periodic checks: those with failed probes, a suspicion or a resync. */
   get unsettled(): ReadonlySet<number> {
     return this.#unsettled
   }

@@ -77,7 +77,7 @@ export class ReplicaFields implements PeerState {
     this.store.records.set(this.slot, field.statusSinceMs, sinceMs)
   }
 
-  /** Whether observers know the peer. One that was introduced as failed or left is not shown. */
+  /** Whether the application knows the peer. A peer that was introduced as failed or left is hidden. */
   get announced(): boolean {
     return (this.store.records.flags(this.slot) & flag.announced) !== 0
   }
@@ -99,7 +99,7 @@ export class ReplicaFields implements PeerState {
     return this.kept?.resync
   }
 
-  /** The probes that the peer failed since its last sign of life. */
+  /** The probes that the peer failed since its last heartbeat or ack. */
   get failedProbes(): FailedProbes | undefined {
     return this.kept?.failedProbes
   }
@@ -109,7 +109,7 @@ export class ReplicaFields implements PeerState {
     return this.kept?.suspicion
   }
 
-  /** The rhythm in which its heartbeats are to be expected from the last one until then, by what digests held meanwhile. */
+  /** The expected intervals between its heartbeats, corrected for the digest coverage since the last one. */
   expectedIntervals(ms: number): IntervalEstimate {
     return this.store.intervals.expectedUntil(this.slot, ms)
   }

@@ -9,7 +9,7 @@ import { Checkpoints } from './checkpoints.js'
 
 /** The result of applying a delta. */
 export interface Applied {
-  /** The changes that observers see, by ascending version. */
+  /** The changes that subscribers see, by ascending version. */
   readonly changes: readonly Change[]
   /** New entries that will expire. */
   readonly expiring: readonly Entry[]
@@ -27,7 +27,7 @@ const nothing: Applied = { changes: [], expiring: [], advanced: false, overKeyLi
  * The pair (goal of the resync, or else max version; max version) never decreases.
  */
 export class Replica extends ReplicaFields {
-  /** A newer heartbeat arrived: a sign of life, unless it may be older than the failed probes. */
+  /** A newer heartbeat arrived. It shows that the peer is alive, unless it may be older than the failed probes. */
   heartbeatArrived(nowMs: number): void {
     this.store.intervals.arrived(this.slot, nowMs)
     if (this.heartbeat > (this.failedProbes?.staleHeartbeat ?? 0)) this.clearFailedProbes()

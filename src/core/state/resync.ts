@@ -7,7 +7,7 @@ import { VersionedMap } from './versioned-map.js'
 /**
  * A resync: this node lacks tombstones that were collected, so it builds its copy of a peer's map again.
  *
- * Observers see the old copy until the new one is complete. It is complete at the goal, the max version of the node that started the
+ * Subscribers see the old copy until the new one is complete. It is complete at the goal, the max version of the node that started the
  * resync. The goal does not move: otherwise a resync would never end while the peer deletes keys.
  */
 export class Resync {
@@ -69,7 +69,7 @@ export class Resync {
     return advanced
   }
 
-  /** Merges the new copy with the visible one, which is complete up to `visibleMax`. Returns the result and what changes for observers. */
+  /** Merges the new copy with the visible one, which is complete up to `visibleMax`. Returns the result and what changes for subscribers. */
   swap(
     visible: VersionedMap,
     visibleMax: number,
@@ -93,7 +93,7 @@ export class Resync {
 }
 
 /**
- * Merges a copied entry with the visible one, when the visible map already covers its version. Observers must not see a value again that
+ * Merges a copied entry with the visible one, when the visible map already covers its version. Subscribers must not see a value again that
  * was deleted or had expired, so the copied entry wins only if it is a newer tombstone.
  */
 const mergeOld = (copied: Entry, visible: Entry | undefined): Entry | undefined => {

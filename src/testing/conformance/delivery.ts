@@ -29,8 +29,8 @@ const bothDirections: Scene = async (stage) => {
   a.transport.send(b.address, numbered(1))
   b.transport.send(a.address, numbered(2))
   await stage.until('one message each', () => a.received.length === 1 && b.received.length === 1)
-  expectThat(stage.texts(b.received)[0] === stage.text(numbered(1)), 'b was not sent that')
-  expectThat(stage.texts(a.received)[0] === stage.text(numbered(2)), 'a was not sent that')
+  expectThat(stage.texts(b.received)[0] === stage.text(numbered(1)), 'b received the wrong message')
+  expectThat(stage.texts(a.received)[0] === stage.text(numbered(2)), 'a received the wrong message')
 }
 
 const repliesTheWayItCame: Scene = async (stage) => {
@@ -80,7 +80,7 @@ const hotStream: Scene = async (stage) => {
   stage.on(b.transport.received$, (received) => late.push(received))
   a.transport.send(b.address, numbered(2))
   await stage.until('the second message arrives', () => b.received.length === 2 && late.length > 0)
-  expectThat(stage.texts(late)[0] === stage.text(numbered(2)), 'a late subscriber was told an earlier message')
+  expectThat(stage.texts(late)[0] === stage.text(numbered(2)), 'a late subscriber received an earlier message')
 }
 
 const toItself: Scene = async (stage) => {
@@ -89,13 +89,13 @@ const toItself: Scene = async (stage) => {
   await stage.until('a message to oneself arrives', () => a.received.length === 1)
 }
 
-/** What must arrive, and how. */
+/** Checks of message delivery. */
 export const deliveryScenes = (bindIpv6?: Address, bindName?: Address): readonly (readonly [string, Scene])[] => [
   ['delivers whole messages, each once, in any order', wholeMessages],
   ['delivers in both directions', bothDirections],
-  ['carries answers the way the message came', repliesTheWayItCame],
+  ['delivers replies to the sender', repliesTheWayItCame],
   ['carries the largest message the codec allows', largestMessage],
-  ['tells a late subscriber only what comes later', hotStream],
+  ['does not replay messages to a late subscriber', hotStream],
   ['delivers to itself', toItself],
   ...(bindIpv6 === undefined ? [] : [['works over IPv6', over(bindIpv6)] as const]),
   ...(bindName === undefined ? [] : [['works with a host name', over(bindName)] as const]),

@@ -37,7 +37,7 @@ const toNobody: Scene = async (stage) => {
   await gone.transport.close()
   a.transport.send(gone.address, numbered(1))
   if (stage.harness.noticesUnreachable ?? true) {
-    await stage.until('a problem is told', () => a.problems.length > 0)
+    await stage.until('a problem is reported', () => a.problems.length > 0)
     expectThat(a.problems[0]?.kind === 'unreachable', `the problem is not 'unreachable' but ${a.problems[0]?.kind}`)
     expectThat(a.problems[0].outbound, 'the problem is not marked as outbound')
   }
@@ -123,23 +123,23 @@ const answersToTheGone: Scene = async (stage) => {
   await a.transport.close()
   b.received[0]?.reply(numbered(2))
   c.transport.send(b.address, numbered(3))
-  await stage.until('others are still heard', () => b.received.length === 2)
+  await stage.until('messages from others still arrive', () => b.received.length === 2)
   await b.transport.close()
   b.received[1]?.reply(numbered(4))
   expectThat(!b.ended.some((how) => how.includes('failed')), b.ended.join())
 }
 
-/** How it must begin, fail and end. */
+/** Checks of listening, failures and closing. */
 export const lifecycleScenes: readonly (readonly [string, Scene])[] = [
   ['takes a free port for port 0', freePort],
   ['rejects an address that is in use with a BindError', bindConflict],
   ['listens once', listenTwice],
-  ['tells a send to nobody as a problem, and goes on', toNobody],
+  ['reports an unreachable address, and keeps working', toNobody],
   ['survives sends to impossible addresses', impossibleAddress],
   ['sends nothing after close', nothingAfterClose],
-  ['closes as often as asked, and completes its streams', closeCompletes],
+  ['closes idempotently, and completes its streams', closeCompletes],
   ['closes before and during listen', closeUnopened],
   ['flushes on close', closeFlushes],
   ['reaches a peer that came back at the same address', peerRestarts],
-  ['ignores answers to those who are gone', answersToTheGone],
+  ['ignores replies to closed transports', answersToTheGone],
 ]

@@ -11,7 +11,7 @@ const row = (index: number): DigestRow => ({
   ageMs: 0,
 })
 
-/** A message that is told from others by its number. */
+/** A message with an identifying number. */
 export const numbered = (exchange: number, rows = 0): DigestMessage => ({
   type: 'digest',
   cluster: 'conformance',
@@ -22,7 +22,7 @@ export const numbered = (exchange: number, rows = 0): DigestMessage => ({
   rows: Array.from({ length: rows }, (_, index) => row(index)),
 })
 
-/** A message as large as the codec allows, but for less than one row. */
+/** A message that is within one row of the codec's size limit. */
 export const largest = (codec: Codec, exchange: number): DigestMessage => {
   const bytes = (rows: number): number => Buffer.byteLength(codec.encode(numbered(exchange, rows)))
   const perRow = bytes(2) - bytes(1)

@@ -12,7 +12,7 @@ import { Keyring } from '../../security/keyring.js'
 import type { Codec, Received, Transport, TransportProblem } from '../../transport/port.js'
 import type { TransportHarness } from './harness.js'
 
-/** A transport that listens, and what it was told so far. */
+/** A listening transport, and everything that it has emitted. */
 export interface Actor {
   readonly transport: Transport
   readonly address: Address
@@ -22,7 +22,7 @@ export interface Actor {
   readonly ended: readonly string[]
 }
 
-/** Where one check plays: makes actors, waits for what they are told, and closes them all at the end. */
+/** The fixture of one check: creates transports, waits for their events, and closes them at the end. */
 export class Stage {
   readonly harness: TransportHarness
   readonly #config: Config
@@ -43,7 +43,7 @@ export class Stage {
     this.#keyring = new Keyring(keys.right)
   }
 
-  /** That of a node with the limits and keys of the harness; with keys each node has its own. */
+  /** A codec with the limits and keys of the harness. With keys, each transport needs its own. */
   get codec(): Codec {
     return codecOf(this.#config, this.#keyring)
   }
@@ -83,13 +83,13 @@ export class Stage {
     return { transport, address, received, problems, ended }
   }
 
-  /** Waits until `holds` does, looking whenever an actor is told something. */
+  /** Waits until the condition holds. Checks it after each event of a transport. */
   async until(what: string, holds: () => boolean): Promise<void> {
     const { patienceMs = 5_000 } = this.harness
     if (holds()) return
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(
-        () => finish(() => reject(new Error(`waited ${patienceMs} ms in vain: ${what}`))),
+        () => finish(() => reject(new Error(`timed out after ${patienceMs} ms: ${what}`))),
         patienceMs,
       )
       const look = (): void => {
@@ -104,7 +104,7 @@ export class Stage {
     })
   }
 
-  /** Does something at each value of a stream that never fails (`actor` records whether it does). */
+  /** Subscribes to a stream and ignores its error, which is recorded elsewhere. */
   on<T>(stream$: Observable<T>, handler: (value: T) => void): Subscription {
     return stream$.subscribe({
       next: (value) => {
@@ -115,7 +115,7 @@ export class Stage {
     })
   }
 
-  /** What was received, as text: equal for equal messages, whether or not they are the same object. */
+  /** The received messages as text, for comparison by value. */
   texts(received: readonly Received[]): readonly string[] {
     return received.map(({ content }) =>
       isRight(content) ? this.text(content.right) : `refused: ${content.left.kind}, ${content.left.detail}`,
@@ -135,7 +135,7 @@ export class Stage {
   }
 }
 
-/** Fails the check, unless. */
+/** Fails the check unless the condition holds. */
 export const expectThat: (holds: boolean, otherwise: string) => asserts holds = (holds, otherwise) => {
   if (!holds) throw new Error(otherwise)
 }

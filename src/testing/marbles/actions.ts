@@ -3,10 +3,10 @@ import type { LinkRule } from '../link.js'
 import type { SimulatedCluster } from '../simulated-cluster.js'
 import type { NodeOptions } from '../simulated-cluster-options.js'
 
-/** Something that happens to a cluster at a moment of a time line. */
+/** An event on the timeline of a cluster. */
 export type Action<S extends Schema = Schema> = (cluster: SimulatedCluster<S>) => void
 
-/** What can happen to a cluster, for time lines. */
+/** The events that a timeline can contain. */
 export interface Actions<S extends Schema = Schema> {
   /** Splits the network: nodes reach those of their own group only. Nodes that are not named form one more group. */
   readonly partition: (...groups: readonly (readonly string[])[]) => Action<S>
@@ -16,15 +16,15 @@ export interface Actions<S extends Schema = Schema> {
   readonly cut: (from: string, to: string) => Action<S>
   /** Changes all links: `links({ loss: 0.2 })`. */
   readonly links: (rule: Partial<LinkRule>) => Action<S>
-  /** A node that is not there yet joins. */
+  /** Starts a new node. */
   readonly start: (node: string, options?: NodeOptions<S>) => Action<S>
-  /** Kills a process, without a word. */
+  /** Kills a process. It sends no goodbye. */
   readonly crash: (node: string) => Action<S>
   /** Starts it again under its name, with an empty map. */
   readonly restart: (node: string) => Action<S>
   /** Says goodbye and stops. */
   readonly leave: (node: string) => Action<S>
-  /** Stops a process where it stands, as a suspended machine does. */
+  /** Pauses a process, like SIGSTOP. */
   readonly pause: (node: string) => Action<S>
   readonly resume: (node: string) => Action<S>
   /** A node publishes a value, for a while if `forMs` is given. */

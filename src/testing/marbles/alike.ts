@@ -4,8 +4,8 @@ interface AsymmetricMatcher {
 }
 
 /**
- * Whether a received value is what was expected. A plain object need only have what the expected one names; arrays, maps
- * and sets must agree altogether. A matcher of jest or vitest decides for itself.
+ * Whether a received value matches the expected one. Plain objects may have additional properties. Arrays, maps and
+ * sets must match completely. Asymmetric matchers of Jest and Vitest work, too.
  *
  * @example
  * isAlike({ peer: 'a:7000' }, failure) // whatever its phi

@@ -2,18 +2,15 @@ import { inspect } from 'node:util'
 import { type BothSides, drawBoth } from './draw.js'
 import { isSame, type Moment, time } from './moment.js'
 
-/** An expectation and what became of it. */
+/** The expected and the received events of a stream. */
 export interface Comparison extends BothSides {
-  /** What is watched, in words. */
+  /** The name of the stream in error messages. */
   readonly label: string
-  /** How much later than drawn a moment may come. */
+  /** How late an event may be. */
   readonly withinMs: number
 }
 
-/**
- * Compares moment by moment. Returns `undefined` when all is as drawn; else what is wrong first, with both diagrams under
- * each other and the values below.
- */
+/** Describes the first mismatch, with both diagrams and their values. Returns `undefined` if all events match. */
 export const compare = (comparison: Comparison): string | undefined => {
   const wrong = firstWrong(comparison)
   return wrong === undefined ? undefined : `${comparison.label}: ${wrong}\n\n${drawBoth(comparison)}`

@@ -1,10 +1,10 @@
 import { TestScheduler } from 'rxjs/testing'
 import type { Moment } from './moment.js'
 
-/** A marble diagram, read. */
+/** A parsed marble diagram. */
 export interface Diagram {
   readonly moments: readonly Moment[]
-  /** How long it is, dashes behind the last marble included. */
+  /** The duration, including trailing dashes. */
   readonly lengthMs: number
 }
 
@@ -19,11 +19,11 @@ export const readDiagram = (
   columnMs: number,
   values: Readonly<Record<string, unknown>> = {},
 ): Diagram => {
-  if (!(columnMs > 0)) throw new RangeError(`a column must be longer than nothing, not ${columnMs} ms`)
+  if (!(columnMs > 0)) throw new RangeError(`columnMs must be positive, not ${columnMs} ms`)
   if (marbles.includes('^') || marbles.includes('!')) {
-    throw new SyntaxError(`"${marbles}": a diagram begins when the cluster does; "^" and "!" say nothing here`)
+    throw new SyntaxError(`"${marbles}": "^" and "!" are not supported, because a diagram begins when the cluster does`)
   }
-  // one of its own, so that the scheduler that others use keeps its frames
+  // a subclass, so that the frame length of other TestSchedulers does not change
   class Marbles extends TestScheduler {
     static override frameTimeFactor = columnMs
   }

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { isSame, type Moment, time } from './moment.js'
 
-/** What was drawn, and what happened. */
+/** The expected and the received events. */
 export interface BothSides {
   readonly expected: readonly Moment[]
   readonly received: readonly Moment[]
@@ -13,10 +13,7 @@ interface Named {
   readonly moment: Moment
 }
 
-/**
- * Both diagrams under each other: what happened at the same time stands in the same column, with the time above it; below,
- * what each letter stands for.
- */
+/** Draws both diagrams with aligned columns, the times above them, and a legend below. */
 export const drawBoth = ({ expected, received }: BothSides): string => {
   const named = letters(expected, received)
   const times = [...new Set([...expected, ...received].map(({ atMs }) => atMs))].sort((a, b) => a - b)
@@ -45,14 +42,14 @@ export const drawBoth = ({ expected, received }: BothSides): string => {
 const marbles = (symbols: readonly string[]): string =>
   symbols.length > 1 ? `(${symbols.join('')})` : symbols.join('')
 
-/** What was received, by the letter of what was expected to look like it; what nobody expected gets a letter of its own. */
+/** Gives each received value the letter of a matching expected value, or a new letter. */
 const letters = (expected: readonly Moment[], received: readonly Moment[]): Named[] => {
   const taken = new Set(expected.map(({ symbol }) => symbol))
   const free = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz').filter((letter) => !taken.has(letter))
   const strangers: Named[] = []
   return received.map((moment, i) => {
     if (moment.kind !== 'next') return { symbol: moment.kind === 'complete' ? '|' : '#', moment }
-    // its own counterpart first: several letters may stand for like values
+    // prefer the expected value at the same position, because several may match
     const like = [expected[i], ...expected].find((each) => each !== undefined && isSame(each, moment))?.symbol
     const known = like ?? strangers.find((stranger) => isSame(stranger.moment, moment))?.symbol
     const symbol = known ?? free.shift() ?? '?'
@@ -61,7 +58,7 @@ const letters = (expected: readonly Moment[], received: readonly Moment[]): Name
   })
 }
 
-/** What each letter stands for, once. */
+/** The legend. */
 const values = (whose: string, named: readonly Named[]): string[] => {
   const shown = new Map<string, unknown>()
   for (const { symbol, moment } of named) {

@@ -1,17 +1,17 @@
 import { isAlike } from './alike.js'
 
-/** Something that a marble diagram says, or that a stream did. */
+/** One event of a marble diagram or a stream. */
 export interface Moment {
   /** Since the beginning of the diagram. */
   readonly atMs: number
   readonly kind: 'next' | 'complete' | 'error'
   /** The emitted value, or the error. */
   readonly value: unknown
-  /** The letter in the diagram; `undefined` for what was received. */
+  /** The letter in the diagram; `undefined` for a received event. */
   readonly symbol?: string
 }
 
-/** Whether it is the same but for the time. */
+/** Whether two events match, ignoring their times. */
 export const isSame = (expected: Moment, received: Moment): boolean => {
   if (expected.kind !== received.kind) return false
   if (expected.kind === 'error') return expected.value === undefined || isAlike(expected.value, received.value)

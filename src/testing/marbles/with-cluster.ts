@@ -18,34 +18,34 @@ export interface WithClusterOptions<S extends Schema = Schema> extends Simulated
   readonly settled?: boolean
 }
 
-/** What an expectation may leave open. */
+/** The options of `expectStream`. */
 export interface ExpectOptions {
   /** Each value may come up to this much later than drawn. Default: within its column. */
   readonly withinMs?: number
-  /** What the stream is called in a failure. */
+  /** The name of the stream in error messages. */
   readonly label?: string
 }
 
-/** A stream of which something is expected. */
+/** The result of `expectStream`. */
 export interface StreamExpectation {
   /**
-   * It must emit what is drawn, in that order, when it is drawn, and nothing else for as long as the drawing lasts.
-   * Expected objects need only name the properties that matter.
+   * Expects exactly the events of the diagram, in order and on time, until the diagram ends. Expected objects need only
+   * the properties that matter.
    */
   readonly toBe: (marbles: string, values?: Readonly<Record<string, unknown>>) => void
 }
 
-/** What a test draws with. */
+/** The helpers that `withCluster` passes to its callback. */
 export interface ClusterStage<S extends Schema = Schema> extends Actions<S> {
   readonly cluster: SimulatedCluster<S>
   readonly network: SimulatedNetwork
   /** What happens when: each letter of the diagram is an action. May be called several times. */
   readonly timeline: (marbles: string, actions: Readonly<Record<string, Action<S>>>) => void
-  /** Subscribes at once; judged when the time line has passed. */
+  /** Subscribes at once. The events are compared after the timeline has ended. */
   readonly expectStream: (stream$: Observable<unknown>, options?: ExpectOptions) => StreamExpectation
 }
 
-/** What is expected of a stream, and what it does. */
+/** The expected and the received events of a stream. */
 interface Watched {
   readonly label: string
   readonly withinMs: number | undefined
@@ -57,15 +57,14 @@ interface Watched {
 /** A column lasts until just before the next one. */
 const withinColumn = 1 - 1e-9
 
-/** Long before this, nodes that can reach each other know each other. */
+/** The time limit for the nodes to discover each other. */
 const settleWithinMs = 120_000
 
 /**
- * Draws a test of a whole cluster: the callback says what happens when, and what streams must emit; then virtual time
- * passes, exactly as long as the longest diagram, and everything is compared. Throws an `Error` that shows what was expected
- * and what was received under each other.
+ * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
+ * advances to the end of the longest diagram. A mismatch throws an `Error` that shows both diagrams.
  *
- * Synchronous, and the same with every test runner. Time 0 is when the nodes know each other.
+ * It is synchronous and works with any test runner. At time 0 the nodes know each other.
  *
  * @example
  * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, partition, heal, expectStream }) => {
@@ -86,7 +85,7 @@ export const withCluster = <S extends Schema = Schema>(
   const nowMs = (): number => cluster.scheduler.now() - startMs
   const watched: Watched[] = []
   const lengths = [0]
-  // to TypeScript a function that returns something will do for one that returns nothing
+  // TypeScript accepts an async function where the return type is void
   const drawing: (stage: ClusterStage<S>) => unknown = draw
   const drawn = drawing({
     cluster,
@@ -115,14 +114,14 @@ export const withCluster = <S extends Schema = Schema>(
         toBe: (marbles, values) => {
           watch.expected = readDiagram(marbles, columnMs, values)
           const lastMs = watch.expected.moments.at(-1)?.atMs ?? 0
-          // what ends may come late as well: its drawing is over with it
+          // a completion may be late, too
           lengths.push(watch.expected.lengthMs, lastMs + allowedMs(watch, columnMs))
         },
       }
     },
   })
   if (isPromise(drawn))
-    throw new TypeError('the callback of withCluster must not be async: what it draws later is never seen')
+    throw new TypeError('the callback of withCluster must not be async: expectations after an await would be ignored')
   cluster.advanceBy(Math.max(...lengths))
   for (const { subscription } of watched) subscription.unsubscribe()
   const failures = watched.flatMap((watch) => judge(watch, columnMs) ?? [])

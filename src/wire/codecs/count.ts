@@ -16,7 +16,7 @@ export type Count = t.Branded<number, CountBrand>
 export const isCount = (input: unknown): input is Count =>
   typeof input === 'number' && Number.isSafeInteger(input) && input >= 0 && !Object.is(input, -0)
 
-/** The fault of an input that is no count: a number is out of bounds, everything else has the wrong shape. */
+/** The fault of an invalid count: `out-of-bounds` for a number, otherwise `wrong-shape`. */
 export const notCount = (what: string, input: unknown, path: Fault['path'] = []): E.Either<Fault, never> =>
   fault(what, input, path, typeof input === 'number' ? 'out-of-bounds' : 'wrong-shape')
 

@@ -6,7 +6,7 @@ import { readNames } from './names.js'
 
 type Names = readonly PeerName[] | undefined
 
-/** Peers whose maps are not to be offered; left out where there are none. */
+/** The peers whose deltas the sender declines. Left out if empty. */
 export const declinedCodec = ({ maxNameBytes }: WireBounds): HandWritten<Names, Names> =>
   handWritten(
     'Unwanted',

@@ -32,8 +32,8 @@ const read = (input: unknown): Read<PositionalDigest | undefined> => {
   const roster = columns[0]
   const start = columns[1]
   const heartbeats = columns[2]
-  if (!isCount(roster)) return notCount('a fingerprint of a roster', roster, [0])
-  if (!isCount(start)) return notCount('a place in a roster', start, [1])
+  if (!isCount(roster)) return notCount('a fingerprint of a membership list', roster, [0])
+  if (!isCount(start)) return notCount('a position in a membership list', start, [1])
   return typeof heartbeats === 'string'
     ? readCommon(roster, start, heartbeats, columns)
     : readSectioned(roster, start, columns)
@@ -46,17 +46,17 @@ const readCommon = (
   text: string,
   columns: readonly unknown[],
 ): Read<WholeListDigest> => {
-  if (!residuesOrNothing.test(text)) return fault('a text of residues', text, [2])
+  if (!residuesOrNothing.test(text)) return fault('truncated heartbeats', text, [2])
   const { lower: truncatedHeartbeats, upper: upperDigits } = partDigits(text)
   const checksum = columns[3]
   if (upperDigits !== undefined && upperDigits.length !== truncatedHeartbeats.length)
-    return fault('two digits of each residue', text, [2])
+    return fault('two digits of each heartbeat', text, [2])
   if (!isCount(checksum) || checksum >= checkEnd) return notCount('a checksum of 32 bits', checksum, [3])
   if (columns.length === leastParts) {
     const maps = columns[4]
     return isCount(maps)
       ? E.right({ listFingerprint, firstPosition, truncatedHeartbeats, upperDigits, checksum, versions: maps })
-      : notCount('a fingerprint of maps', maps, [4])
+      : notCount('a fingerprint of versions', maps, [4])
   }
   const versions = readVersions(columns, 4, truncatedHeartbeats.length)
   return E.isRight(versions)

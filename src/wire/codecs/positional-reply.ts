@@ -13,11 +13,11 @@ const digits = /^[#-[\]-~]*(?: [#-[\]-~]+)?$/
 const read = (input: unknown): Read<PositionalReply | null | undefined> => {
   if (input === undefined || input === null) return E.right(input)
   if (!Array.isArray(input) || input.length < 2 || input.length > 3)
-    return fault('a fingerprint of a roster, a text, and perhaps a list', input)
+    return fault('a fingerprint of a membership list, a text, and perhaps a list', input)
   const parts: readonly unknown[] = input
   const roster = parts[0]
   const text = parts[1]
-  if (!isCount(roster)) return notCount('a fingerprint of a roster', roster, [0])
+  if (!isCount(roster)) return notCount('a fingerprint of a membership list', roster, [0])
   if (typeof text !== 'string' || !digits.test(text)) return fault('a text of digits', text, [1])
   const { lower: heartbeatIncrements, upper: upperDigits } = partDigits(text)
   if (upperDigits !== undefined && upperDigits.length > heartbeatIncrements.length)

@@ -44,7 +44,7 @@ export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => 
         rows,
       })
       const isTold = E.isRight(read) && complete && positional !== undefined
-      return isTold ? fault('no columns in a complete digest', positional, ['k']) : read
+      return isTold ? fault('no positional part in a complete digest', positional, ['k']) : read
     },
     write: (message) => {
       const { sender, exchange, to, complete, writeRate, positional, declined, rows } = message

@@ -7,7 +7,7 @@ import { Properties } from '../codecs/properties.js'
 import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
 import { listText, propertyText } from './text.js'
 
-/** News: deltas without an exchange, suspicions, and indirect probes. */
+/** Rumors: deltas outside an exchange, suspicions, and indirect probes. */
 export const rumorCodec = (bounds: WireBounds): MessageCodec<RumorMessage> => {
   const envelope = envelopeParts(bounds)
   const suspects = suspicionsCodec(bounds)

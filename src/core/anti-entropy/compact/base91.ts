@@ -19,7 +19,7 @@ export const digitAt = (text: string, index: number): number => {
   return code < backslashCode ? code - firstCode : code - firstCode - 1
 }
 
-/** A buffer for so many characters. It is not cleared, so write each of them. */
+/** A buffer for `length` characters. It is not cleared, so write all of them. */
 export const codesFor = (length: number): Buffer => Buffer.allocUnsafe(length)
 
 /** The text of character codes. */

@@ -1,7 +1,7 @@
 import type { PositionalReply } from '../../messages/message.js'
 import { base, codeOf, codesFor, digitAt, textOf } from './base91.js'
 
-/** The largest increment of one digit. A larger one is sent as this, which is a lower heartbeat but still a true one. */
+/** The largest increment of one digit. Larger increments are capped, so the receiver learns an older but valid heartbeat. */
 export const maxIncrement = base - 1
 
 /** The largest increment of two digits. */

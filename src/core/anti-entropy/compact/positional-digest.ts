@@ -38,7 +38,7 @@ const inOnePiece =
 /** For nodes with the same membership list: with the versions of each peer. */
 export const withVersions: PositionalForm = { gather: inOnePiece(encodePeers, false), namesChanged: true }
 
-/** For those who hold the same maps besides, of which this is the fingerprint: it says whether anything changed. */
+/** For nodes with the same membership list and the same versions. One fingerprint replaces all versions. */
 export const withMaps = (fingerprint: number): PositionalForm => ({
   gather: inOnePiece((_, peers, start, __, places) => encodeHeartbeats(peers, fingerprint, start, places), true),
   namesChanged: false,
