@@ -1,7 +1,7 @@
 import type { Observer } from 'rxjs'
 import type { Diagnostic } from '../core/events.js'
 import { GossipError } from '../lib/errors.js'
-import { wordsOf } from '../lib/show.js'
+import { messageOf } from '../lib/show.js'
 
 /** An observer that writes each value of a stream under a key. It reports values that cannot be written, and does not throw. */
 export const sinkInto = <T>(
@@ -18,7 +18,7 @@ export const sinkInto = <T>(
     }
   },
   error: (cause: unknown) => {
-    const message = `the stream that writes "${key}" ended with an error (the last value stays): ${wordsOf(cause)}`
+    const message = `the stream that writes "${key}" ended with an error (the last value stays): ${messageOf(cause)}`
     report({ kind: 'sink', message, key })
   },
   complete: () => undefined,

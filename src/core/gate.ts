@@ -1,6 +1,7 @@
 import type { Diagnostic } from './events.js'
 import { type Address, formatAddress, hostOf, isDialable } from './lib/address.js'
 import { sharedAddressMessage } from './membership/shared-address.js'
+import { BoundedMap } from './lib/bounded-map.js'
 import { OnceAMinute } from './lib/once-a-minute.js'
 import type { WireError } from './messages/codec.js'
 import type { PeerTable } from './membership/peer-table.js'
@@ -15,7 +16,7 @@ const maxReported = 1024
 const oneVersion = 'give all nodes one version of the library'
 
 /** What to do after a refusal. */
-const againstRefusal: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>, string>> = {
+const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>, string>> = {
   cluster: 'check "cluster" and "seeds" here',
   'protocol-version': oneVersion,
   key: 'give all nodes the same "keys"',
@@ -23,18 +24,18 @@ const againstRefusal: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>,
   admission: 'check the option "admit" there',
 }
 
-const strangers = 'find out which program connects to this port'
+const unknownSender = 'find out which program connects to this port'
 
 /** The advice for each kind of invalid message. Duplicates are not reported, because networks produce them. */
-const againstFault: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, string>> = {
-  'not-json': strangers,
-  'wrong-shape': strangers,
+const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, string>> = {
+  'not-json': unknownSender,
+  'wrong-shape': unknownSender,
   'out-of-bounds': 'give all nodes the same limits',
   'unknown-version': oneVersion,
-  'other-key': againstRefusal.key,
-  'refused-key': againstRefusal.key,
+  'other-key': refusalAdvice.key,
+  'refused-key': refusalAdvice.key,
   'not-admitted': 'if it belongs to the cluster, correct its certificate or the option "admit"',
-  forged: strangers,
+  forged: unknownSender,
   stale: 'if a clock is wrong, set it; this node asks the sender whether it is there',
 }
 
@@ -51,13 +52,13 @@ const diagnosticOf: { readonly [K in WireError['kind']]?: Diagnostic['kind'] } =
  * Reports each address only once, because a misconfigured node sends every second.
  */
 export class Gate {
-  readonly #reported = new Set<string>()
+  readonly #reported = new BoundedMap<string, true>(maxReported)
   /** Throttles the refusals that this node sends. */
   readonly #refusals = new OnceAMinute()
   /** Throttles reports of refusals that it receives. */
   readonly #keyRefusals = new OnceAMinute()
   /** Throttles probes of the senders of stale messages. */
-  readonly #questions = new OnceAMinute()
+  readonly #probes = new OnceAMinute()
 
   constructor(
     private readonly context: Context,
@@ -69,9 +70,9 @@ export class Gate {
     const { settings, report } = this.context
     const { cluster, sender } = message
     if (cluster === settings.cluster) return true
-    if (this.#isNews('wrong-cluster', sender)) {
-      const words = `${who(sender, channel)} belongs to cluster ${cluster}, this node to ${settings.cluster}: refused; check "cluster" and "seeds" there`
-      report({ kind: 'wrong-cluster', message: words, peer: sender.name, address: channel.from })
+    if (this.#markReported('wrong-cluster', sender)) {
+      const text = `${who(sender, channel)} belongs to cluster ${cluster}, this node to ${settings.cluster}: refused; check "cluster" and "seeds" there`
+      report({ kind: 'wrong-cluster', message: text, peer: sender.name, address: channel.from })
     }
     const exchange = message.type === 'digest' ? message.exchange : undefined
     this.#answer({ reason: 'cluster', expected: settings.cluster, received: cluster, exchange }, channel)
@@ -83,7 +84,7 @@ export class Gate {
     const { settings, own, random, emit } = this.context
     const [expected, received] = [formatAddress(own.address), formatAddress(sender.address)]
     this.#answer({ reason: 'name', expected, received, exchange }, channel)
-    if (!this.#isNews('name', sender)) return
+    if (!this.#markReported('name', sender)) return
     this.#reportConflict(own.name, expected, received)
     const message = { type: 'refusal', cluster: settings.cluster, sender: senderOf(own), reason: 'name' } as const
     for (const { address } of this.peers.live.pick(random, settings.goodbyeFanout)) {
@@ -94,9 +95,9 @@ export class Gate {
   /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received }: RefusalMessage, channel: Channel): void {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
-    if (!this.#isNews('refused-by-peer', sender)) return
+    if (!this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
-    const message = `${from} refuses this node: ${reason} is ${received} here, ${expected} there; ${againstRefusal[reason]}`
+    const message = `${from} refuses this node: ${reason} is ${received} here, ${expected} there; ${refusalAdvice[reason]}`
     this.context.report({ kind: 'refused-by-peer', message, address: channel.from })
   }
 
@@ -105,9 +106,9 @@ export class Gate {
     if (kind === 'repeated') return
     const { monotonicMs } = this.context.now
     // These refusals are not authenticated, so an attacker could flood the log with them.
-    if (kind === 'refused-key' && !this.#keyRefusals.admits(hostOf(channel.from), monotonicMs)) return
+    if (kind === 'refused-key' && !this.#keyRefusals.tryAcquire(hostOf(channel.from), monotonicMs)) return
     const subject = kind === 'refused-key' ? `${channel.from} cannot read the messages of this node` : channel.from
-    const message = `${subject}: ${detail}; ${againstFault[kind]}`
+    const message = `${subject}: ${detail}; ${faultAdvice[kind]}`
     this.context.report({
       kind: diagnosticOf[kind] ?? 'refused-message',
       message,
@@ -118,15 +119,15 @@ export class Gate {
       this.#answer({ reason: 'protocol-version', expected, received: detail }, channel)
     }
     // The source address may be forged, so this node sends it at most one refusal a minute.
-    if (refusal !== undefined && this.#refusals.admits(hostOf(channel.from), monotonicMs)) {
+    if (refusal !== undefined && this.#refusals.tryAcquire(hostOf(channel.from), monotonicMs)) {
       this.#answer(refusal, channel)
     }
   }
 
   /** Returns whether to probe the sender of a message that may be a replay, and records the probe. The limit is one a minute. */
-  asks(sender: Address | undefined): sender is Address {
+  tryProbe(sender: Address | undefined): sender is Address {
     if (sender === undefined || !isDialable(sender)) return false
-    return this.#questions.admits(formatAddress(sender), this.context.now.monotonicMs)
+    return this.#probes.tryAcquire(formatAddress(sender), this.context.now.monotonicMs)
   }
 
   #reportConflict(name: PeerName, keeps: string, loses: string): void {
@@ -144,11 +145,11 @@ export class Gate {
     emit({ kind: 'reply', channel, message })
   }
 
-  #isNews(kind: string, { address }: Sender): boolean {
+  /** Returns false if it was reported before. */
+  #markReported(kind: string, { address }: Sender): boolean {
     const report = `${kind} ${formatAddress(address)}`
     if (this.#reported.has(report)) return false
-    if (this.#reported.size >= maxReported) this.#reported.clear()
-    this.#reported.add(report)
+    this.#reported.set(report, true)
     return true
   }
 }

@@ -75,7 +75,7 @@ export class GossipNode {
       expireDue(context, this.peers, deadlines)
       this.#handle(input)
       askNextSeed(this.#parts)
-      if (claim.takesOver()) startRound(this.#parts) // the peers learn of this run at once
+      if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this run at once
       evaluations.follow(input.kind === 'evaluation')
       this.writes.publishDue()
       if (!isFromApplication(input) && !claim.isContested) dissemination.push()

@@ -124,7 +124,7 @@ const makeContext = (
 ): Context & { now: Instant } => {
   const throttle = new ReportThrottle()
   const report = (diagnostic: Diagnostic, about?: string): void => {
-    if (throttle.takeTurn(diagnostic, context.now.monotonicMs, about)) emit({ kind: 'diagnostic', diagnostic })
+    if (throttle.tryReport(diagnostic, context.now.monotonicMs, about)) emit({ kind: 'diagnostic', diagnostic })
   }
   const writeRates = new WriteRates(settings.minWritesPerSecond, settings.roundIntervalMs, now.monotonicMs)
   const lossRate = new LossRate()

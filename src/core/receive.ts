@@ -48,5 +48,5 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
 export const receiveUndecodable = (parts: Parts, error: WireError, channel: Channel): void => {
   const { gate, exchange } = parts
   gate.refuse(error, channel)
-  if (gate.asks(error.sender)) exchange.initiator.probeAddress(error.sender)
+  if (gate.tryProbe(error.sender)) exchange.initiator.probeAddress(error.sender)
 }

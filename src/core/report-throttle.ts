@@ -31,8 +31,10 @@ export class ReportThrottle {
    *
    * @param about The peer, for diagnostics whose address differs each time.
    */
-  takeTurn(diagnostic: Diagnostic, nowMs: number, about?: string): boolean {
+  tryReport(diagnostic: Diagnostic, nowMs: number, about?: string): boolean {
     const keyOf = reportKeys[diagnostic.kind]
-    return keyOf === undefined || this.#reports.admits(`${diagnostic.kind} ${keyOf(diagnostic, about) ?? ''}`, nowMs)
+    return (
+      keyOf === undefined || this.#reports.tryAcquire(`${diagnostic.kind} ${keyOf(diagnostic, about) ?? ''}`, nowMs)
+    )
   }
 }

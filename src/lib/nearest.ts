@@ -8,7 +8,7 @@ export const nearest = (typed: string, words: readonly string[]): string | undef
 }
 
 /** A "did you mean" suffix for an error message; empty if no word is close. */
-export const meantInstead = (typed: string, words: readonly string[]): string => {
+export const didYouMean = (typed: string, words: readonly string[]): string => {
   const like = nearest(typed, words)
   return like === undefined ? '' : `; did you mean "${like}"?`
 }

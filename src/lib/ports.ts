@@ -3,7 +3,7 @@ import { BindError } from './errors.js'
 /** A port, or a range like `'9000-9015'`, of which the first free port is taken. */
 export type Ports = number | string
 
-const mostPorts = 1000
+const maxPorts = 1000
 const highestPort = 65_535
 
 /** The ports in their order; `undefined` if it is neither a port nor a range of at most 1000 ports. */
@@ -12,7 +12,7 @@ export const portsOf = (ports: unknown): readonly number[] | undefined => {
     return Number.isInteger(ports) && ports >= 0 && ports <= highestPort ? [ports] : undefined
   const [, from, to] = (typeof ports === 'string' && /^(\d{1,5})-(\d{1,5})$/.exec(ports)) || []
   const [first, last] = [Number(from), Number(to)]
-  if (!(first >= 1 && first <= last && last <= highestPort && last - first < mostPorts)) return undefined
+  if (!(first >= 1 && first <= last && last <= highestPort && last - first < maxPorts)) return undefined
   return Array.from({ length: last - first + 1 }, (_, i) => first + i)
 }
 

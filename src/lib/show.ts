@@ -7,7 +7,7 @@ export const show = (value: unknown): string => {
 }
 
 /** The message of a thrown value of any type. */
-export const wordsOf = (cause: unknown): string => (cause instanceof Error ? String(cause) : show(cause))
+export const messageOf = (cause: unknown): string => (cause instanceof Error ? String(cause) : show(cause))
 
 const textOf = (value: unknown): string => {
   if (typeof value === 'bigint') return `${value}n`

@@ -1,7 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import type { Json } from '../core/lib/json.js'
-import { show, wordsOf } from './show.js'
+import { show, messageOf } from './show.js'
 import { isStandardSchema, type Schema, type StandardSchema } from '../options/schema.js'
 
 /** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
@@ -20,7 +20,7 @@ const ofIoTs = (codec: t.Type<unknown>): ValueCodec => ({
     try {
       return codec.encode(value)
     } catch (cause) {
-      throw new Error(`encoding it as ${codec.name} failed: ${wordsOf(cause)}`, { cause })
+      throw new Error(`encoding it as ${codec.name} failed: ${messageOf(cause)}`, { cause })
     }
   },
   decode: (json) => {

@@ -1,7 +1,7 @@
 import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { isObservable } from 'rxjs'
-import { meantInstead } from '../lib/nearest.js'
+import { didYouMean } from '../lib/nearest.js'
 import { show } from '../lib/show.js'
 import { type Completed, type Config, configOf } from './config.js'
 import { isOption, optionCodecs } from './option-codecs.js'
@@ -17,8 +17,7 @@ export const parseOptions = <S extends Schema>(options: AllOptions<S>): Either<s
     return left(`options must be an object, not ${show(options)}`)
   const given = Object.entries(options as object).filter(([, value]) => value !== undefined)
   for (const [option, value] of given) {
-    if (!isOption(option))
-      return left(`there is no option "${option}"${meantInstead(option, Object.keys(optionCodecs))}`)
+    if (!isOption(option)) return left(`there is no option "${option}"${didYouMean(option, Object.keys(optionCodecs))}`)
     const codec: t.Mixed = optionCodecs[option as keyof typeof optionCodecs]
     if (isLeft(codec.decode(value))) return left(`option "${option}" must be ${codec.name}, not ${show(value)}`)
   }

@@ -93,7 +93,7 @@ export class NodeTime implements SchedulerLike {
 
 /** Scheduled work of one process. */
 class NodeAction<T> extends Subscription implements SchedulerAction<T> {
-  #appointment: Subscription | undefined
+  #timer: Subscription | undefined
 
   constructor(
     private readonly time: NodeTime,
@@ -101,24 +101,24 @@ class NodeAction<T> extends Subscription implements SchedulerAction<T> {
     private readonly work: (this: SchedulerAction<T>, state?: T) => void,
   ) {
     super()
-    this.add(() => this.#appointment?.unsubscribe())
+    this.add(() => this.#timer?.unsubscribe())
   }
 
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
-    this.#appointment?.unsubscribe() // as in RxJS, scheduling again replaces the timer
-    const appointment = this.scheduler.schedule(
-      () => this.time.whenRunning(() => this.#run(appointment, state)),
+    this.#timer?.unsubscribe() // as in RxJS, scheduling again replaces the timer
+    const timer = this.scheduler.schedule(
+      () => this.time.whenRunning(() => this.#run(timer, state)),
       this.time.toSimulated(Math.max(0, delay)),
     )
-    this.#appointment = appointment
+    this.#timer = timer
     return this
   }
 
   /** The work may have been cancelled or rescheduled while it waited. */
-  #run(appointment: Subscription, state?: T): void {
-    if (this.closed || this.#appointment !== appointment) return
+  #run(timer: Subscription, state?: T): void {
+    if (this.closed || this.#timer !== timer) return
     this.work.call(this, state)
-    if (this.#appointment === appointment) this.unsubscribe()
+    if (this.#timer === timer) this.unsubscribe()
   }
 }

@@ -12,9 +12,9 @@ import { LazyDeletionHeap } from '../core/lib/lazy-deletion-heap.js'
  * scheduler.advanceBy(3000) // 0 1 2
  */
 export class VirtualScheduler implements SchedulerLike {
-  readonly #queue = new LazyDeletionHeap<Appointment>(sooner, isAwaited)
+  readonly #queue = new LazyDeletionHeap<Timer>(sooner, isCurrent)
   #nowMs = 0
-  #appointed = 0
+  #enqueued = 0
 
   /** Milliseconds since the scheduler was made. */
   now(): number {
@@ -41,30 +41,29 @@ export class VirtualScheduler implements SchedulerLike {
   }
 
   /** @internal Queues an action. An earlier timer of the action stays in the queue and is ignored. */
-  appoint(action: VirtualAction<unknown>, delay: number): Appointment {
-    this.#appointed += 1
-    const appointment = { dueMs: this.#nowMs + Math.max(0, delay), order: this.#appointed, action }
-    this.#queue.push(appointment)
-    return appointment
+  enqueue(action: VirtualAction<unknown>, delay: number): Timer {
+    this.#enqueued += 1
+    const timer = { dueMs: this.#nowMs + Math.max(0, delay), order: this.#enqueued, action }
+    this.#queue.push(timer)
+    return timer
   }
 }
 
 /** When an action runs. `order` breaks ties. */
-interface Appointment {
+interface Timer {
   readonly dueMs: number
   readonly order: number
   readonly action: VirtualAction<unknown>
 }
 
-const sooner = (a: Appointment, b: Appointment): boolean =>
-  a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
+const sooner = (a: Timer, b: Timer): boolean => a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
 
-const isAwaited = (appointment: Appointment): boolean => appointment.action.awaits(appointment)
+const isCurrent = (timer: Timer): boolean => timer.action.hasTimer(timer)
 
 /** Scheduled work. It may be rescheduled at any time. */
 class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
   #state: T | undefined
-  #appointment: Appointment | undefined
+  #timer: Timer | undefined
 
   constructor(
     private readonly scheduler: VirtualScheduler,
@@ -76,18 +75,18 @@ class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
     this.#state = state
-    this.#appointment = this.scheduler.appoint(this as VirtualAction<unknown>, delay) // as in RxJS, this replaces an earlier timer
+    this.#timer = this.scheduler.enqueue(this as VirtualAction<unknown>, delay) // as in RxJS, this replaces an earlier timer
     return this
   }
 
   /** Whether this timer is still the current one. */
-  awaits(appointment: Appointment): boolean {
-    return !this.closed && this.#appointment === appointment
+  hasTimer(timer: Timer): boolean {
+    return !this.closed && this.#timer === timer
   }
 
-  run(appointment: Appointment): void {
-    if (!this.awaits(appointment)) return
+  run(timer: Timer): void {
+    if (!this.hasTimer(timer)) return
     this.work.call(this, this.#state)
-    if (this.#appointment === appointment) this.unsubscribe()
+    if (this.#timer === timer) this.unsubscribe()
   }
 }

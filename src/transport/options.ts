@@ -1,6 +1,6 @@
 import { ConfigError } from '../lib/errors.js'
 import type { Overrides } from '../lib/overrides.js'
-import { meantInstead } from '../lib/nearest.js'
+import { didYouMean } from '../lib/nearest.js'
 import { show } from '../lib/show.js'
 
 /** What a number may be. */
@@ -25,7 +25,7 @@ export const completeOptions = <T extends object>(
   const set = Object.entries(given).filter(([, value]) => value !== undefined)
   for (const [option, value] of set) {
     if (!Object.hasOwn(defaults, option)) {
-      const instead = meantInstead(option, Object.keys(defaults))
+      const instead = didYouMean(option, Object.keys(defaults))
       throw new ConfigError(`there is no option "${option}" of ${transport}${instead}`)
     }
     const wanted = wantedInstead(value, defaults[option as keyof T], rangeOf(option))

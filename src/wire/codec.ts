@@ -6,7 +6,7 @@ import { isCount } from './codecs/count.js'
 import { describe, firstError } from './codecs/fault.js'
 import { fitsBytes } from './codecs/text.js'
 import { messageCodec } from './messages/message.js'
-import { inOnePiece } from './messages/text.js'
+import { flatten } from './messages/text.js'
 import { protocolVersion } from '../core/messages/protocol-version.js'
 
 /**
@@ -31,7 +31,7 @@ export const jsonCodec = (bounds: WireBounds): TextCodec => {
     return version === undefined ? E.mapLeft(firstError)(messages.decode(parsed.right)) : E.left(version)
   }
 
-  return { encode: (message) => inOnePiece(messages.encode(message)), decode, maxMessageBytes }
+  return { encode: (message) => flatten(messages.encode(message)), decode, maxMessageBytes }
 }
 
 const textOf = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>

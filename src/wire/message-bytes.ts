@@ -38,18 +38,18 @@ export const messageBytes = (message: Message): number => {
     case 'digest': {
       const full = message.complete ? falseBytes - 1 : falseBytes
       const { writeRate, positional } = message
-      const paceBytes =
+      const writeRateBytes =
         writeRate === undefined ? 0 : frames.writeRate + numberBytes(writeRate.limit) + numberBytes(writeRate.wanted)
-      const start = envelope + numberBytes(message.exchange) + stringBytes(message.to) + full + paceBytes
-      const saidBytes = (positional === undefined ? 0 : columnsBytes(positional)) + namesBytes(message.declined)
+      const start = envelope + numberBytes(message.exchange) + stringBytes(message.to) + full + writeRateBytes
+      const saidBytes = (positional === undefined ? 0 : positionalBytes(positional)) + namesBytes(message.declined)
       return start + saidBytes + rowsBytes(message.rows, message.sender)
     }
     case 'reply': {
       const lists = rowsBytes(message.rows, message.sender) + listBytes(message.deltas, deltaBytes)
-      const shiftBytes =
+      const rateChangeBytes =
         message.writeRateChange === undefined ? 0 : frames.writeRateChange + numberBytes(message.writeRateChange)
-      const answerBytes = aheadBytes(message.positional) + namesBytes(message.declined)
-      return envelope + numberBytes(message.exchange) + shiftBytes + answerBytes + lists
+      const answerBytes = incrementsBytes(message.positional) + namesBytes(message.declined)
+      return envelope + numberBytes(message.exchange) + rateChangeBytes + answerBytes + lists
     }
     case 'deltas':
       return envelope + listBytes(message.deltas, deltaBytes)
@@ -67,7 +67,7 @@ export const messageBytes = (message: Message): number => {
   }
 }
 
-const columnsBytes = (columns: PositionalDigest): number => {
+const positionalBytes = (columns: PositionalDigest): number => {
   const { listFingerprint, firstPosition, versions } = columns
   const begunBytes = numberBytes(listFingerprint) + numberBytes(firstPosition)
   if (columns.sections !== undefined) {
@@ -91,7 +91,7 @@ const sectionsBytes = ({ sectionCount, firstSection, sizes, fingerprints }: Sect
   listBytes(sizes, numberBytes) +
   listBytes(fingerprints, numberBytes)
 
-const aheadBytes = (ahead: PositionalReply | null | undefined): number => {
+const incrementsBytes = (ahead: PositionalReply | null | undefined): number => {
   if (ahead === undefined) return 0
   if (ahead === null) return frames.unread
   const { listFingerprint, heartbeatIncrements, upperDigits, namedSections, versionsDiffer } = ahead

@@ -2,7 +2,7 @@ import type { Address } from '../core/lib/address.js'
 import type { Json } from '../core/lib/json.js'
 import type { IndirectProbe, PeerName, DigestRow, Sender, SuspicionReport } from '../core/messages/message.js'
 import type { Sizes } from '../core/messages/sizes.js'
-import { greatestRate } from './codecs/write-rate.js'
+import { maxRate } from './codecs/write-rate.js'
 import { jsonBytes, maxDigits, numberBytes, stringBytes } from './json-bytes.js'
 import {
   addressBytes,
@@ -17,11 +17,11 @@ import {
 } from './part-bytes.js'
 
 // The base needs no extra space: it replaces the lowest generation, whose offset is 1.
-const leastOffsetBytes = 1
+const minOffsetBytes = 1
 // generation, heartbeat, age, from, gc version, to version, sender's max
 const deltaNumbers = 7
 
-const rateDigits = numberBytes(greatestRate)
+const rateDigits = numberBytes(maxRate)
 const checkDigits = numberBytes(2 ** 32 - 1)
 
 /** Upper bounds for packing messages. Numbers that are not known yet count with their maximum length. */
@@ -32,7 +32,7 @@ export const jsonSizes: Sizes = {
     senderBytes(sender) +
     maxDigits +
     frames.base +
-    leastOffsetBytes,
+    minOffsetBytes,
   writeRate: Math.max(frames.writeRate + 2 * rateDigits, frames.writeRateChange + '-'.length + rateDigits),
   // The longest form, plus a versions fingerprint and the separator before the upper digits.
   positional: frames.positional + ' '.length + 3 * maxDigits + checkDigits,

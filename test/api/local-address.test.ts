@@ -43,7 +43,7 @@ test.each([
   machineHas(...addresses)
   const act = () => advertised({ host: '::0', port: 9000 })
   expect(act).toThrow(ConfigError)
-  expect(act).toThrow(`external addresses are: ${words}; say which others shall use with the option "advertise"`)
+  expect(act).toThrow(`external addresses are: ${words}; choose one with the option "advertise"`)
 })
 
 test('bound to every interface of a machine without IPv4: its only global IPv6 address', () => {

@@ -98,7 +98,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
       'the methods listen, send, close',
     ],
     ['null for a part', { transport: null }, 'listen, send, close, not null'],
-    ['a number for a scheduler', { scheduler: 5 }, 'one with the methods schedule, now, not 5'],
+    ['a number for a scheduler', { scheduler: 5 }, 'an object with the methods schedule, now, not 5'],
     ['a time for a clock', { clock: 5 }, 'the part "clock" of the environment must be a function, not 5'],
     ['a number for chance', { random: 0.5 }, 'the part "random" of the environment must be a function, not 0.5'],
   ])('an environment: %s', (_, environment, message) => {
@@ -110,9 +110,9 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     [
       { transport: udpTransport() },
       {},
-      '"transport" is no option but a part of the environment: createGossip(options, {',
+      '"transport" belongs in the environment, not in the options: createGossip(options, {',
     ],
-    [{}, { seeds: ['b:9000'] }, '"seeds" is no part of the environment but an option: createGossip({ seeds }, env'],
+    [{}, { seeds: ['b:9000'] }, '"seeds" belongs in the options, not in the environment: createGossip({ seeds }, env'],
   ])('what is in the wrong place is told its place: %p, %p', (options, environment, message) => {
     const misplaced = () => createGossip({ cluster: 'orders', ...options }, environment as never)
     expect(misplaced).toThrow(ConfigError)
@@ -151,7 +151,7 @@ describe('all nodes may have the same seeds', () => {
     await cluster.until(a.start())
     const [address] = options.seeds
     expect(said).toMatchObject([
-      { kind: 'self-as-seed', address, message: expect.stringContaining('name another seed') as string },
+      { kind: 'self-as-seed', address, message: expect.stringContaining('add another seed') as string },
     ])
     const b = await cluster.start('b', { seeds: ['a:9000'] })
     cluster.run(5000)

@@ -76,7 +76,7 @@ describe("a peer's value that does not fit the schema", () => {
     b.set('load', 'high')
     cluster.run(5000)
     const message =
-      'b publishes under "load" a value that does not fit the schema (it is not number): not shown; bring the schemas together'
+      'b publishes under "load" a value that does not fit the schema (it is not number): the value is hidden; use compatible schemas on all nodes'
     expect(diagnostics).toMatchObject([{ kind: 'value-refused', message, peer: 'b', key: 'load' }])
     expect(updates).toEqual([])
     expect(a.value('b', 'load')).toBeUndefined()

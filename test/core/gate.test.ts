@@ -52,8 +52,8 @@ describe('the gate', () => {
   it('never answers a refusal, so that two nodes do not refuse each other for ever', () => {
     const { parts, gate } = make()
     const sender = digest('x').sender
-    const words = { reason: 'cluster', expected: 'staging', received: 'test' } as const
-    const refusal: RefusalMessage = { type: 'refusal', cluster: 'staging', sender, ...words }
+    const text = { reason: 'cluster', expected: 'staging', received: 'test' } as const
+    const refusal: RefusalMessage = { type: 'refusal', cluster: 'staging', sender, ...text }
     gate.reportRefusal(refusal, channel)
     gate.reportRefusal(refusal, channel)
     expect(answers(parts)).toEqual([])
@@ -70,7 +70,7 @@ describe('the gate', () => {
   })
 
   it.each([
-    ['not-json', 'find out who speaks to this port'],
+    ['not-json', 'find out which program connects to this port'],
     ['out-of-bounds', 'give all nodes the same limits'],
     ['unknown-version', 'give all nodes one version of the library'],
   ] as const)('says what to do about a message that is %s', (kind, advice) => {

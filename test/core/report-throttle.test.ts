@@ -21,7 +21,7 @@ const dropped = (address: string, detail: string): Diagnostic => ({
 /** Which of these are reported, each a second after the one before; `about` is whom they are about, where that is told apart. */
 const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: string): boolean[] => {
   const rarely = new ReportThrottle()
-  return diagnostics.map((diagnostic, i) => rarely.takeTurn(diagnostic, i * stepMs, about))
+  return diagnostics.map((diagnostic, i) => rarely.tryReport(diagnostic, i * stepMs, about))
 }
 
 describe('what lasts is reported once a minute', () => {

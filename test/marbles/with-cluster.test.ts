@@ -109,7 +109,7 @@ describe('what is drawn wrongly is said', () => {
   })
 
   test('marbles of another trade', () => {
-    expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch(/"\^" and "!" say nothing here/)
+    expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch(/"\^" and "!" are not supported/)
   })
 
   test('nodes that cannot meet', () => {

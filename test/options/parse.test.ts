@@ -127,7 +127,7 @@ describe('addresses', () => {
     (advertise) =>
       expect(faultOf({ host: '0.0.0.0', advertise })).toBe(
         'option "advertise" must be an address or a name of this machine that others can dial, ' +
-          `not "${advertise}": that means every interface, and to the others themselves`,
+          `not "${advertise}": a wildcard means every interface, so peers would dial themselves`,
       ),
   )
 
@@ -138,7 +138,7 @@ describe('addresses', () => {
     ['seeds', ['ok:1', 'undefined:9000'], 'undefined:9000'],
   ])('%s %j is refused: somebody forgot a variable', (option, value, shown) => {
     expect(faultOf({ [option]: value })).toBe(
-      `option "${option}": ${JSON.stringify(shown)} is what a template makes of a variable that is not set: ` +
+      `option "${option}": ${JSON.stringify(shown)} looks like a variable that is not set: ` +
         'set it, or leave the option out',
     )
   })

@@ -4,7 +4,7 @@ const pauseMs = 20
 const repeats = 2
 const overlapMs = 500
 const longestPauseMs = 1000
-const rumours = (): RumorQueue => new RumorQueue(pauseMs, longestPauseMs, overlapMs)
+const rumors = (): RumorQueue => new RumorQueue(pauseMs, longestPauseMs, overlapMs)
 
 const run = (name: string, generation = 1024) => ({ name, generation })
 
@@ -17,7 +17,7 @@ const push = (fresh: RumorQueue, nowMs: number): string[] => {
 
 describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumors', () => {
   it('wait for a pause that gathers what else is fresh', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     expect(fresh.nextPushMs).toBe(Infinity)
     fresh.add(run('a'), 4, 1000, repeats)
     fresh.add(run('b'), 0, 1010, repeats)
@@ -26,7 +26,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('are told a bounded number of times', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     expect([push(fresh, 20), push(fresh, 40)]).toEqual([['a'], ['a']])
     expect(fresh.nextPushMs).toBe(Infinity)
@@ -34,7 +34,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('are told as often again when there is more news', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     push(fresh, 20)
     fresh.add(run('a'), 5, 30, repeats)
@@ -42,7 +42,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('that found no room come first next time, and are told as often as the others', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     for (const name of ['a', 'b', 'c']) fresh.add(run(name), 0, 0, repeats)
     const pushed: string[] = []
     for (let nowMs = 20; fresh.nextPushMs < Infinity; nowMs += 20) {
@@ -55,7 +55,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('are gathered for longer by a process that is late for its pushes', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     push(fresh, 30) // 10 ms late
     expect(fresh.nextPushMs).toBe(30 + 160)
@@ -65,7 +65,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('are gathered so by the next news, too, and never for longer than a round', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, 1)
     push(fresh, 5000)
     expect(fresh.nextPushMs).toBe(Infinity)
@@ -84,7 +84,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('start with what was known a while ago, so that a lost push leaves no gap', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     for (let nowMs = 0; nowMs < 920; nowMs += 20) {
       push(fresh, nowMs)
       if (nowMs % 100 === 0) fresh.add(run('a'), nowMs / 100, nowMs, 10)
@@ -93,7 +93,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('start with what was never told, however long ago it came', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 0, 0, repeats)
     push(fresh, 80) // late by 60 ms: the pause after it takes 960 ms
     for (let version = 1; version < 10; version++) fresh.add(run('a'), version, 80 + version * 100, repeats)
@@ -102,7 +102,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('that come right after a push are apart from what it told', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     push(fresh, 20)
     fresh.add(run('a'), 5, 20, repeats)
@@ -110,14 +110,14 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
   })
 
   it('of a later run begin with nothing known, and those of the former run are over', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 30, 0, repeats)
     fresh.add(run('a', 2048), 0, 10, repeats)
     expect(fresh.takeDue(30)).toEqual([{ ...run('a', 2048), overlapping: 0, unpushed: 0, newest: 0 }])
   })
 
   it('count news within one pause as one', () => {
-    const fresh = rumours()
+    const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     fresh.add(run('a'), 5, 10, repeats)
     expect(fresh.takeDue(30)).toEqual([{ ...run('a'), overlapping: 4, unpushed: 4, newest: 4 }])

@@ -75,7 +75,7 @@ describe('what is no message', () => {
       const nothing = '          -----'
       const { replies$, diagnostics$ } = play(time, nodeA(), { received })
       time.expectObservable(replies$).toBe(nothing)
-      const message = 'somewhere:40000: 4 characters that are not JSON; find out who speaks to this port'
+      const message = 'somewhere:40000: 4 characters that are not JSON; find out which program connects to this port'
       time
         .expectObservable(diagnostics$)
         .toBe(reported, { d: { kind: 'refused-message', message, address: 'somewhere:40000' } })

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
-import { joinDigits, partDigits } from '../../src/wire/codecs/digits.js'
+import { joinDigits, splitDigits } from '../../src/wire/codecs/digits.js'
 
 const digits = fc.stringMatching(/^[!#-[\]-~]*$/)
 
 test('digits are parted as they were joined', () => {
   fc.assert(
     fc.property(digits, fc.option(digits, { nil: undefined }), (lower, upper) => {
-      expect(partDigits(joinDigits(lower, upper))).toEqual({ lower, upper })
+      expect(splitDigits(joinDigits(lower, upper))).toEqual({ lower, upper })
     }),
   )
 })

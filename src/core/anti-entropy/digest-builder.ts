@@ -7,7 +7,7 @@ import {
   type PositionalForm,
   inSections,
   makePositionalDigest,
-  withMaps,
+  withVersionsFingerprint,
   withVersions,
 } from './compact/positional-digest.js'
 import { LikelyAgreement } from './compact/likely-agreement.js'
@@ -21,11 +21,11 @@ import { declinedNames } from './declined-names.js'
  * The average number of peers in a section. A reply lists all peers of a section that differs, so their rows must fit
  * into half of a digest. In very small sections, the fingerprints would be longer than the names.
  */
-const mostRuns = 16
-const leastRuns = 2
+const maxSectionSize = 16
+const minSectionSize = 2
 
 /** After this many rounds, nearly all nodes know about a change of the membership list or of versions. */
-const calmRounds = { roster: 1, maps: 2 } as const
+const settleRounds = { list: 1, versions: 2 } as const
 
 /** Builds the digests of this node: positional ones if the receiver can probably read them, otherwise with names. */
 export class DigestBuilder {
@@ -35,12 +35,12 @@ export class DigestBuilder {
   constructor(
     private readonly context: Context,
     private readonly peers: PeerTable,
-    private readonly room: MessageBudget,
-    private readonly maps: VersionsFingerprint,
+    private readonly budget: MessageBudget,
+    private readonly versions: VersionsFingerprint,
   ) {
     const { roundIntervalMs } = context.settings
-    this.#sameList = new LikelyAgreement(roundIntervalMs, calmRounds.roster)
-    this.#sameVersions = new LikelyAgreement(roundIntervalMs, calmRounds.maps)
+    this.#sameList = new LikelyAgreement(roundIntervalMs, settleRounds.list)
+    this.#sameVersions = new LikelyAgreement(roundIntervalMs, settleRounds.versions)
   }
 
   /** The shortest digest that other nodes are likely to understand. */
@@ -52,7 +52,7 @@ export class DigestBuilder {
     if (membershipList.size < context.settings.positionalDigestMinPeers || !isCommon) return this.makeForOtherLists()
     const isSame = this.#sameVersions.isLikely(Math.max(recentChanges.lastMs, context.own.changedMs), monotonicMs)
     if (!isSame) return this.makeWithVersions()
-    return this.#positional(withMaps(this.maps.value))
+    return this.#positional(withVersionsFingerprint(this.versions.value))
   }
 
   /** A digest for nodes with the same membership list and other versions. */
@@ -63,31 +63,36 @@ export class DigestBuilder {
   /** A digest for nodes with another membership list: with names if all fit, and otherwise with sections. */
   makeForOtherLists(): Digest {
     const { context, peers } = this
-    const { digestBytes } = this.room
-    return this.#trackCoverage(fullDigest(context, peers, digestBytes) ?? this.#ofSome(context, peers, digestBytes))
+    const { digestBytes } = this.budget
+    return this.#trackCoverage(
+      fullDigest(context, peers, digestBytes) ?? this.#makePartial(context, peers, digestBytes),
+    )
   }
 
-  #ofSome(context: Context, peers: PeerTable, digestBytes: number): Digest {
+  #makePartial(context: Context, peers: PeerTable, digestBytes: number): Digest {
     const { own, now, sizes, settings } = context
     const { size } = peers.store.membershipList
     const rowsBytes = (digestBytes - sizes.positional - sizes.sections) / 2
-    const runs = Math.min(mostRuns, Math.floor(rowsBytes / sizes.row(digestRowOf(own, now.monotonicMs))))
-    if (size < settings.positionalDigestMinPeers || runs < leastRuns) return partialDigest(context, peers, digestBytes)
-    const sections = 2 ** Math.max(0, Math.ceil(Math.log2(size / runs)))
+    const sectionSize = Math.min(maxSectionSize, Math.floor(rowsBytes / sizes.row(digestRowOf(own, now.monotonicMs))))
+    if (size < settings.positionalDigestMinPeers || sectionSize < minSectionSize)
+      return partialDigest(context, peers, digestBytes)
+    const sections = 2 ** Math.max(0, Math.ceil(Math.log2(size / sectionSize)))
     return makePositionalDigest(context, peers, digestBytes, inSections(sections))
   }
 
   /** A digest that requests these rows, and the peers that are known by name only; `undefined` if there are none. */
   makeRequest(more: readonly DigestRow[]): Digest | undefined {
     const { own, now } = this.context
-    const asks = [...more, ...this.peers.takeRequested().map(requestRow)]
-    return asks.length === 0 ? undefined : this.#withDeclined(this.#of([digestRowOf(own, now.monotonicMs), ...asks]))
+    const requests = [...more, ...this.peers.takeRequested().map(requestRow)]
+    return requests.length === 0
+      ? undefined
+      : this.#withDeclined(this.#of([digestRowOf(own, now.monotonicMs), ...requests]))
   }
 
   /** A digest of this node and these peers. It requests their state even if it did not fit before. */
   makeOf(replicas: readonly Replica[]): Digest {
     const { own, now } = this.context
-    return this.#of([own, ...replicas].map((holding) => digestRowOf(holding, now.monotonicMs)))
+    return this.#of([own, ...replicas].map((state) => digestRowOf(state, now.monotonicMs)))
   }
 
   /** A digest that only asks for an ack. */
@@ -105,24 +110,24 @@ export class DigestBuilder {
     this.#learn(this.#sameVersions, isSame)
   }
 
-  #learn(ground: LikelyAgreement, isCommon: boolean): void {
-    if (isCommon) ground.agreed()
-    else ground.disagreed(this.context.now.monotonicMs)
+  #learn(agreement: LikelyAgreement, isCommon: boolean): void {
+    if (isCommon) agreement.agreed()
+    else agreement.disagreed(this.context.now.monotonicMs)
   }
 
-  #positional(columnar: PositionalForm): Digest {
-    return this.#trackCoverage(makePositionalDigest(this.context, this.peers, this.room.digestBytes, columnar))
+  #positional(form: PositionalForm): Digest {
+    return this.#trackCoverage(makePositionalDigest(this.context, this.peers, this.budget.digestBytes, form))
   }
 
   #of(rows: readonly DigestRow[]): Digest {
     const list = new RowList(this.context.sizes)
-    list.addAll(rows, this.room.digestBytes)
+    list.addAll(rows, this.budget.digestBytes)
     return { complete: false, rows: list.rows, peers: list.rows.length }
   }
 
   /** Adds the names of the declined peers among the rows. */
   #withDeclined({ complete, rows, peers }: Digest): Digest {
-    const { names: declined } = declinedNames(this.context, this.peers, this.room.declinedBytes, rows)
+    const { names: declined } = declinedNames(this.context, this.peers, this.budget.declinedBytes, rows)
     return { complete, rows, declined, peers }
   }
 
@@ -131,7 +136,7 @@ export class DigestBuilder {
     const { coverage, now } = this.context
     const share = complete ? 1 : Math.min(1, Math.max(1, peers) / this.peers.store.membershipList.size)
     coverage.record(share, now.monotonicMs)
-    const { names: declined } = declinedNames(this.context, this.peers, this.room.declinedBytes)
+    const { names: declined } = declinedNames(this.context, this.peers, this.budget.declinedBytes)
     return { complete, rows, positional, declined, peers }
   }
 }

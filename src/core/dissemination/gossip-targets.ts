@@ -12,11 +12,11 @@ import type { Context } from '../step.js'
 const pushesWithoutRepetition = 4
 
 /** The fan-out of suspicions and refutations where `newsFanout` is 0: the failure detector relies on them. */
-const leastFanout = 3
+const minFanout = 3
 
 /** How many live peers get each push. */
 export const fanoutOf = ({ newsFanout }: Pick<Settings, 'newsFanout'>): number =>
-  newsFanout === 0 ? leastFanout : newsFanout
+  newsFanout === 0 ? minFanout : newsFanout
 
 /** After this many rounds another peer replaces one target. */
 const roundsToSwap = 8

@@ -19,16 +19,16 @@ export class RumorPacking {
     private readonly context: Context,
     private readonly peers: PeerTable,
     /** The budget in bytes, without the envelope. */
-    private readonly room: number,
+    private readonly budgetBytes: number,
   ) {}
 
   /** Adds the deltas of these peers. */
-  addDeltas(rumours: RumorQueue, due: readonly DueRumor[]): void {
-    for (const rumour of due) {
-      const holding = this.peers.stateOf(rumour.name)
-      const packed = holding === undefined ? undefined : this.#pack(holding, rumour, this.room - this.#bytes)
+  addDeltas(rumors: RumorQueue, due: readonly DueRumor[]): void {
+    for (const rumor of due) {
+      const holding = this.peers.stateOf(rumor.name)
+      const packed = holding === undefined ? undefined : this.#pack(holding, rumor, this.budgetBytes - this.#bytes)
       if (packed === undefined && this.#bytes > 0) continue
-      rumours.pushed(rumour.name)
+      rumors.pushed(rumor.name)
       if (packed === undefined) continue
       this.deltas.push(packed.delta)
       this.#bytes += packed.bytes
@@ -36,18 +36,18 @@ export class RumorPacking {
   }
 
   /** Adds the suspicions of these peers, up to half of the budget. Call it before `addDeltas`. */
-  addSuspicions(rumours: RumorQueue, suspects: readonly Run[]): void {
+  addSuspicions(rumors: RumorQueue, suspects: readonly Run[]): void {
     const { sizes } = this.context
     let bytes = sizes.suspicions
     for (const suspect of suspects) {
-      const said = this.suspicionOf(suspect)
-      const saidBytes = said === undefined ? 0 : sizes.suspicion(said)
-      const fits = bytes + saidBytes <= this.room / 2
+      const report = this.suspicionOf(suspect)
+      const reportBytes = report === undefined ? 0 : sizes.suspicion(report)
+      const fits = bytes + reportBytes <= this.budgetBytes / 2
       if (!fits && this.suspicions.length > 0) continue
-      rumours.pushed(suspect.name)
-      if (said === undefined || !fits) continue
-      this.suspicions.push(said)
-      bytes += saidBytes
+      rumors.pushed(suspect.name)
+      if (report === undefined || !fits) continue
+      this.suspicions.push(report)
+      bytes += reportBytes
     }
     if (this.suspicions.length > 0) this.#bytes += bytes
   }
@@ -62,13 +62,13 @@ export class RumorPacking {
   }
 
   /** Packs the delta that repeats the most recent writes and still fits. */
-  #pack(holding: PeerState, rumour: DueRumor, room: number): ReturnType<typeof packDelta> {
+  #pack(holding: PeerState, rumor: DueRumor, budgetBytes: number): ReturnType<typeof packDelta> {
     if (holding.resync !== undefined || !this.peers.isGossiped(holding)) return undefined
     const { sizes, now } = this.context
     let packed: ReturnType<typeof packDelta>
-    for (const from of new Set(this.#starts(holding, rumour))) {
-      const lack = { peer: holding, fromVersion: Math.min(from, holding.maxVersion), isWholeMap: true }
-      packed = packDelta(lack, room, sizes, now.monotonicMs)
+    for (const from of new Set(this.#starts(holding, rumor))) {
+      const missing = { peer: holding, fromVersion: Math.min(from, holding.maxVersion), isWholeMap: true }
+      packed = packDelta(missing, budgetBytes, sizes, now.monotonicMs)
       if (packed?.delta.toVersion === holding.maxVersion) return packed
     }
     // other nodes cannot ask a peer that left for the rest, so a cut delta is better than none

@@ -27,7 +27,7 @@ export class Reachability {
     const pending = this.exchange.initiator.pending.settle(exchange)
     if (pending?.to !== to) return true
     this.detector.unreachable(pending.peer) // a peer that advertises the address of this node cannot be reached there
-    if (!this.seeds.wasSelf(to)) return true
+    if (!this.seeds.recordSelf(to)) return true
     const message = `the seed ${to} was this node itself: it is asked again, as it may stand for several; if not, leave it out`
     report({ kind: 'self-as-seed', message, address: to })
     return true

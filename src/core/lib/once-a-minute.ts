@@ -9,9 +9,9 @@ export class OnceAMinute {
   readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 
   /** Records an event and returns true, unless the key had one in the last minute. */
-  admits(what: string, nowMs: number): boolean {
-    if (nowMs - (this.#lastMs.get(what) ?? -Infinity) < minuteMs) return false
-    this.#lastMs.set(what, nowMs)
+  tryAcquire(key: string, nowMs: number): boolean {
+    if (nowMs - (this.#lastMs.get(key) ?? -Infinity) < minuteMs) return false
+    this.#lastMs.set(key, nowMs)
     return true
   }
 }

@@ -56,7 +56,7 @@ export class NameClaim {
   }
 
   /** Asks again when it is time. Returns whether this node takes the name over now, because nobody has answered. */
-  takesOver(): boolean {
+  tryTakeOver(): boolean {
     if (this.context.now.monotonicMs < this.#nextMs) return false
     if (this.#asked < questionsBeforeTakeover) this.#askAgain()
     else this.#takeOver()

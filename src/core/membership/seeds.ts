@@ -115,7 +115,7 @@ export class Seeds {
   }
 
   /** This node itself answered there. Returns whether to report it: only the first time. */
-  wasSelf(address: string): boolean {
+  recordSelf(address: string): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
     const isFirst = !seed.selfReported

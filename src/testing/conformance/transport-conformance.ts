@@ -1,7 +1,7 @@
-import { deliveryScenes } from './delivery.js'
+import { deliveryChecks } from './delivery.js'
 import type { ConformanceCheck, TransportHarness } from './harness.js'
-import { lifecycleScenes } from './lifecycle.js'
-import { Stage } from './stage.js'
+import { lifecycleChecks } from './lifecycle.js'
+import { Fixture } from './fixture.js'
 
 /**
  * What every transport must do, as checks that any test runner can run.
@@ -12,14 +12,14 @@ import { Stage } from './stage.js'
  * for (const { name, run } of transportConformance(harness)) test(name, run)
  */
 export const transportConformance = (harness: TransportHarness): readonly ConformanceCheck[] =>
-  [...deliveryScenes(harness.bindIpv6, harness.bindName), ...lifecycleScenes].map(([name, scene]) => ({
+  [...deliveryChecks(harness.bindIpv6, harness.bindName), ...lifecycleChecks].map(([name, scene]) => ({
     name,
     run: async () => {
-      const stage = new Stage(harness)
+      const fixture = new Fixture(harness)
       try {
-        await scene(stage)
+        await scene(fixture)
       } finally {
-        await stage.strike()
+        await fixture.closeAll()
       }
     },
   }))

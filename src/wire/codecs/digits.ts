@@ -12,7 +12,7 @@ export const joinDigits = (lower: string, upper: string | undefined): string =>
   upper === undefined ? lower : `${lower}${between}${upper}`
 
 /** Splits a text into the two. */
-export const partDigits = (text: string): Digits => {
+export const splitDigits = (text: string): Digits => {
   const end = text.indexOf(between)
   return end < 0 ? { lower: text, upper: undefined } : { lower: text.slice(0, end), upper: text.slice(end + 1) }
 }

@@ -8,7 +8,7 @@ import type {
 } from '../../core/messages/message.js'
 import { isCount, notCount } from './count.js'
 import { readCounts } from './counts.js'
-import { joinDigits, partDigits } from './digits.js'
+import { joinDigits, splitDigits } from './digits.js'
 import { fault, type Read, within } from './fault.js'
 import type { Reader } from './properties.js'
 
@@ -16,7 +16,7 @@ const [leastParts, mostParts] = [5, 6]
 const checkEnd = 2 ** 32
 
 /** Digits in base 91, or `!` for a peer that is not alive. A space and as many second digits may follow. */
-const residuesOrNothing = /^[!#-[\]-~]*(?: [!#-[\]-~]*)?$/
+const truncatedPattern = /^[!#-[\]-~]*(?: [!#-[\]-~]*)?$/
 
 /**
  * Reads a positional digest; `undefined` if there is none.
@@ -29,25 +29,25 @@ const read = (input: unknown): Read<PositionalDigest | undefined> => {
   if (!Array.isArray(input) || input.length < leastParts || input.length > mostParts)
     return fault(`columns of ${leastParts} or ${mostParts} parts`, input)
   const columns: readonly unknown[] = input
-  const roster = columns[0]
+  const listFingerprint = columns[0]
   const start = columns[1]
   const heartbeats = columns[2]
-  if (!isCount(roster)) return notCount('a fingerprint of a membership list', roster, [0])
+  if (!isCount(listFingerprint)) return notCount('a fingerprint of a membership list', listFingerprint, [0])
   if (!isCount(start)) return notCount('a position in a membership list', start, [1])
   return typeof heartbeats === 'string'
-    ? readCommon(roster, start, heartbeats, columns)
-    : readSectioned(roster, start, columns)
+    ? readWholeList(listFingerprint, start, heartbeats, columns)
+    : readSectioned(listFingerprint, start, columns)
 }
 
 /** Reads the rest of a digest with truncated heartbeats. */
-const readCommon = (
+const readWholeList = (
   listFingerprint: number,
   firstPosition: number,
   text: string,
   columns: readonly unknown[],
 ): Read<WholeListDigest> => {
-  if (!residuesOrNothing.test(text)) return fault('truncated heartbeats', text, [2])
-  const { lower: truncatedHeartbeats, upper: upperDigits } = partDigits(text)
+  if (!truncatedPattern.test(text)) return fault('truncated heartbeats', text, [2])
+  const { lower: truncatedHeartbeats, upper: upperDigits } = splitDigits(text)
   const checksum = columns[3]
   if (upperDigits !== undefined && upperDigits.length !== truncatedHeartbeats.length)
     return fault('two digits of each heartbeat', text, [2])
@@ -121,8 +121,8 @@ export const positionalDigestText = (columns: PositionalDigest): string => {
       [sectionCount, firstSection, sizes, fingerprints],
     ])
   }
-  const residues = joinDigits(columns.truncatedHeartbeats, columns.upperDigits)
-  const text = `[${listFingerprint},${firstPosition},"${residues}",${columns.checksum},`
+  const truncated = joinDigits(columns.truncatedHeartbeats, columns.upperDigits)
+  const text = `[${listFingerprint},${firstPosition},"${truncated}",${columns.checksum},`
   if (typeof versions === 'number') return `${text}${versions}]`
   return `${text}${JSON.stringify(versions.max)},${JSON.stringify(versions.gc)}]`
 }

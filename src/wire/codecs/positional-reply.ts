@@ -2,7 +2,7 @@ import * as E from 'fp-ts/lib/Either.js'
 import type { PositionalReply } from '../../core/messages/message.js'
 import { isCount, notCount } from './count.js'
 import { readCounts } from './counts.js'
-import { joinDigits, partDigits } from './digits.js'
+import { joinDigits, splitDigits } from './digits.js'
 import { fault, type Read, within } from './fault.js'
 import type { Reader } from './properties.js'
 
@@ -15,20 +15,19 @@ const read = (input: unknown): Read<PositionalReply | null | undefined> => {
   if (!Array.isArray(input) || input.length < 2 || input.length > 3)
     return fault('a fingerprint of a membership list, a text, and perhaps a list', input)
   const parts: readonly unknown[] = input
-  const roster = parts[0]
+  const listFingerprint = parts[0]
   const text = parts[1]
-  if (!isCount(roster)) return notCount('a fingerprint of a membership list', roster, [0])
+  if (!isCount(listFingerprint)) return notCount('a fingerprint of a membership list', listFingerprint, [0])
   if (typeof text !== 'string' || !digits.test(text)) return fault('a text of digits', text, [1])
-  const { lower: heartbeatIncrements, upper: upperDigits } = partDigits(text)
+  const { lower: heartbeatIncrements, upper: upperDigits } = splitDigits(text)
   if (upperDigits !== undefined && upperDigits.length > heartbeatIncrements.length)
     return fault('no more second digits than first ones', text, [1])
-  if (parts.length === 2) return E.right({ listFingerprint: roster, heartbeatIncrements, upperDigits })
+  if (parts.length === 2) return E.right({ listFingerprint, heartbeatIncrements, upperDigits })
   const named = parts[2]
-  if (named === null)
-    return E.right({ listFingerprint: roster, heartbeatIncrements, upperDigits, versionsDiffer: true })
+  if (named === null) return E.right({ listFingerprint, heartbeatIncrements, upperDigits, versionsDiffer: true })
   const sections = readCounts('sections', named, Infinity)
   return E.isRight(sections)
-    ? E.right({ listFingerprint: roster, heartbeatIncrements, upperDigits, namedSections: sections.right })
+    ? E.right({ listFingerprint, heartbeatIncrements, upperDigits, namedSections: sections.right })
     : within(2, sections.left)
 }
 

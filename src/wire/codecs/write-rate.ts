@@ -4,9 +4,9 @@ import { isCount, notCount } from './count.js'
 import { fault, type HandWritten, handWritten, type Read } from './fault.js'
 
 /** The highest valid rate: a million writes a second. */
-export const greatestRate = 1e9
+export const maxRate = 1e9
 
-const isRate = (input: unknown): input is number => isCount(input) && input <= greatestRate
+const isRate = (input: unknown): input is number => isCount(input) && input <= maxRate
 
 /** `[limit, wanted]`; left out while there is no pressure. */
 export const writeRateCodec: HandWritten<WriteRate | undefined, readonly [number, number] | undefined> = handWritten(
@@ -19,15 +19,15 @@ export const writeRateCodec: HandWritten<WriteRate | undefined, readonly [number
     if (!isRate(wanted)) return notCount('a rate of writes', wanted, [1])
     return E.right({ limit, wanted })
   },
-  (pace) => (pace === undefined ? undefined : [pace.limit, pace.wanted]),
+  (rate) => (rate === undefined ? undefined : [rate.limit, rate.wanted]),
 )
 
 /** The change of the initiator's write limit; left out if there is none. */
 export const writeRateChangeCodec: HandWritten<number | undefined, number | undefined> = handWritten(
   'Shift',
   (input): Read<number | undefined> => {
-    const isShift = typeof input === 'number' && isRate(Math.abs(input)) && !Object.is(input, -0)
-    return input === undefined || isShift ? E.right(input) : notCount('a change of a limit', input)
+    const isRateChange = typeof input === 'number' && isRate(Math.abs(input)) && !Object.is(input, -0)
+    return input === undefined || isRateChange ? E.right(input) : notCount('a change of a limit', input)
   },
   (shift) => shift,
 )

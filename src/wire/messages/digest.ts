@@ -19,7 +19,7 @@ const flagPart = oneOf('boolean', [true, false])
 /** The first message of an exchange: the initiator's digest. */
 export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => {
   const envelope = envelopeParts(bounds)
-  const unwantedPart = declinedCodec(bounds)
+  const declinedPart = declinedCodec(bounds)
   return {
     read: (input) => {
       const properties = new Properties()
@@ -29,7 +29,7 @@ export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => 
       const complete = properties.take('full', input.full, flagPart)
       const writeRate = properties.take('w', input.w, writeRateCodec)
       const positional = properties.take('k', input.k, positionalDigestPart)
-      const declined = properties.take('n', input.n, unwantedPart)
+      const declined = properties.take('n', input.n, declinedPart)
       const rows = takeRows(properties, input, sender, bounds)
       const read = properties.make<DigestMessage>({
         type: 'digest',
@@ -43,15 +43,15 @@ export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => 
         declined,
         rows,
       })
-      const isTold = E.isRight(read) && complete && positional !== undefined
-      return isTold ? fault('no positional part in a complete digest', positional, ['k']) : read
+      const isContradictory = E.isRight(read) && complete && positional !== undefined
+      return isContradictory ? fault('no positional part in a complete digest', positional, ['k']) : read
     },
     write: (message) => {
       const { sender, exchange, to, complete, writeRate, positional, declined, rows } = message
       const start = `${envelopeText(message)},"x":${exchange},"to":${JSON.stringify(to)},"full":${complete}`
-      const paceText = propertyText('w', writeRateCodec.encode(writeRate))
-      const saidText = positional === undefined ? '' : `,"k":${positionalDigestText(positional)}`
-      return `${start}${paceText}${saidText}${propertyText('n', declined)}${rowsText(rows, sender)}}`
+      const writeRateText = propertyText('w', writeRateCodec.encode(writeRate))
+      const optionalText = positional === undefined ? '' : `,"k":${positionalDigestText(positional)}`
+      return `${start}${writeRateText}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}}`
     },
   }
 }

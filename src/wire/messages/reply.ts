@@ -16,7 +16,7 @@ const exchangePart = countCodec('a number of an exchange')
 export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
   const envelope = envelopeParts(bounds)
   const deltasPart = deltasCodec(bounds)
-  const unwantedPart = declinedCodec(bounds)
+  const declinedPart = declinedCodec(bounds)
   return {
     read: (input) => {
       const properties = new Properties()
@@ -24,7 +24,7 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
       const exchange = properties.take('x', input.x, exchangePart)
       const writeRateChange = properties.take('w', input.w, writeRateChangeCodec)
       const positional = properties.take('k', input.k, positionalReplyPart)
-      const declined = properties.take('n', input.n, unwantedPart)
+      const declined = properties.take('n', input.n, declinedPart)
       const rows = takeRows(properties, input, sender, bounds)
       const deltas = properties.take('deltas', input.deltas, deltasPart)
       return properties.make<ReplyMessage>({
@@ -42,9 +42,9 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
     write: (message) => {
       const { sender, exchange, writeRateChange, positional, declined, rows, deltas } = message
       const start = `${envelopeText(message)},"x":${exchange}${propertyText('w', writeRateChange)}`
-      const saidText = positional === undefined ? '' : `,"k":${positionalReplyText(positional)}`
+      const optionalText = positional === undefined ? '' : `,"k":${positionalReplyText(positional)}`
       const deltasText = listText('deltas', deltasPart.encode(deltas))
-      return `${start}${saidText}${propertyText('n', declined)}${rowsText(rows, sender)}${deltasText}}`
+      return `${start}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}${deltasText}}`
     },
   }
 }

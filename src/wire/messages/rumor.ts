@@ -23,9 +23,9 @@ export const rumorCodec = (bounds: WireBounds): MessageCodec<RumorMessage> => {
       return properties.make<RumorMessage>({ type: 'news', cluster, sender, deltas, suspicions, probes })
     },
     write: (message) => {
-      const saidText = propertyText('suspects', suspects.encode(message.suspicions))
+      const optionalText = propertyText('suspects', suspects.encode(message.suspicions))
       const probesText = propertyText('probes', indirect.encode(message.probes))
-      return `${envelopeText(message)}${saidText}${probesText}${listText('deltas', deltasPart.encode(message.deltas))}}`
+      return `${envelopeText(message)}${optionalText}${probesText}${listText('deltas', deltasPart.encode(message.deltas))}}`
     },
   }
 }

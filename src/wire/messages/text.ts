@@ -7,4 +7,4 @@ export const listText = (key: string, list: readonly unknown[]): string =>
   list.length === 0 ? `,"${key}":[]` : propertyText(key, list)
 
 /** Makes V8 join a text that was built from parts. Otherwise each reader of the text would do so. */
-export const inOnePiece = (text: string): string => (Number.isNaN(text.charCodeAt(0)) ? '' : text)
+export const flatten = (text: string): string => (Number.isNaN(text.charCodeAt(0)) ? '' : text)

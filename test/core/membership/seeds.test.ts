@@ -62,7 +62,7 @@ describe('seeds', () => {
     for (let nowMs = 0; nowMs < 10_000; nowMs = seeds.nextMs) {
       times.push(nowMs)
       seeds.asked('service:1', nowMs)
-      expect(seeds.wasSelf('service:1')).toBe(nowMs === 0)
+      expect(seeds.recordSelf('service:1')).toBe(nowMs === 0)
     }
     expect(times).toEqual([0, 250, 750, 1750, 3750, 5750, 7750, 9750])
   })
@@ -77,7 +77,7 @@ describe('seeds', () => {
     expect(failedAt(0, 9000, 10_000, 20_000)).toEqual([false, false, true, false])
     seeds.answered('a:1', named('a'))
     expect(failedAt(30_000, 40_000)).toEqual([false, true])
-    expect([seeds.failed('unknown:1'), seeds.wasSelf('unknown:1')]).toEqual([false, false])
+    expect([seeds.failed('unknown:1'), seeds.recordSelf('unknown:1')]).toEqual([false, false])
   })
 
   it('may be missing', () => {

@@ -9,38 +9,41 @@ import { positionalCapacity } from './positional-capacity.js'
 import { RowList } from '../row-list.js'
 
 /** Encodes peers. `isAll`: from the first position on, and `undefined` if not all fit. Otherwise from a random position on. */
-type Gather = (context: Context, peers: PeerTable, isAll: boolean, budget: number) => EncodedPeers | undefined
+type Encode = (context: Context, peers: PeerTable, isAll: boolean, budget: number) => EncodedPeers | undefined
 
 /** One of the forms of a positional digest. */
 export interface PositionalForm {
-  readonly gather: Gather
+  readonly encode: Encode
   /** Whether rows list the peers that changed lately, if the digest does not cover all. */
   readonly namesChanged: boolean
 }
 
 /** For nodes with another membership list: in `count` sections. */
 export const inSections = (count: number): PositionalForm => ({
-  gather: (context, peers, isAll, budget) =>
+  encode: (context, peers, isAll, budget) =>
     encodeSections(context, peers, isAll ? 0 : randomBelow(context.random, count), count, budget),
   namesChanged: true,
 })
 
 /** Without sections, for nodes with the same membership list. */
-const inOnePiece =
-  (gather: typeof encodePeers, isAtRest: boolean): Gather =>
+const withoutSections =
+  (encode: typeof encodePeers, isAtRest: boolean): Encode =>
   (context, peers, isAll, budget) => {
     const { size } = peers.store.membershipList
-    const places = positionalCapacity(context, size, budget, isAtRest)
-    if (isAll && places.maxPeers < size) return undefined
-    return gather(context, peers, isAll ? 0 : randomBelow(context.random, size), budget, places)
+    const capacity = positionalCapacity(context, size, budget, isAtRest)
+    if (isAll && capacity.maxPeers < size) return undefined
+    return encode(context, peers, isAll ? 0 : randomBelow(context.random, size), budget, capacity)
   }
 
 /** For nodes with the same membership list: with the versions of each peer. */
-export const withVersions: PositionalForm = { gather: inOnePiece(encodePeers, false), namesChanged: true }
+export const withVersions: PositionalForm = { encode: withoutSections(encodePeers, false), namesChanged: true }
 
 /** For nodes with the same membership list and the same versions. One fingerprint replaces all versions. */
-export const withMaps = (fingerprint: number): PositionalForm => ({
-  gather: inOnePiece((_, peers, start, __, places) => encodeHeartbeats(peers, fingerprint, start, places), true),
+export const withVersionsFingerprint = (fingerprint: number): PositionalForm => ({
+  encode: withoutSections(
+    (_, peers, start, __, capacity) => encodeHeartbeats(peers, fingerprint, start, capacity),
+    true,
+  ),
   namesChanged: false,
 })
 
@@ -52,7 +55,7 @@ export const makePositionalDigest = (
   context: Context,
   peers: PeerTable,
   budget: number,
-  { gather, namesChanged }: PositionalForm,
+  { encode, namesChanged }: PositionalForm,
 ): Digest => {
   const { now, random, settings, sizes } = context
   const nowMs = now.monotonicMs
@@ -63,12 +66,12 @@ export const makePositionalDigest = (
     if (!list.add(digestRowOf(replica, nowMs), budget / 2)) break
   }
   const { size } = peers.store.membershipList
-  const all = gather(context, peers, true, budget - list.bytes)
+  const all = encode(context, peers, true, budget - list.bytes)
   if (all?.peers === size) return { complete: false, rows: list.rows, positional: all.sent, peers: size }
   const changed = namesChanged ? peers.gossipedSince(nowMs - recentRounds * settings.roundIntervalMs) : []
   for (const replica of changed) {
     if (replica.status === 'alive' && !list.add(digestRowOf(replica, nowMs), budget / 2)) break
   }
-  const some = gather(context, peers, false, budget - list.bytes)
+  const some = encode(context, peers, false, budget - list.bytes)
   return { complete: false, rows: list.rows, positional: some?.sent, peers: some?.peers ?? 0 }
 }

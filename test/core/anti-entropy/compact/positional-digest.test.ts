@@ -2,7 +2,7 @@ import { isRight } from 'fp-ts/lib/Either.js'
 import {
   inSections,
   makePositionalDigest,
-  withMaps,
+  withVersionsFingerprint,
   withVersions,
 } from '../../../../src/core/anti-entropy/compact/positional-digest.js'
 import type { SentPositionalDigest } from '../../../../src/core/anti-entropy/compact/encode-peers.js'
@@ -126,7 +126,7 @@ describe('a digest by place', () => {
 
   it.each([
     ['versions', withVersions, 5],
-    ['a fingerprint of maps', withMaps(2 ** 53 - 1), 20],
+    ['a fingerprint of maps', withVersionsFingerprint(2 ** 53 - 1), 20],
   ] as const)('stays within its budget with %s, and holds many more than one by name', (_, gather, times) => {
     const parts = new Parts({ maxDigestPeers: 1500 })
     for (let i = 0; i < 1500; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i, entries: [set(i % 4, 'k')] })
@@ -141,7 +141,7 @@ describe('a digest by place', () => {
     expect(byPlace.peers).toBe(heartbeats.length)
   })
 
-  it.each([withVersions, withMaps(7)])(
+  it.each([withVersions, withVersionsFingerprint(7)])(
     'begins anywhere when it cannot hold all, so that everybody stands in one before long',
     (gather) => {
       const parts = withPeers(300)
@@ -163,7 +163,7 @@ describe('a digest by place', () => {
     parts.nowMs = 60_000
     const begun = new Set<number>()
     for (let i = 0; i < 300; i++) {
-      const digest = makePositionalDigest(parts.context, parts.peers, 10_000, withMaps(7))
+      const digest = makePositionalDigest(parts.context, parts.peers, 10_000, withVersionsFingerprint(7))
       expect([digest.peers, saidIn(digest).heartbeats.length]).toEqual([40, 40])
       begun.add(saidIn(digest).digest.firstPosition)
     }
@@ -187,7 +187,7 @@ describe('a digest by place', () => {
     const parts = new Parts({ maxDigestPeers: 40 })
     for (let i = 1; i < size; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i })
     parts.nowMs = 60_000
-    for (const gather of [withVersions, withMaps(7)]) {
+    for (const gather of [withVersions, withVersionsFingerprint(7)]) {
       const { digest, heartbeats } = saidIn(makePositionalDigest(parts.context, parts.peers, 10_000, gather))
       expect(digest.sections).toBeUndefined()
       expect('upperDigits' in digest && digest.upperDigits?.length).toBe(isWide ? heartbeats.length : undefined)
@@ -197,7 +197,7 @@ describe('a digest by place', () => {
   it('says nothing at all where there is no room for a character', () => {
     const { context, peers } = withPeers(3)
     const { sizes } = context
-    for (const gather of [withVersions, withMaps(7)]) {
+    for (const gather of [withVersions, withVersionsFingerprint(7)]) {
       const digest = makePositionalDigest(context, peers, sizes.positional, gather)
       expect([digest.peers, saidIn(digest).heartbeats]).toEqual([0, []])
     }
@@ -212,7 +212,7 @@ describe('a digest by place', () => {
     const { rows } = makePositionalDigest(parts.context, parts.peers, 200, withVersions)
     expect(rows.map(({ name }) => name)).toEqual(['p177'])
     // a fingerprint of maps says whether that is known
-    expect(makePositionalDigest(parts.context, parts.peers, 200, withMaps(7)).rows).toEqual([])
+    expect(makePositionalDigest(parts.context, parts.peers, 200, withVersionsFingerprint(7)).rows).toEqual([])
   })
 
   it('has rows of those who are gone in half of its room at most, of other ones each time', () => {
@@ -233,7 +233,7 @@ describe('a digest by place', () => {
 
   it.each([
     ['versions', withVersions],
-    ['a fingerprint of maps', withMaps(2 ** 53 - 1)],
+    ['a fingerprint of maps', withVersionsFingerprint(2 ** 53 - 1)],
     ['sections', inSections(8)],
   ] as const)('stays within its budget with %s, whatever has rows beside them', (_, gather) => {
     const parts = withPeers(100)

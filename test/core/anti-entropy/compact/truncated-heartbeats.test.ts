@@ -121,7 +121,7 @@ describe('columns of residues', () => {
   it('are not read when they begin or end behind the last place', () => {
     const { inOrder, parts, read } = reader([1, 2, 3])
     expect(read([...inOrder, 1])).toBeUndefined()
-    const { sent } = withVersions.gather(parts.context, parts.peers, true, 10_000)!
+    const { sent } = withVersions.encode(parts.context, parts.peers, true, 10_000)!
     const columns = { ...sent.digest, firstPosition: inOrder.length }
     expect(resolvePositions(columns, parts.peers.store.membershipList, parts.peers.digestView)).toBeUndefined()
   })

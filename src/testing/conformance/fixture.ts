@@ -13,7 +13,7 @@ import type { Codec, Received, Transport, TransportProblem } from '../../transpo
 import type { TransportHarness } from './harness.js'
 
 /** A listening transport, and everything that it has emitted. */
-export interface Actor {
+export interface Endpoint {
   readonly transport: Transport
   readonly address: Address
   readonly received: readonly Received[]
@@ -23,7 +23,7 @@ export interface Actor {
 }
 
 /** The fixture of one check: creates transports, waits for their events, and closes them at the end. */
-export class Stage {
+export class Fixture {
   readonly harness: TransportHarness
   readonly #config: Config
   readonly #keyring: Keyring | undefined
@@ -56,15 +56,15 @@ export class Stage {
   }
 
   /** A transport that listens and records. */
-  async actor(bind: Address = this.harness.bind): Promise<Actor> {
+  async endpoint(bind: Address = this.harness.bind): Promise<Endpoint> {
     const transport = this.create()
     const received: Received[] = []
     const problems: TransportProblem[] = []
     const ended: string[] = []
-    const record = <T>(stream$: Observable<T>, name: string, told: T[]): void => {
+    const record = <T>(stream$: Observable<T>, name: string, events: T[]): void => {
       stream$.subscribe({
         next: (value) => {
-          told.push(value)
+          events.push(value)
           this.#changed()
         },
         error: (error: unknown) => {
@@ -126,7 +126,7 @@ export class Stage {
     return textCodecOf(this.#config).encode(message)
   }
 
-  async strike(): Promise<void> {
+  async closeAll(): Promise<void> {
     await Promise.all(this.#transports.map((transport) => transport.close()))
   }
 
