@@ -14,6 +14,7 @@ export type {
   Update,
   Writable,
 } from './api/types.js'
+export type { Stats } from './core/stats.js'
 export type { MessageCount, Traffic } from './api/traffic.js'
 export type {
   DetectionOptions,

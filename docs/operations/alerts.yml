@@ -36,15 +36,14 @@ groups:
           severity: warning
         annotations:
           summary: 'Members of {{ $labels.job }} keep failing and recovering'
-          description: The network loses many messages, or processes are blocked for seconds. See grapevine_event_loop_delay_seconds.
+          description: The network loses many messages, or processes are blocked for seconds. See grapevine_event_loop_pause_seconds_total.
 
       - alert: GrapevineProcessBlocked
-        expr: grapevine_event_loop_delay_seconds > 1
-        for: 5m
+        expr: increase(grapevine_event_loop_pause_seconds_total[5m]) > 5
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.instance }} is blocked for {{ $value | humanizeDuration }} at a time'
+          summary: '{{ $labels.instance }} was blocked for {{ $value | humanizeDuration }} within 5 minutes'
           description: Other nodes may report it as failed. Look for long synchronous work, or for a CPU limit.
 
       - alert: GrapevineWritesWaiting

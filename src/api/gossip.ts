@@ -14,6 +14,7 @@ import type { Diagnostic } from './diagnostic.js'
 import type { GossipEnvironment } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
 import type { GossipNode } from '../core/node.js'
+import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { OwnValues } from './own-values.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
 import { phiSamples } from './phi-samples.js'
@@ -59,7 +60,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     this.#streams = streams
     this.#own = new OwnValues(values, config.settings.maxKeysPerPeer, environment.clock)
     this.#lifecycle = new Lifecycle(config, environment, streams, this.#own)
-    this.#views = new PeerViews(() => this.node, streams.membership$, values, environment.clock)
+    this.#views = new PeerViews(() => this.node, values, environment.clock)
 
     this.status$ = this.#lifecycle.status$
     this.updates$ = streams.updates$
@@ -93,6 +94,10 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   get traffic(): Traffic {
     return this.#lifecycle.trafficCounter.traffic
+  }
+
+  get stats(): Stats {
+    return this.node?.stats.read() ?? statsBeforeStart
   }
 
   start(): Promise<void> {

@@ -1,6 +1,4 @@
-import type { Observable } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
-import type { Failure, MembershipEvent } from '../core/events.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/messages/message.js'
 import type { GossipNode } from '../core/node.js'
@@ -16,21 +14,12 @@ export interface Decoded<T> {
 
 /** The application's view of the cluster: the peers that `membership$` has announced, and their values that fit the schema. */
 export class PeerViews<V extends object> {
-  readonly #lastFailures = new Map<PeerName, Failure>()
-
   constructor(
     /** Returns `undefined` before the start. */
     private readonly node: () => GossipNode | undefined,
-    membership$: Observable<MembershipEvent>,
     private readonly values: TypedValues<V>,
     private readonly clock: Clock,
-  ) {
-    // eslint-disable-next-line rxjs-x/no-ignored-error -- the streams of a node never error
-    membership$.subscribe((event) => {
-      if (event.kind === 'failed') this.#lastFailures.set(event.peer, event)
-      else if (event.kind === 'forgotten') this.#lastFailures.delete(event.peer)
-    })
-  }
+  ) {}
 
   /** The other nodes, by name. */
   peers(): ReadonlyMap<PeerName, Peer> {
@@ -49,7 +38,7 @@ export class PeerViews<V extends object> {
   #peerOf({ name, address, generation, status, statusSinceMs }: PeerState): Peer {
     const { monotonicMs, wallMs } = this.clock()
     const peer = { name, address, generation, status, since: Math.round(wallMs - (monotonicMs - statusSinceMs)) }
-    const lastFailure = this.#lastFailures.get(name)
+    const lastFailure = this.node()?.lastFailures.get(name)
     return lastFailure === undefined ? peer : { ...peer, lastFailure }
   }
 

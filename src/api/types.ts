@@ -3,6 +3,7 @@ import type { Address } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
 import type { Json } from '../core/lib/json.js'
 import type { PeerName, Status } from '../core/messages/message.js'
+import type { Stats } from '../core/stats.js'
 import type { Diagnostic } from './diagnostic.js'
 import type { Traffic } from './traffic.js'
 
@@ -97,6 +98,8 @@ export interface Gossip<V extends object = AnyValues> {
   readonly status: NodeStatus
   /** How many messages and bytes this node has sent and received so far. */
   readonly traffic: Traffic
+  /** Exchanges, round-trip times, pauses, staleness and the size of the state. */
+  readonly stats: Stats
 
   /**
    * Binds the port and begins to gossip. Idempotent.

@@ -4,6 +4,7 @@ import type { ProgressBar, Terminal } from './simulate/progress-bar.js'
 export interface CommandEnvironment {
   /** The version of the package. */
   readonly version: string
+  readonly stdin?: NodeJS.ReadStream
   readonly stdout: Terminal
   readonly stderr: Terminal
   /** Aborts when the user presses Ctrl-C or the process is told to end. */

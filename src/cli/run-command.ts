@@ -1,9 +1,11 @@
 import type { Command, CommandEnvironment } from './command.js'
+import { leave, set } from './inspect/admin.js'
 import { agent } from './inspect/agent.js'
 import { get } from './inspect/get.js'
 import { members } from './inspect/members.js'
 import { top } from './inspect/top.js'
 import { watch } from './inspect/watch.js'
+import { why } from './inspect/why.js'
 import { keyCommand } from './key.js'
 import { loadCommand, simulateCommand } from './simulate/index.js'
 import { Interrupted } from './simulate/pace.js'
@@ -14,7 +16,10 @@ const commands: ReadonlyMap<string, Command> = new Map([
   ['members', members],
   ['watch', watch],
   ['get', get],
+  ['why', why],
   ['top', top],
+  ['set', set],
+  ['leave', leave],
   ['agent', agent],
   ['key', keyCommand],
   ['simulate', simulateCommand],
@@ -27,8 +32,13 @@ Look into a running cluster, from any machine that reaches a node
   grapevine-rx members     print the members
   grapevine-rx watch       print updates and membership changes as they happen
   grapevine-rx get         print the values of a member
+  grapevine-rx why         explain the last failure of a peer
   grapevine-rx top         a live view of the cluster
-  grapevine-rx agent       run a node of its own
+
+Change a cluster
+  grapevine-rx set         let a node publish a value, through its inspector
+  grapevine-rx leave       let a node leave, through its inspector
+  grapevine-rx agent       run a standalone node
 
 Prepare a cluster
   grapevine-rx key         print a new key that encrypts the messages of a cluster

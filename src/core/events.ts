@@ -42,6 +42,10 @@ export interface Failure extends PeerEvent {
     readonly witnesses: number
     /** Nodes that reported the suspicion, this one included: at most six. */
     readonly accusers: number
+    /** Those of them whose probes the peer did not answer. */
+    readonly unansweredBy: readonly PeerName[]
+    /** Those of them that could not connect to the peer. */
+    readonly unreachableFrom: readonly PeerName[]
   }
 }
 

@@ -1,3 +1,4 @@
+import type { Failure } from './events.js'
 import type { Instant } from './lib/clock.js'
 import type { Json } from './lib/json.js'
 import { SuspendedTime } from './lib/suspended-time.js'
@@ -7,10 +8,11 @@ import type { PeerTable } from './membership/peer-table.js'
 import { phiOf } from './failure-detection/phi-of-peer.js'
 import type { PeerName } from './messages/message.js'
 import { makeParts, type NodeIdentity, type Parts } from './parts.js'
-import { asObserver } from './observer.js'
+import { Observer } from './observer/observer.js'
 import { askNextSeed, beat, startRound } from './periodic.js'
 import { receiveMessage, receiveUndecodable } from './receive.js'
 import type { OwnPeer } from './state/own-peer.js'
+import { StatsCollector } from './stats.js'
 import type { Command, Effect, Environment, Input } from './step.js'
 
 /**
@@ -32,7 +34,11 @@ export class GossipNode {
   readonly peers: PeerTable
   /** The application's writes, published or waiting. */
   readonly writes: WriteThrottle
+  /** The last failure of each peer. */
+  readonly lastFailures: ReadonlyMap<PeerName, Failure>
+  readonly stats: StatsCollector
   readonly #parts: Parts
+  readonly #observer: Observer | undefined
   readonly #suspendedTime: SuspendedTime
   #effects: Effect[] = []
   #hasJoined: boolean
@@ -40,35 +46,37 @@ export class GossipNode {
   #havePeersChanged = false
 
   constructor(environment: Environment, identity: NodeIdentity, now: Instant) {
-    const { isObserver } = environment.settings
     const parts = makeParts(environment, identity, now, (effect) => {
-      const allowed = isObserver ? asObserver(effect, identity.name) : effect
-      if (allowed?.kind === 'peers' || allowed?.kind === 'membership') this.#havePeersChanged = true
-      if (allowed !== undefined && allowed.kind !== 'peers') this.#effects.push(allowed)
+      if (effect.kind === 'peers' || effect.kind === 'membership') this.#havePeersChanged = true
+      if (effect.kind !== 'peers') this.#effects.push(effect)
     })
     this.#parts = parts
     this.own = parts.own
     this.peers = parts.peers
     this.writes = parts.writes
+    this.lastFailures = parts.context.lastFailures
+    this.stats = new StatsCollector(parts)
+    this.#observer = environment.settings.isObserver ? new Observer(parts, identity) : undefined
     this.#hasJoined = parts.seeds.noneAnswers
     this.#suspendedTime = new SuspendedTime(now)
   }
 
   /** Whether this node only watches the cluster. */
   get isObserver(): boolean {
-    return this.#parts.context.settings.isObserver
+    return this.#observer !== undefined
   }
 
   /** Whether this node has found the cluster, or knows that it is the first node: no seed answers, or there is none. */
   get hasJoined(): boolean {
-    return this.#hasJoined
+    return this.#observer?.hasView ?? this.#hasJoined
   }
 
   /** Handles one input and returns its effects. */
   step(input: Input, now: Instant): readonly Effect[] {
     const { context, identity, claim, localHealth, deadlines, evaluations, dissemination } = this.#parts
     context.now = now
-    if (!identity.yielded) {
+    if (this.#observer !== undefined) this.#observer.handle(input)
+    else if (!identity.yielded) {
       const suspendedMs = this.#suspendedTime.take(now)
       if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
       localHealth.noticePause(input.kind, evaluations.nextMs)
@@ -97,6 +105,7 @@ export class GossipNode {
   /** When the node needs a `wake` input, on the monotonic clock. */
   get nextWakeMs(): number {
     const { claim, deadlines, dissemination, seeds } = this.#parts
+    if (this.isObserver) return deadlines.nextMs
     const joinMs = this.peers.live.size > 0 ? Infinity : seeds.nextMs
     const pushMs = claim.isContested ? Infinity : dissemination.nextPushMs
     return Math.min(deadlines.nextMs, pushMs, this.writes.nextMs, joinMs, claim.nextMs)
@@ -104,7 +113,7 @@ export class GossipNode {
 
   /** When the failure detector needs an `evaluation` input, on the monotonic clock. */
   get nextEvaluationMs(): number {
-    return this.#parts.evaluations.nextMs
+    return this.isObserver ? Infinity : this.#parts.evaluations.nextMs
   }
 
   /** Phi of each live peer, at the time of the last step. */
@@ -127,6 +136,7 @@ export class GossipNode {
       case 'round':
         return startRound(this.#parts)
       case 'heartbeat':
+        this.stats.heartbeat()
         return beat(this.#parts)
       case 'evaluation':
       case 'wake':

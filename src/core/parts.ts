@@ -4,7 +4,7 @@ import type { Instant } from './lib/clock.js'
 import { DigestCoverage } from './failure-detection/digest-coverage.js'
 import { LossRate } from './failure-detection/loss-rate.js'
 import { RoundTripTimes } from './failure-detection/round-trip-times.js'
-import type { Diagnostic } from './events.js'
+import type { Diagnostic, Failure } from './events.js'
 import { WriteRates } from './flow-control/write-rates.js'
 import { WriteThrottle } from './flow-control/write-throttle.js'
 import { Gate } from './gate.js'
@@ -131,6 +131,19 @@ const makeContext = (
   const roundTrips = new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs)
   const coverage = new DigestCoverage(now.monotonicMs)
   // No spread here: V8 would create a hidden class for each node, which slows down simulations.
-  const context = { settings, random, sizes, own, lossRate, roundTrips, writeRates, coverage, now, emit, report }
+  const context = {
+    settings,
+    random,
+    sizes,
+    own,
+    lastFailures: new Map<PeerName, Failure>(),
+    lossRate,
+    roundTrips,
+    writeRates,
+    coverage,
+    now,
+    emit,
+    report,
+  }
   return context
 }

@@ -1,6 +1,7 @@
 import { formatAddress } from './lib/address.js'
 import type { WireError } from './messages/codec.js'
 import type { InnerMessage, Message } from './messages/message.js'
+import { answerObserver } from './observer/answer.js'
 import type { Parts } from './parts.js'
 import type { Channel } from './step.js'
 
@@ -15,6 +16,9 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
     return
   }
   if (!gate.accept(message, channel) || reachability.isEcho(message)) return
+  if (message.type === 'digest' && message.from !== undefined) {
+    return context.emit({ kind: 'reply', channel, message: answerObserver(context, parts.peers, message) })
+  }
   if (message.type === 'digest' && claim.refuses(sender)) return gate.refuseName(message, channel)
   if (sender.name !== own.name) claim.vacant(formatAddress(sender.address))
   localHealth.received()

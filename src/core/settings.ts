@@ -4,7 +4,7 @@ import type { PhiSettings } from './failure-detection/phi.js'
 /** The settings of the protocol. `src/options` has their defaults and explains them. */
 export interface Settings {
   readonly cluster: string
-  /** Whether this node only watches the cluster: see `asObserver`. */
+  /** Whether this node only watches the cluster: see `Observer`. */
   readonly isObserver: boolean
   readonly fanout: number
   readonly partners: number

@@ -4,7 +4,7 @@ import type { WireError } from './messages/codec.js'
 import type { DigestCoverage } from './failure-detection/digest-coverage.js'
 import type { LossRate } from './failure-detection/loss-rate.js'
 import type { RoundTripTimes } from './failure-detection/round-trip-times.js'
-import type { Diagnostic, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
+import type { Diagnostic, Failure, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
 import type { WriteRates } from './flow-control/write-rates.js'
 import type { Json } from './lib/json.js'
 import type { Message, PeerName } from './messages/message.js'
@@ -80,6 +80,8 @@ export interface Environment {
 /** What all parts of a node use. */
 export interface Context extends Environment {
   readonly own: OwnPeer
+  /** The last failure of each peer. It outlasts a recovery and a restart. */
+  readonly lastFailures: Map<PeerName, Failure>
   /** The share of exchanges with live peers that fail. */
   readonly lossRate: LossRate
   /** The estimated round-trip time. */

@@ -1,7 +1,6 @@
-import { finalize, merge, tap } from 'rxjs'
+import { merge, tap } from 'rxjs'
 import type { Gossip, MembershipEvent, Pressure, Status } from '../index.js'
 import { Counts } from './counts.js'
-import { EventLoopDelay } from './event-loop-delay.js'
 import type { Metric, Sample } from './metric.js'
 
 const statuses: readonly Status[] = ['alive', 'failed', 'left']
@@ -17,7 +16,7 @@ const eventKinds: readonly MembershipEvent['kind'][] = [
 /** The metrics of one node. */
 export interface NodeMetrics {
   readonly metrics: readonly Metric[]
-  /** Stops counting. It also happens when the node stops. */
+  /** Stops counting. */
   readonly close: () => void
 }
 
@@ -28,29 +27,14 @@ export interface NodeMetrics {
  * the start, because a counter that appears with its first event hides that event from `increase()`.
  */
 export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
-  const delay = new EventLoopDelay()
   const events = new Counts(eventKinds)
   const problems = new Counts(['info', 'warning', 'error'])
-  let [rounds, heartbeats] = [0, 0]
   let pressure: Pressure = { limitPerSecond: 0, wantedPerSecond: 0, waitingKeys: 0 }
-
-  const problems$ = gossip.diagnostics$.pipe(tap(({ severity }) => problems.add(severity)))
-  const subscription = problems$.subscribe()
-  subscription.add(
-    merge(
-      gossip.membership$.pipe(tap(({ kind }) => events.add(kind))),
-      gossip.pressure$.pipe(tap((current) => (pressure = current))),
-      gossip.rounds$.pipe(tap(() => (rounds += 1))),
-      gossip.heartbeats$.pipe(
-        tap(() => {
-          heartbeats += 1
-          delay.tick()
-        }),
-      ),
-    )
-      .pipe(finalize(() => delay.close()))
-      .subscribe({ complete: () => subscription.unsubscribe() }),
-  )
+  const subscription = merge(
+    gossip.diagnostics$.pipe(tap(({ severity }) => problems.add(severity))),
+    gossip.membership$.pipe(tap(({ kind }) => events.add(kind))),
+    gossip.pressure$.pipe(tap((current) => (pressure = current))),
+  ).subscribe()
 
   const members = (): readonly Sample[] => {
     const counts = new Counts(statuses)
@@ -64,6 +48,10 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       { of: 'sent', value: sent[unit] },
       { of: 'received', value: received[unit] },
     ]
+  }
+  const exchanges = (): readonly Sample[] => {
+    const { answered, timedOut, unreachable } = gossip.stats.exchanges
+    return Object.entries({ answered, timed_out: timedOut, unreachable }).map(([of, value]) => ({ of, value }))
   }
   const one = (read: () => number) => (): readonly Sample[] => [{ value: read() }]
 
@@ -111,16 +99,32 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       read: traffic('bytes'),
     },
     {
-      name: 'grapevine.rounds',
-      description: 'Gossip rounds of this node.',
+      name: 'grapevine.exchanges',
+      description: 'Exchanges and probes that this node started, by result.',
       kind: 'counter',
-      read: one(() => rounds),
+      attribute: 'result',
+      read: exchanges,
     },
     {
-      name: 'grapevine.heartbeats',
-      description: 'Heartbeats of this node.',
+      name: 'grapevine.round_trip',
+      description: 'Sum of the round-trip times of the answered exchanges.',
       kind: 'counter',
-      read: one(() => heartbeats),
+      unit: 's',
+      read: one(() => gossip.stats.roundTripSumMs / 1000),
+    },
+    {
+      name: 'grapevine.staleness',
+      description: 'Longest time without a newer heartbeat of a live peer.',
+      kind: 'gauge',
+      unit: 's',
+      read: one(() => gossip.stats.stalenessMs / 1000),
+    },
+    {
+      name: 'grapevine.state.size',
+      description: 'Size of the state of all peers.',
+      kind: 'gauge',
+      unit: 'By',
+      read: one(() => gossip.stats.stateBytes),
     },
     {
       name: 'grapevine.keys',
@@ -147,11 +151,11 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       read: one(() => pressure.waitingKeys),
     },
     {
-      name: 'grapevine.event_loop.delay',
-      description: 'Longest time for which this process could not react, during the last one to two minutes.',
-      kind: 'gauge',
+      name: 'grapevine.event_loop.pause',
+      description: 'Time by which the heartbeats of this node were late.',
+      kind: 'counter',
       unit: 's',
-      read: one(() => delay.longestMs / 1000),
+      read: one(() => gossip.stats.pauseSumMs / 1000),
     },
   ]
   return { metrics, close: () => subscription.unsubscribe() }

@@ -62,8 +62,7 @@ export const configOf = ({ keys, ...all }: Completed): Config => ({
     },
     assumedIntervals: assumedIntervals(all),
     isObserver: all.observer ?? false,
-    // A positional digest refers to a list of members, and an observer is on none.
-    positionalDigestMinPeers: all.observer === true ? Infinity : positionalDigestMinPeers,
+    positionalDigestMinPeers,
   },
 })
 

@@ -42,14 +42,16 @@ export const messageBytes = (message: Message): number => {
         writeRate === undefined ? 0 : frames.writeRate + numberBytes(writeRate.limit) + numberBytes(writeRate.wanted)
       const start = envelope + numberBytes(message.exchange) + stringBytes(message.to) + full + writeRateBytes
       const saidBytes = (positional === undefined ? 0 : positionalBytes(positional)) + namesBytes(message.declined)
-      return start + saidBytes + rowsBytes(message.rows, message.sender)
+      const pageBytes = textBytes('from', message.from) + textBytes('why', message.why)
+      return start + pageBytes + saidBytes + rowsBytes(message.rows, message.sender)
     }
     case 'reply': {
       const lists = rowsBytes(message.rows, message.sender) + listBytes(message.deltas, deltaBytes)
       const rateChangeBytes =
         message.writeRateChange === undefined ? 0 : frames.writeRateChange + numberBytes(message.writeRateChange)
       const answerBytes = incrementsBytes(message.positional) + namesBytes(message.declined)
-      return envelope + numberBytes(message.exchange) + rateChangeBytes + answerBytes + lists
+      const pageBytes = textBytes('next', message.next) + textBytes('why', message.why)
+      return envelope + numberBytes(message.exchange) + pageBytes + rateChangeBytes + answerBytes + lists
     }
     case 'deltas':
       return envelope + listBytes(message.deltas, deltaBytes)
@@ -100,6 +102,9 @@ const incrementsBytes = (ahead: PositionalReply | null | undefined): number => {
   if (namedSections !== undefined) return bytes + frames.namedSections + listBytes(namedSections, numberBytes)
   return versionsDiffer === true ? bytes + frames.versionsDiffer : bytes
 }
+
+const textBytes = (key: string, text: string | undefined): number =>
+  text === undefined ? 0 : `,"${key}":`.length + stringBytes(text)
 
 const namesBytes = (names: readonly PeerName[] | undefined): number =>
   names === undefined ? 0 : frames.declined + listBytes(names, (name) => stringBytes(name))

@@ -12,7 +12,7 @@ const beat = (heartbeat: number) => heard(digestFrom('b', { complete: false, row
 const beats = { n: heard(newsFrom('b', delta('b', 1))), 2: beat(2), 3: beat(3) }
 const events = { j: 'joined b', f: 'failed b', r: 'recovered b', s: 'restarted b' }
 
-const evidence = { unanswered: 4, refused: 0, witnesses: 0, accusers: 1 }
+const evidence = { unanswered: 4, refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] }
 const failure = { kind: 'failed', peer: 'b', address: at('b'), generation: firstRun }
 
 // Evaluations each quarter of a second, which is also how long an ack is awaited.

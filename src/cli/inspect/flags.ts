@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { parseArgs, type ParseArgsConfig } from 'node:util'
-import { type GossipEnvironment, type GossipOptions, udpTransport } from '../../index.js'
+import { nssocketTransport, type Transport, udpTransport } from '../../index.js'
 import { UsageError } from '../simulate/usage-error.js'
 
 type Flags = NonNullable<ParseArgsConfig['options']>
@@ -16,8 +16,8 @@ export const clusterFlags = {
 } as const satisfies Flags
 
 export const clusterFlagsHelp = `  -c, --cluster NAME     name of the cluster (required)
-  -s, --seed HOST:PORT   a node of the cluster (required; repeat it for several)
-  -k, --key FILE         file with the key that encrypts the messages of the cluster
+  -s, --seed HOST:PORT   a node of the cluster (repeat it for several)
+  -k, --key FILE         file with the cluster's key (default: $GOSSIP_KEY)
       --udp              the nodes use udpTransport()
       --json             print JSON
   -h, --help             print this help`
@@ -45,23 +45,25 @@ export interface ClusterFlags {
 }
 
 /** The options of a node that finds this cluster. */
-export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags): GossipOptions => {
+export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   if (cluster === undefined) throw new UsageError('--cluster NAME is missing: the name that all nodes share')
+  const secret = readSecret('--key', key, 'GOSSIP_KEY')
   return {
     cluster,
     seeds: seed.flatMap((seeds) => seeds.split(',')),
-    keys: key === undefined ? undefined : [readKey(key)],
+    keys: secret === undefined ? undefined : [secret],
   }
 }
 
 /** The transport that the nodes of this cluster use. */
-export const nodeEnvironment = ({ udp }: ClusterFlags): Partial<GossipEnvironment> =>
-  udp === true ? { transport: udpTransport() } : {}
+export const transportOf = ({ udp }: ClusterFlags): Transport => (udp === true ? udpTransport() : nssocketTransport())
 
-const readKey = (file: string): string => {
+/** A secret comes from a file or an environment variable: all users of a machine can read a command line. */
+export const readSecret = (flag: string, file: string | undefined, variable: string): string | undefined => {
+  if (file === undefined) return process.env[variable] || undefined
   try {
     return readFileSync(file, 'utf8').trim()
   } catch (cause) {
-    throw new UsageError(`--key ${file}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'})`)
+    throw new Error(`${flag}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'})`, { cause })
   }
 }

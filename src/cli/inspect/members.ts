@@ -1,21 +1,22 @@
-import type { Gossip } from '../../index.js'
 import { generationStartMs } from '../../core/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
+import { formatDuration } from '../../core/lib/duration.js'
+import type { Gossip, Peer } from '../../index.js'
 import type { Command } from '../command.js'
 import { clusterFlags, clusterFlagsHelp, readFlags } from './flags.js'
 import { observe } from './observe.js'
-import { columns, duration, valueText } from './text.js'
+import { columns, keyText, valueText } from './text.js'
 
 const help = `Usage: grapevine-rx members --cluster NAME --seed HOST:PORT
 
-Prints the members of a running cluster: name, address, status, and for how long the process has been running. The command does not
-join the cluster: no application sees it.
+Prints the members of a running cluster as the seed sees them. The command
+does not join the cluster: no application sees it.
 
       --values           print the values of each member, too
 ${clusterFlagsHelp}
 
 Example
-  grapevine-rx members -c orders -s 10.0.0.1:9000 --json | jq -r '.[] | select(.status == "alive") | .address'
+  grapevine-rx members -c orders -s 10.0.0.1:9000 --json | jq -r '.[].address'
 `
 
 export const members: Command = async (argv, { stdout, signal }) => {
@@ -23,26 +24,14 @@ export const members: Command = async (argv, { stdout, signal }) => {
   if (flags.help) return void stdout.write(help)
   await observe(flags, signal, (gossip) => {
     const list = membersOf(gossip, Date.now())
-    if (flags.json) return void stdout.write(`${JSON.stringify(list, null, 2)}\n`)
-    const rows = list.map(({ name, address, status, uptimeMs, values }) => [
-      name,
-      address,
-      status,
-      duration(uptimeMs),
-      ...(flags.values
-        ? [
-            Object.entries(values)
-              .map(([key, value]) => `${key}=${valueText(value)}`)
-              .join(' '),
-          ]
-        : []),
-    ])
-    const title = ['NAME', 'ADDRESS', 'STATUS', 'RUNNING FOR', ...(flags.values ? ['VALUES'] : [])]
-    stdout.write(`${columns([title, ...rows]).join('\n')}\n`)
+    const lines = flags.json ? [JSON.stringify(list, null, 2)] : memberTable(list, { address: true, ...flags })
+    stdout.write(`${lines.join('\n')}\n`)
   })
 }
 
-/** The members as the command prints them. */
+export type Member = ReturnType<typeof membersOf>[number]
+
+/** The members as the commands print them. */
 export const membersOf = (gossip: Gossip, nowMs: number) =>
   [...gossip.members.values()].map(({ name, address, status, since, generation }) => ({
     name,
@@ -52,3 +41,23 @@ export const membersOf = (gossip: Gossip, nowMs: number) =>
     uptimeMs: (status === 'alive' ? nowMs : since) - generationStartMs(generation),
     values: Object.fromEntries(gossip.entries(name)),
   }))
+
+/** A heading, then one line for each member. */
+export const memberTable = (list: readonly Member[], shown: { address: boolean; values: boolean }): string[] => {
+  const rows = list.map(({ name, address, status, uptimeMs, values }) => {
+    const pairs = Object.entries(values).map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
+    return [name, address, status, formatDuration(uptimeMs), pairs.sort().join(' ')]
+  })
+  const isShown = [true, shown.address, true, true, shown.values]
+  const table = [['NAME', 'ADDRESS', 'STATUS', 'UPTIME', 'VALUES'], ...rows]
+  return columns(table.map((row) => row.filter((_, i) => isShown[i])))
+}
+
+/** Throws an error that names some members if none has this name. */
+export const findMember = ({ members }: Gossip, name: string): Peer => {
+  const member = members.get(name)
+  if (member !== undefined) return member
+  const some = [...members.keys()].slice(0, 5)
+  const more = members.size > some.length ? ` and ${members.size - some.length} more` : ''
+  throw new Error(`there is no member "${name}"; there are ${some.join(', ')}${more}`)
+}

@@ -1,3 +1,6 @@
+import type { AnyValues, Json, MembershipEvent, Update } from '../../index.js'
+import { UsageError } from '../simulate/usage-error.js'
+
 /** Rows as aligned columns, without spaces at the end of a line. */
 export const columns = (rows: readonly (readonly string[])[]): string[] => {
   const widths = rows.reduce<number[]>((most, row) => row.map((cell, i) => Math.max(most[i] ?? 0, cell.length)), [])
@@ -9,26 +12,28 @@ export const columns = (rows: readonly (readonly string[])[]): string[] => {
   )
 }
 
-const units = [
-  ['d', 86_400],
-  ['h', 3600],
-  ['min', 60],
-  ['s', 1],
-] as const
-
-/** A duration in its two largest units, such as `3 d 4 h`. */
-export const duration = (ms: number): string => {
-  let seconds = Math.max(0, Math.floor(ms / 1000))
-  const parts: string[] = []
-  for (const [unit, size] of units) {
-    const count = Math.floor(seconds / size)
-    seconds -= count * size
-    if (count > 0 || (unit === 's' && parts.length === 0)) parts.push(`${count} ${unit}`)
-    if (parts.length === 2) break
-  }
-  return parts.join(' ')
-}
-
 /** Values of other processes reach the terminal only as JSON, which has no control characters. */
 export const valueText = (value: unknown): string =>
   JSON.stringify(value).replace(/[\u007f-\u009f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
+
+/** A key may contain control characters, too. */
+export const keyText = (key: string): string => valueText(key).slice(1, -1)
+
+/** One event as a line of text. */
+export const lineOf = (event: Update<AnyValues> | MembershipEvent, now: Date): string => {
+  const start = `${now.toTimeString().slice(0, 8)}  ${event.peer} ${event.kind}`
+  if (!('key' in event)) return start
+  return `${start} ${keyText(event.key)}${event.kind === 'set' ? ` = ${valueText(event.value)}` : ''}`
+}
+
+/** Reads `KEY=VALUE`. A value that is not JSON is a text. */
+export const parseAssignment = (text: string): [key: string, value: Json] => {
+  const end = text.indexOf('=')
+  if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
+  const [key, value] = [text.slice(0, end), text.slice(end + 1)]
+  try {
+    return [key, JSON.parse(value) as Json]
+  } catch {
+    return [key, value]
+  }
+}

@@ -1,76 +1,71 @@
-import { filter, map, merge, scan, startWith, switchMap, takeUntil, timer } from 'rxjs'
-import type { Gossip } from '../../index.js'
+import { emitKeypressEvents, type Key } from 'node:readline'
+import type { ReadStream } from 'node:tty'
+import { auditTime, EMPTY, fromEvent, merge, Observable, takeUntil, takeWhile, tap, timer } from 'rxjs'
 import type { Command } from '../command.js'
-import { UsageError } from '../simulate/usage-error.js'
 import { whenAborted } from './aborted.js'
 import { clusterFlags, clusterFlagsHelp, readFlags } from './flags.js'
 import { membersOf } from './members.js'
 import { observe } from './observe.js'
-import { columns, duration, valueText } from './text.js'
-import { lineOf } from './watch.js'
+import { TopView } from './top-view.js'
 
 const help = `Usage: grapevine-rx top --cluster NAME --seed HOST:PORT
 
-Shows the members of a running cluster with their values, and the latest events, until Ctrl-C.
+Shows the members of a running cluster with their values, and the latest
+events. Failed members come first. The arrow keys scroll, q quits.
 
-${clusterFlagsHelp}
+${clusterFlagsHelp.replace(/.*--json.*\n/, '')}
 `
 
-/** The view follows the size of the terminal at each redraw. */
-const redrawMs = 500
-const shownEvents = 5
+const refreshMs = 500
+/** A burst of events causes one redraw. */
+const collectMs = 20
+const [minColumns, minRows] = [30, 6]
 
-const [enterScreen, leaveScreen] = ['\u001b[?1049h\u001b[?25l', '\u001b[?25h\u001b[?1049l'] as const
-const [home, endOfLine, endOfScreen] = ['\u001b[H', '\u001b[K', '\u001b[J'] as const
+/** The alternate screen, without a cursor and without line wrapping: wide characters must not break the layout. */
+const [enterScreen, leaveScreen] = ['\u001b[?1049h\u001b[?25l\u001b[?7l', '\u001b[?7h\u001b[?25h\u001b[?1049l']
+const [home, clearLine] = ['\u001b[H', '\u001b[2K']
 
-export const top: Command = async (argv, { stdout, signal }) => {
+export const top: Command = async (argv, { stdin, stdout, signal }) => {
   const { values: flags } = readFlags(argv, clusterFlags, 0)
   if (flags.help) return void stdout.write(help)
   if (stdout.isTTY !== true || flags.json) {
-    throw new UsageError('"top" needs a terminal; use "members" or "watch" for other outputs')
+    throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
   }
-  await observe(flags, signal, async (gossip) => {
+  const size = () => ({ width: stdout.columns ?? 80, height: stdout.rows ?? 24 })
+  if (size().width < minColumns || size().height < minRows) {
+    throw new Error(`"top" needs a terminal of at least ${minColumns} columns and ${minRows} rows`)
+  }
+  await observe(flags, signal, async (gossip, source) => {
+    const view = new TopView(flags.cluster ?? '', source, !process.env.NO_COLOR)
+    const keys$ = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
+    const changes$ = merge(
+      keys$.pipe(tap((key) => view.scroll(key))),
+      gossip.membership$.pipe(tap((event) => view.add(event))),
+      fromEvent(process, 'SIGWINCH'),
+      timer(0, refreshMs),
+    ).pipe(
+      takeWhile((change) => change !== 'q'),
+      auditTime(collectMs),
+      takeUntil(whenAborted(signal)),
+    )
     stdout.write(enterScreen)
     try {
-      const events$ = merge(gossip.membership$, gossip.updates$.pipe(filter(({ kind }) => kind !== 'set'))).pipe(
-        scan<Parameters<typeof lineOf>[0], string[]>(
-          (lines, event) => [...lines, lineOf(event, new Date())].slice(-shownEvents),
-          [],
-        ),
-        startWith([]),
-      )
-      await events$
-        .pipe(
-          switchMap((events) => timer(0, redrawMs).pipe(map(() => events))),
-          takeUntil(whenAborted(signal)),
-        )
-        .forEach((events) => {
-          const lines = view(gossip, events, stdout.rows ?? 24, stdout.columns ?? 80)
-          stdout.write(home + lines.map((line) => line + endOfLine).join('\r\n') + endOfScreen)
-        })
+      await changes$.forEach(() => {
+        const lines = view.lines(membersOf(gossip, Date.now()), size())
+        stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
+      })
     } finally {
       stdout.write(leaveScreen)
     }
   })
 }
 
-/** The lines of the screen, cut to its size. */
-export const view = (gossip: Gossip, events: readonly string[], height: number, width: number): string[] => {
-  const members = membersOf(gossip, Date.now())
-  const live = members.filter(({ status }) => status === 'alive').length
-  const rows = members.map(({ name, address, status, uptimeMs, values }) => [
-    name,
-    address,
-    status,
-    duration(uptimeMs),
-    Object.entries(values)
-      .map(([key, value]) => `${key}=${valueText(value)}`)
-      .join(' '),
-  ])
-  const table = columns([['NAME', 'ADDRESS', 'STATUS', 'RUNNING FOR', 'VALUES'], ...rows])
-  const room = Math.max(2, height - events.length - 3)
-  const more = table.length > room ? [`... and ${table.length - room + 1} more`] : []
-  const head = `${live} of ${members.length} members are alive; Ctrl-C ends`
-  const lines = [head, '', ...table.slice(0, more.length > 0 ? room - 1 : room), ...more, ...events]
-  return lines.slice(0, height).map((line) => line.slice(0, width))
+/** The names of the pressed keys. In raw mode Ctrl-C sends no signal, so it counts as `q`. */
+function keyPresses(stdin: ReadStream): Observable<string> {
+  return new Observable((subscriber) => {
+    const onKey = (_: unknown, { name = '', ctrl }: Key): void => subscriber.next(ctrl && name === 'c' ? 'q' : name)
+    emitKeypressEvents(stdin)
+    stdin.setRawMode(true).on('keypress', onKey)
+    return () => stdin.off('keypress', onKey).setRawMode(false).pause()
+  })
 }

@@ -24,6 +24,9 @@ type Mark = 'isLate' | 'isGivenUp'
 
 /** The exchanges without a reply, in the order in which they started. They show which peers do not answer. */
 export class PendingExchanges {
+  /** How many exchanges were given up, and how many could not be sent, for `Stats`. */
+  timedOut = 0
+  unreachable = 0
   readonly #pending = new BoundedMap<number, PendingExchange>(maxPendingExchanges)
   #newest: number
   /** All exchanges before these have the mark, so a search can start here. */
@@ -83,6 +86,7 @@ export class PendingExchanges {
       marked.push(next)
       this.#firstUnmarked[mark] += 1
     }
+    if (mark === 'isGivenUp') this.timedOut += marked.length
     return marked
   }
 
@@ -106,6 +110,7 @@ export class PendingExchanges {
       if (pending.to !== to) continue
       this.#pending.delete(exchange)
       settled.push(pending)
+      if (!pending.isGivenUp) this.unreachable += 1
     }
     return settled
   }

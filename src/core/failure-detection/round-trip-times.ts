@@ -12,6 +12,9 @@ const mostTimeouts = 8
  * lead to more probes.
  */
 export class RoundTripTimes {
+  /** The number and the sum of all measured times, for `Stats`. */
+  count = 0
+  sumMs = 0
   /** The newest times, in the order in which they were measured. */
   readonly #times: number[] = []
   #timeoutMs: number
@@ -34,6 +37,8 @@ export class RoundTripTimes {
 
   /** An exchange was answered after that time. */
   measured(ms: number): void {
+    this.count += 1
+    this.sumMs += ms
     this.#times.push(ms)
     if (this.#times.length > remembered) this.#times.shift()
     const sorted = [...this.#times].sort((a, b) => a - b)

@@ -74,8 +74,9 @@ export const declareFailed = (
 ): void => {
   const { now, emit } = context
   const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
-  const accusers = replica.suspicion?.reporters ?? 0
-  const evidence = { unanswered, refused: unreachable, witnesses: reportedFailedBy?.size ?? 0, accusers }
+  const { reporters: accusers = 0, unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const witnesses = reportedFailedBy?.size ?? 0
+  const evidence = { unanswered, refused: unreachable, witnesses, accusers, unansweredBy, unreachableFrom }
   replica.fail(now.monotonicMs)
   if (!replica.announced) return
   const { name: peer, address, generation } = replica
@@ -89,6 +90,7 @@ export const declareFailed = (
     silentForMs: Math.round(silentForMs),
     evidence,
   } as const
+  context.lastFailures.set(peer, event)
   emit({ kind: 'membership', event })
 }
 
@@ -145,8 +147,9 @@ export const evictGone = (context: Context, peers: PeerTable, bytes: number): bo
   return true
 }
 
-const forget = (context: Context, peers: PeerTable, replica: Replica): void => {
+export const forget = (context: Context, peers: PeerTable, replica: Replica): void => {
   if (replica.announced) emitMembership(context, 'forgotten', replica)
+  context.lastFailures.delete(replica.name)
   peers.forget(replica)
 }
 

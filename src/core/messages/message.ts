@@ -143,6 +143,10 @@ export interface DigestMessage extends Envelope {
   readonly to: string
   /** Whether the responder is to send the peers that are not listed. */
   readonly complete: boolean
+  /** Set by observers only: the name at which the requested page begins. */
+  readonly from?: string | undefined
+  /** An observer asks for the last failure of this peer. */
+  readonly why?: PeerName | undefined
   /** Left out while there is nothing to balance. */
   readonly writeRate?: WriteRate | undefined
   /** The peers without a row. Never in a complete digest. */
@@ -156,6 +160,10 @@ export interface DigestMessage extends Envelope {
 export interface ReplyMessage extends Envelope {
   readonly type: 'reply'
   readonly exchange: number
+  /** For an observer: the name at which the next page begins; left out on the last page. */
+  readonly next?: PeerName | undefined
+  /** For an observer: the last failure of the peer that it asked about, in words. */
+  readonly why?: string | undefined
   /** The change of the initiator's write limit, in writes per 1,000 seconds. */
   readonly writeRateChange?: number | undefined
   /** Answers a positional digest; `null` if the responder could not read it. */

@@ -8,6 +8,7 @@ import { fault } from '../codecs/fault.js'
 import { writeRateCodec } from '../codecs/write-rate.js'
 import { oneOf } from '../codecs/one-of.js'
 import { declinedCodec } from '../codecs/declined.js'
+import { observerText } from '../codecs/observer-text.js'
 import { Properties } from '../codecs/properties.js'
 import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
 import { rowsText, takeRows } from './rows.js'
@@ -20,6 +21,7 @@ const flagPart = oneOf('boolean', [true, false])
 export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => {
   const envelope = envelopeParts(bounds)
   const declinedPart = declinedCodec(bounds)
+  const textPart = observerText(bounds)
   return {
     read: (input) => {
       const properties = new Properties()
@@ -30,12 +32,16 @@ export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => 
       const writeRate = properties.take('w', input.w, writeRateCodec)
       const positional = properties.take('k', input.k, positionalDigestPart)
       const declined = properties.take('n', input.n, declinedPart)
+      const from = properties.take('from', input.from, textPart)
+      const why = properties.take('why', input.why, textPart)
       const rows = takeRows(properties, input, sender, bounds)
       const read = properties.make<DigestMessage>({
         type: 'digest',
         cluster,
         sender,
         exchange,
+        from,
+        why,
         to,
         complete,
         writeRate,
@@ -51,7 +57,8 @@ export const digestCodec = (bounds: WireBounds): MessageCodec<DigestMessage> => 
       const start = `${envelopeText(message)},"x":${exchange},"to":${JSON.stringify(to)},"full":${complete}`
       const writeRateText = propertyText('w', writeRateCodec.encode(writeRate))
       const optionalText = positional === undefined ? '' : `,"k":${positionalDigestText(positional)}`
-      return `${start}${writeRateText}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}}`
+      const pageText = propertyText('from', message.from) + propertyText('why', message.why)
+      return `${start}${pageText}${writeRateText}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}}`
     },
   }
 }

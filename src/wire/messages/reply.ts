@@ -5,6 +5,7 @@ import { countCodec } from '../codecs/count.js'
 import { deltasCodec } from '../codecs/delta.js'
 import { writeRateChangeCodec } from '../codecs/write-rate.js'
 import { declinedCodec } from '../codecs/declined.js'
+import { observerText } from '../codecs/observer-text.js'
 import { Properties } from '../codecs/properties.js'
 import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
 import { rowsText, takeRows } from './rows.js'
@@ -17,6 +18,7 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
   const envelope = envelopeParts(bounds)
   const deltasPart = deltasCodec(bounds)
   const declinedPart = declinedCodec(bounds)
+  const textPart = observerText(bounds)
   return {
     read: (input) => {
       const properties = new Properties()
@@ -25,6 +27,8 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
       const writeRateChange = properties.take('w', input.w, writeRateChangeCodec)
       const positional = properties.take('k', input.k, positionalReplyPart)
       const declined = properties.take('n', input.n, declinedPart)
+      const next = properties.take('next', input.next, textPart)
+      const why = properties.take('why', input.why, textPart)
       const rows = takeRows(properties, input, sender, bounds)
       const deltas = properties.take('deltas', input.deltas, deltasPart)
       return properties.make<ReplyMessage>({
@@ -32,6 +36,8 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
         cluster,
         sender,
         exchange,
+        next,
+        why,
         writeRateChange,
         positional,
         declined,
@@ -44,7 +50,8 @@ export const replyCodec = (bounds: WireBounds): MessageCodec<ReplyMessage> => {
       const start = `${envelopeText(message)},"x":${exchange}${propertyText('w', writeRateChange)}`
       const optionalText = positional === undefined ? '' : `,"k":${positionalReplyText(positional)}`
       const deltasText = listText('deltas', deltasPart.encode(deltas))
-      return `${start}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}${deltasText}}`
+      const pageText = propertyText('next', message.next) + propertyText('why', message.why)
+      return `${start}${pageText}${optionalText}${propertyText('n', declined)}${rowsText(rows, sender)}${deltasText}}`
     },
   }
 }

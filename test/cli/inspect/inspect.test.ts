@@ -4,8 +4,11 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { PassThrough } from 'node:stream'
+import { filter, firstValueFrom } from 'rxjs'
 import { runCommand } from '../../../src/cli/run-command.js'
-import { createGossip, type Gossip } from '../../../src/index.js'
+import { createGossip, type Gossip, udpTransport } from '../../../src/index.js'
+import { inspect } from '../../../src/inspector/index.js'
 
 const running: { stop(): Promise<void> }[] = []
 afterEach(async () => {
@@ -19,8 +22,23 @@ const startNode = async (name: string, options: object = {}): Promise<Gossip> =>
   return gossip
 }
 
-/** Runs a command; `until` ends it with Ctrl-C as soon as its output fits. */
-const run = async (argv: readonly string[], { until, isTTY = false }: { until?: RegExp; isTTY?: boolean } = {}) => {
+interface RunOptions {
+  /** Ends the command with Ctrl-C as soon as its output fits. */
+  readonly until?: RegExp
+  /** The width of the terminal. Without it the output is a pipe. */
+  readonly columns?: number
+  readonly stdin?: PassThrough
+  readonly onStderr?: () => void
+}
+
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-cli-'))
+afterAll(() => rmSync(folder, { recursive: true }))
+const fileWith = (name: string, text: string): string => {
+  writeFileSync(join(folder, name), text)
+  return join(folder, name)
+}
+
+const run = async (argv: readonly string[], { until, columns = 0, stdin, onStderr }: RunOptions = {}) => {
   const written = { out: '', err: '' }
   const interruption = new AbortController()
   const write = (text: string): void => {
@@ -29,8 +47,14 @@ const run = async (argv: readonly string[], { until, isTTY = false }: { until?: 
   }
   const status = await runCommand(argv, {
     version: '1.2.3',
-    stdout: { isTTY, columns: 60, rows: 12, write },
-    stderr: { write: (text: string) => (written.err += text) },
+    stdin: stdin as unknown as NodeJS.ReadStream,
+    stdout: { isTTY: columns > 0, columns, rows: 12, write },
+    stderr: {
+      write: (text: string) => {
+        written.err += text
+        onStderr?.()
+      },
+    },
     signal: interruption.signal,
   })
   return { status, ...written }
@@ -54,7 +78,7 @@ test('members prints names, addresses and values, and no member sees the command
   const { status, out, err } = await run(['members', '--values', ...flags])
   expect({ status, err }).toEqual({ status: 0, err: '' })
   expect(out.replace(/:\d+/g, ':PORT').replace(/\d+ s/g, 'N s').replace(/ +/g, ' ')).toBe(
-    'NAME ADDRESS STATUS RUNNING FOR VALUES\n' +
+    'NAME ADDRESS STATUS UPTIME VALUES\n' +
       'ada 127.0.0.1:PORT alive N s load=0.5\n' +
       'bob 127.0.0.1:PORT alive N s role="api"\n',
   )
@@ -75,20 +99,17 @@ test('get prints one value or all, and says what there is instead', async () => 
 
 test('watch prints events until Ctrl-C', async () => {
   const { ada, bob, flags } = await twoNodes()
-  const timer = setInterval(() => ada.set('load', Math.random()), 50)
-  expect(await run(['watch', ...flags], { until: /ada set load = 0\.\d+\n/ })).toMatchObject({ status: 0, err: '' })
-  clearInterval(timer)
-  const watching = run(['watch', '--json', ...flags], { until: /"left"/ })
-  await delay(300)
-  await bob.leave()
+  const text = await run(['watch', ...flags], { onStderr: () => ada.set('load', 1), until: /ada set load = 1\n/ })
+  expect(text).toMatchObject({ status: 0, err: 'watching 2 members through ada\n' })
+  const watching = run(['watch', '--json', ...flags], { onStderr: () => void bob.leave(), until: /"left"/ })
   expect(JSON.parse((await watching).out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'left', peer: 'bob' })
 })
 
 test('top fits the terminal and restores it', async () => {
   const { flags } = await twoNodes()
-  const { status, out } = await run(['top', ...flags], { isTTY: true, until: /bob .*alive/ })
+  const { status, out } = await run(['top', ...flags], { columns: 60, until: /bob .*alive/ })
   expect(status).toBe(0)
-  expect(out).toContain('2 of 2 members are alive')
+  expect(out).toContain('shop: 2 alive, 0 failed, 0 left, as ada sees it')
   expect(out.startsWith('\u001b[?1049h') && out.endsWith('\u001b[?1049l')).toBe(true)
   const { err } = await run(['top', ...flags])
   expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" for other outputs\n')
@@ -107,43 +128,85 @@ test('agent is a member until Ctrl-C, then leaves', async () => {
   expect(await left).toBe('left')
 })
 
-describe('says in one sentence what is wrong', () => {
-  const sentence = /^grapevine-rx: [^\n]+\n$/
+test('agent --stdin publishes its input, and leaves when the input ends', async () => {
+  const { ada, flags } = await twoNodes()
+  const stdin = new PassThrough()
+  const agent = run(['agent', '--name', 'legacy', '--stdin', ...flags], { stdin })
+  stdin.write('nonsense\nqueue=[1,2]\n')
+  expect(await firstValueFrom(ada.updates$)).toMatchObject({ peer: 'legacy', key: 'queue', value: [1, 2] })
+  stdin.end()
+  await firstValueFrom(ada.membership$.pipe(filter(({ kind }) => kind === 'left')))
+  expect(await agent).toMatchObject({ status: 0, err: 'error: expected KEY=VALUE, not "nonsense"\n' })
+})
 
+test('why explains the last failure, also after a restart', async () => {
+  const { ada, bob, flags } = await twoNodes()
+  expect((await run(['why', 'bob', ...flags])).out).toBe('bob is alive, says ada.\nada has seen no failure of it.\n')
+  await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
+  expect((await run(['why', 'bob', ...flags])).out.replace(/\d[\d.]*/g, 'N')).toMatch(
+    /^bob has failed, says ada.\nIt failed N s ago.\nIt was silent for N s \(phi N\).\n(.*\n)?ada could not connect to it.\n$/,
+  )
+  await Promise.all([firstValueFrom(ada.membership$), startNode('bob', { seeds: flags.slice(-1) })])
+  const answer: unknown = JSON.parse((await run(['why', 'bob', '--json', ...flags])).out)
+  expect(answer).toMatchObject({ status: 'alive', explanation: expect.stringContaining('silent') as string })
+})
+
+test('reads a cluster with a key over UDP', async () => {
+  const key = (await run(['key'])).out
+  await using ada = createGossip({ cluster: 'shop', name: 'ada', keys: [key.trim()] }, { transport: udpTransport() })
+  ada.set('text', 'x'.repeat(5000))
+  await ada.start()
+  const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`, '--udp', '-k', fileWith('key', key)]
+  expect(await run(['get', 'ada', 'text', ...flags])).toEqual({ status: 0, out: `"${'x'.repeat(5000)}"\n`, err: '' })
+})
+
+const expectSentence = async (argv: readonly string[], words: string, options?: RunOptions): Promise<void> => {
+  const { status, out, err } = await run(argv, options)
+  expect(err).toContain(words)
+  expect(err).toMatch(/^grapevine-rx: [^\n]+\n$/)
+  expect({ status, out }).toEqual({ status: 1, out: '' })
+}
+
+test('set and leave change a node through its inspector', async () => {
+  const ada = await startNode('ada')
+  const token = 'a-token-for-tests'
+  const { url } = await inspect(ada, { token })
+  const flags = ['--admin', url, '--token', fileWith('token', `${token}\n`)]
+  expect(await run(['set', 'a/b=draining', '--ttl-ms', '60000', ...flags])).toEqual({ status: 0, out: '', err: '' })
+  expect(ada.get('a/b')).toBe('draining')
+  await expectSentence(['set', 'a=1', '--ttl-ms', 'soon', ...flags], 'refuses')
+  await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'does not accept the token')
+  expect((await run(['leave', ...flags])).status).toBe(0)
+  expect(ada.status.kind).toBe('stopped')
+})
+
+describe('says in one sentence what is wrong', () => {
   test('with the flags', async () => {
     expect((await run(['members'])).err).toMatch(/--cluster NAME is missing/)
     expect((await run(['members', '-c', 'shop'])).err).toMatch(/--seed HOST:PORT is missing/)
     expect((await run(['members', '--sead', 'x'])).err).toMatch(/unknown option '--sead'; see --help/)
-    expect((await run(['members', '-c', 'shop', '-s', 'x:1', '-k', '/nowhere'])).err).toMatch(
-      /cannot read that file \(ENOENT\)/,
-    )
     expect((await run(['list'])).err).toMatch(/there is no command "list"/)
+    await expectSentence(['members', '-c', 'shop', '-s', 'x:1', '-k', '/nowhere'], 'cannot read that file (ENOENT)')
   })
 
-  test('when the cluster has another name or another key', async () => {
-    const { flags } = await twoNodes()
-    const other = await run(['members', '-c', 'blog', ...flags.slice(2)])
-    expect(other.status).toBe(1)
-    expect(other.err).toMatch(sentence)
-    expect(other.err).toMatch(/found no node of cluster "blog" at 127\.0\.0\.1:\d+: .*cluster is blog here, shop there/)
-    const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-key-'))
-    try {
-      writeFileSync(join(folder, 'key'), (await run(['key'])).out)
-      const keyed = await run(['members', '-k', join(folder, 'key'), ...flags])
-      expect(keyed).toMatchObject({ status: 1, err: expect.stringMatching(sentence) as string })
-    } finally {
-      rmSync(folder, { recursive: true })
-    }
-  }, 20_000)
+  test('with the cluster name, the key, the port or the terminal', async () => {
+    const { ada, flags } = await twoNodes()
+    await expectSentence(['members', ...flags, '-c', 'blog'], 'cluster is blog here, shop there')
+    await expectSentence(['members', ...flags, '-k', fileWith('key', (await run(['key'])).out)], '--key')
+    await expectSentence(['agent', '-c', 'shop', '--port', String(ada.address.port)], 'in use')
+    await expectSentence(['top', ...flags], 'at least 30 columns', { columns: 20 })
+  })
 
-  test('when no node answers at the seed', async () => {
+  test('when another program or nothing listens at the address', async () => {
     const server = createServer((_, response) => response.end('hello')).listen(0, '127.0.0.1')
     await new Promise((resolve) => server.once('listening', resolve))
-    const { port } = server.address() as AddressInfo
-    const web = await run(['members', '-c', 'shop', '-s', `127.0.0.1:${port}`])
-    expect(web).toMatchObject({ status: 1, err: expect.stringMatching(sentence) as string })
-    server.close()
-    const closed = await run(['members', '-c', 'shop', '-s', `127.0.0.1:${port}`])
-    expect(closed.err).toMatch(/found no node of cluster "shop" at 127\.0\.0\.1:\d+: nobody answers/)
-  }, 20_000)
+    const address = `127.0.0.1:${(server.address() as AddressInfo).port}`
+    const members = ['members', '-c', 'shop', '-s', address]
+    const leave = ['leave', '--admin', `http://${address}`, '--token', fileWith('token', 'any')]
+    await expectSentence(members, 'another program listens there')
+    await expectSentence(leave, 'is no inspector')
+    server.close().closeAllConnections()
+    await expectSentence(members, `cannot connect to ${address}`)
+    await expectSentence(leave, 'no inspector answers')
+  })
 })

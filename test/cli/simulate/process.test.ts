@@ -21,11 +21,11 @@ test.each([
   expect(await text(program.stdout)).toEqual(words)
 })
 
-test('a reader that has enough (`| head`) ends it quietly', async () => {
+test('a closed pipe ends it with one sentence', async () => {
   const program = run('src/cli/grapevine-rx.ts', 'simulate', '--help')
   program.stdout.destroy()
   const [complaint, status] = await Promise.all([text(program.stderr!), statusOf(program)])
-  expect({ status, complaint }).toEqual({ status: 0, complaint: '' })
+  expect({ status, complaint }).toEqual({ status: 1, complaint: 'grapevine-rx: the reader closed the output\n' })
 })
 
 describe('with another process for more memory', () => {

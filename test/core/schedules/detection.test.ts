@@ -110,7 +110,14 @@ describe('a newcomer', () => {
     lab.tell(a, b, delta({ name: 'c', generation: generationAt(1), status: 'failed', ageMs: 5 }))
     expect(b.eventsOf('c')).toEqual(['joined', 'restarted', 'failed'])
     const failed = b.events.find((event) => event.kind === 'failed')
-    expect(failed?.evidence).toEqual({ unanswered: 0, refused: 0, witnesses: 1, accusers: 0 })
+    expect(failed?.evidence).toEqual({
+      unanswered: 0,
+      refused: 0,
+      witnesses: 1,
+      accusers: 0,
+      unansweredBy: [],
+      unreachableFrom: [],
+    })
     expect(failed?.phi).toBeGreaterThanOrEqual(3)
   })
 

@@ -36,6 +36,7 @@ export class Parts {
       random: seededRandom(seed),
       sizes: jsonSizes,
       own: this.own,
+      lastFailures: new Map(),
       lossRate: new LossRate(),
       roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
       writeRates: new WriteRates(1, 1000, 0),

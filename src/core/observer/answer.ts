@@ -1,0 +1,68 @@
+import { requestRow } from '../anti-entropy/digest.js'
+import { type MissingDelta, missingDelta } from '../anti-entropy/missing-delta.js'
+import { RowList } from '../anti-entropy/row-list.js'
+import { packDelta } from '../anti-entropy/scuttle-depth.js'
+import { explainFailure } from '../explain-failure.js'
+import { formatDuration } from '../lib/duration.js'
+import type { PeerTable } from '../membership/peer-table.js'
+import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../messages/message.js'
+import { type PeerState, senderOf } from '../state/peer-state.js'
+import type { Context } from '../step.js'
+
+/** The peers from a name on, in the order of their names. */
+export const peersFrom = (from: string, peers: Iterable<PeerState>): PeerState[] =>
+  [...peers].filter(({ name }) => name >= from).sort((one, other) => (one.name < other.name ? -1 : 1))
+
+/** Answers the digest of an observer with one page of this node's view. Nothing changes here, so no member learns of the observer. */
+export const answerObserver = (context: Context, peers: PeerTable, digest: DigestMessage): ReplyMessage => {
+  const { own, settings, sizes } = context
+  const { cluster, maxMessageBytes } = settings
+  const sender = senderOf(own)
+  const members = peersFrom(digest.from ?? '', [own, ...peers.all()])
+  const nextBytes = members.reduce((most, { name }) => Math.max(most, sizes.entry('next', name)), 0)
+  let budget = maxMessageBytes - sizes.envelope(cluster, sender, '') - nextBytes
+
+  const why = digest.why === undefined ? undefined : lastFailureOf(context, digest.why, budget)
+  if (why !== undefined) budget -= sizes.entry('why', why)
+  const unknown = new RowList(sizes)
+  for (const { name } of digest.rows) if (peers.stateOf(name) === undefined) unknown.add(requestRow(name), budget / 2)
+  const page = packPage(context, members, digest, budget - unknown.bytes)
+  return { type: 'reply', cluster, sender, exchange: digest.exchange, why, rows: unknown.rows, ...page }
+}
+
+/** The page ends when the message is full, or after the last row of a digest that is not complete. */
+const packPage = (
+  { sizes, now }: Context,
+  members: readonly PeerState[],
+  { rows, complete }: DigestMessage,
+  budget: number,
+): Pick<ReplyMessage, 'deltas' | 'next'> => {
+  const rowsByName = new Map(rows.map((row) => [row.name, row]))
+  const lastName = complete ? undefined : rows.at(-1)?.name
+  const deltas: Delta[] = []
+  let bytesLeft = budget
+  for (const peer of members) {
+    if (lastName !== undefined && peer.name > lastName) return { deltas, next: peer.name }
+    const missing = differenceOf(peer, rowsByName.get(peer.name))
+    if (missing === undefined) continue
+    const packed = packDelta(missing, bytesLeft, sizes, now.monotonicMs)
+    if (packed !== undefined) deltas.push(packed.delta)
+    if (packed?.delta.toVersion !== peer.maxVersion) return { deltas, next: peer.name }
+    bytesLeft -= packed.bytes
+  }
+  return { deltas }
+}
+
+/** A delta without entries carries a changed status. */
+const differenceOf = (peer: PeerState, row: DigestRow | undefined): MissingDelta | undefined =>
+  missingDelta(peer, row) ??
+  (row?.status === peer.status ? undefined : { peer, fromVersion: peer.maxVersion, isWholeMap: false })
+
+/** The explanation loses words at its end if long names make it exceed the budget. */
+const lastFailureOf = ({ lastFailures, now, sizes }: Context, peer: PeerName, budget: number): string | undefined => {
+  const failure = lastFailures.get(peer)
+  if (failure === undefined) return undefined
+  const words = `It failed ${formatDuration(now.wallMs - failure.at)} ago. ${explainFailure(failure)}`.split(' ')
+  while (words.length > 0 && sizes.entry('why', words.join(' ')) > budget) words.pop()
+  return words.length > 0 ? words.join(' ') : undefined
+}
