@@ -37,7 +37,7 @@ export const top: Command = async (argv, { stdin, stdout, signal }) => {
   }
   await observe(flags, signal, async (gossip, source) => {
     const view = new TopView(flags.cluster ?? '', source, !process.env.NO_COLOR)
-    const keys$ = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
+    const keys$: Observable<string> = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
     const changes$ = merge(
       keys$.pipe(tap((key) => view.scroll(key))),
       gossip.membership$.pipe(tap((event) => view.add(event))),
