@@ -90,7 +90,7 @@ export class LabNode {
 
   /** Takes a message; returns what it answers, if it does. */
   take(message: Message): Message | undefined {
-    const channel = { from: 'bench', reply: () => undefined }
+    const channel = { from: 'bench', names: ['bench'], reply: () => undefined }
     return answerIn(this.#node.step({ kind: 'message', message, channel }, this.#now))
   }
 }

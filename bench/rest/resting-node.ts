@@ -115,4 +115,4 @@ export class RestingNode {
 
 const roundJitterMs = 100
 const instant = (monotonicMs: number): Instant => ({ monotonicMs, wallMs: wallMs + monotonicMs })
-const nowhere: Channel = { from: 'bench', reply: () => undefined }
+const nowhere: Channel = { from: 'bench', names: ['bench'], reply: () => undefined }

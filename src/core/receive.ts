@@ -39,9 +39,9 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       detector.replied(message, channel)
       return exchange.finish(message, channel)
     case 'deltas':
-      return exchange.receive(message)
+      return exchange.receive(message, channel)
     case 'news':
-      exchange.receive(message)
+      exchange.receive(message, channel)
       for (const report of message.suspicions ?? []) suspicions.receive(report)
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
       if (message.probes !== undefined) detector.indirectResult()

@@ -17,6 +17,8 @@ import type { OwnPeer } from './state/own-peer.js'
 export interface Channel {
   /** The sender's `host:port` as the network sees it. */
   readonly from: string
+  /** The names in the sender's certificate, if it presented one. */
+  readonly names?: readonly string[] | undefined
   /** Sends a message back over the same connection. */
   readonly reply: (message: Message) => void
 }

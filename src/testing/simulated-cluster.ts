@@ -169,7 +169,9 @@ export class SimulatedCluster<S extends Schema = Schema> {
       const { address } = message.sender
       const name = names[i] as string
       const unreachable = (): void => undefined
-      this.#process(name).transport.arrive({ message, encoded: undefined, from: address, to: address, unreachable })
+      const parcel = { message, encoded: undefined, from: address, to: address, unreachable }
+      // as if with a certificate, so that the node does not have to confirm hearsay
+      this.#process(name).transport.arrive(parcel, [message.sender.name])
       yield name
     }
   }

@@ -85,14 +85,14 @@ export class SimulatedTransport implements Transport {
   }
 
   /** @internal */
-  arrive({ message, encoded, from }: Parcel): void {
+  arrive({ message, encoded, from }: Parcel, names?: Received['names']): void {
     this.time.whenRunning(() => {
       if (this.#closed || this.#end === undefined) return
       const content: Either<WireError, Message> =
         encoded === undefined ? right(message) : this.#end.codec.decode(encoded)
       // a reply to a closed transport is lost silently
       const reply = (answer: Message): void => this.#carry(from, answer, () => undefined)
-      this.#received.next({ from: formatAddress(from), content, reply })
+      this.#received.next({ from: formatAddress(from), content, names, reply })
     })
   }
 

@@ -13,7 +13,7 @@ export interface Received {
   /** A message that the codec took, or why it took none. */
   readonly content: Either<WireError, Message>
   /** For whom the certificate of the sender was issued. Left out if the transport knows no certificates. */
-  readonly names?: readonly string[]
+  readonly names?: readonly string[] | undefined
   /** Answers the way it came. Does nothing when that way is closed. */
   readonly reply: (message: Message) => void
 }

@@ -63,7 +63,7 @@ class Scene {
   }
 
   /** News of a peer, as if it were newer than all that is known of it. */
-  forge(host: string, changes: Partial<Delta>): void {
+  forge(host: string, changes: Partial<Delta>, sender = this.sender('b')): void {
     const { heartbeat, maxVersion } = this.cluster.node(host).own
     const state = { heartbeat: heartbeat + 5, status: 'alive', ageMs: 0 } as const
     const map = {
@@ -74,7 +74,7 @@ class Scene {
       entries: [],
     }
     const deltas = [{ ...this.sender(host), ...state, ...map, ...changes }]
-    this.say({ type: 'news', cluster: 'simulation', sender: this.sender('b'), deltas })
+    this.say({ type: 'news', cluster: 'simulation', sender, deltas })
   }
 
   say(message: Message): void {
@@ -102,7 +102,10 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
   [
     'announces peers that do not exist',
     (scene) => {
-      for (let i = 0; i < 50; i++) scene.forge('b', { name: `invented-${i}`, address: { host: 'victim', port: i + 1 } })
+      for (let i = 0; i < 50; i++) {
+        const invented = { ...scene.sender('b'), name: `invented-${i}`, address: { host: 'victim', port: i + 1 } }
+        scene.forge('b', invented, invented)
+      }
     },
   ],
   ['forges a goodbye', (scene) => scene.forge('b', { status: 'left' })],

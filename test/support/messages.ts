@@ -116,11 +116,12 @@ export const refusalFrom = (name: string, rest: Partial<RefusalMessage>): Refusa
   ...rest,
 })
 
-/** A message as it comes in over a connection of its sender's. */
+/** A message as it comes in from a sender with a certificate, who may introduce other peers. */
 export const heard = (
   message: ReturnType<typeof digestFrom> | ReplyMessage | DeltasMessage | RumorMessage | RefusalMessage,
 ): Incoming => ({
   from: `${message.sender.name}:40000`,
+  names: [message.sender.name],
   content: right(message),
   reply: () => undefined,
 })

@@ -86,7 +86,7 @@ export class DigestBuilder {
     const requests = [...more, ...this.peers.takeRequested().map(requestRow)]
     return requests.length === 0
       ? undefined
-      : this.#withDeclined(this.#of([digestRowOf(own, now.monotonicMs), ...requests]))
+      : this.#withDeclined(this.#of([...requests, digestRowOf(own, now.monotonicMs)]))
   }
 
   /** A digest of this node and these peers. It requests their state even if it did not fit before. */

@@ -1,4 +1,5 @@
 import type { Address } from '../lib/address.js'
+import { Hearsay } from '../membership/hearsay.js'
 import type { Identity } from '../membership/identity.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
@@ -15,7 +16,7 @@ import { PositionalDigestReader } from './compact/positional-digest-reader.js'
 import { VersionsFingerprint } from './compact/versions-fingerprint.js'
 import { declinedNames } from './declined-names.js'
 import { DigestBuilder } from './digest-builder.js'
-import type { Digest } from './digest.js'
+import { type Digest, requestRow } from './digest.js'
 import { ExchangeInitiator } from './exchange-initiator.js'
 import { MessageBudget } from './message-budget.js'
 import type { MissingDelta } from './missing-delta.js'
@@ -47,6 +48,7 @@ export class Exchange {
   readonly #budget: MessageBudget
   readonly #digestBuilder: DigestBuilder
   readonly #positionalReader: PositionalDigestReader
+  readonly #hearsay: Hearsay
   readonly #receiver: Receiver
   readonly #catchUp: CatchUp
 
@@ -63,7 +65,8 @@ export class Exchange {
     this.#digestBuilder = new DigestBuilder(context, peers, this.#budget, versions)
     this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, identity, seeds, firstExchange)
     this.#catchUp = new CatchUp(context, this.initiator, () => this.digest())
-    this.#receiver = new Receiver(context, peers, merger, identity)
+    this.#hearsay = new Hearsay(context, peers)
+    this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay)
     this.#positionalReader = new PositionalDigestReader(context, peers, merger, versions, (row) =>
       this.#receiver.receiveOwnName(row),
     )
@@ -117,7 +120,8 @@ export class Exchange {
     if (pending !== undefined) writeRates.adjust(reply.writeRateChange ?? 0)
     const repeated = pending?.sentDigest && this.#digestToRepeat(pending.sentDigest, reply)
     for (const row of reply.rows) this.#receiver.receiveRow(row, sender.name)
-    const isIncomplete = this.#receiver.receiveDeltas(reply, false)
+    const deltas = pending === undefined ? this.#withoutHearsay(reply, channel) : reply.deltas
+    const isIncomplete = this.#receiver.receiveDeltas(deltas, sender.name, false)
     if (pending !== undefined) this.initiator.acknowledge(pending, sender)
 
     const comparison = new Comparison(this.context, this.peers, reply.declined)
@@ -139,12 +143,28 @@ export class Exchange {
   }
 
   /** Handles deltas that end an exchange, and rumors. If a rumor shows that an earlier one was lost, requests what is missing. */
-  receive(message: DeltasMessage | RumorMessage): void {
+  receive(message: DeltasMessage | RumorMessage, channel: Channel): void {
     const isRumor = message.type === 'news'
-    const { address } = message.sender
-    if (this.#receiver.receiveDeltas(message, isRumor) && this.#catchUp.requestNext(address)) return
+    const { name, address } = message.sender
+    const deltas = this.#withoutHearsay(message, channel)
+    if (this.#receiver.receiveDeltas(deltas, name, isRumor) && this.#catchUp.requestNext(address)) return
     const gaps = isRumor ? this.#receiver.takeGaps(message) : []
     if (gaps.length > 0) this.initiator.start(address, this.#digestBuilder.makeOf(gaps))
+  }
+
+  /** Returns the deltas that this node believes without having asked for them. It requests the others at the sender's address. */
+  #withoutHearsay(
+    { type, sender, deltas }: ReplyMessage | DeltasMessage | RumorMessage,
+    channel: Channel,
+  ): readonly Delta[] {
+    const isHearsay = (delta: Delta): boolean => this.#hearsay.isHearsay(delta, sender.name, channel)
+    if (!deltas.some(isHearsay)) return deltas
+    const wanted = deltas.filter(
+      (delta) => isHearsay(delta) && this.#hearsay.request(delta, sender.name, type === 'news'),
+    )
+    const request = this.#digestBuilder.makeRequest(wanted.map(({ name }) => requestRow(name)))
+    if (request !== undefined) this.initiator.probeAddress(sender.address, request)
+    return deltas.filter((delta) => !isHearsay(delta))
   }
 
   #compare({ rows, sender, declined, complete }: DigestMessage): Comparison {

@@ -1,8 +1,9 @@
 import { GapRequests } from './gap-requests.js'
+import type { Hearsay } from '../membership/hearsay.js'
 import type { Identity } from '../membership/identity.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { StateMerger } from '../membership/state-merger.js'
-import type { Delta, DeltasMessage, DigestRow, PeerName, ReplyMessage, RumorMessage } from '../messages/message.js'
+import type { Delta, DigestRow, PeerName, RumorMessage } from '../messages/message.js'
 import type { PeerState } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
@@ -17,6 +18,7 @@ export class Receiver {
     private readonly peers: PeerTable,
     private readonly merger: StateMerger,
     private readonly identity: Identity,
+    private readonly hearsay: Hearsay,
   ) {}
 
   /** Returns the state of the peer in the row, if this node knows it. */
@@ -31,13 +33,15 @@ export class Receiver {
    *
    * Deltas about other peers come first: they show whether this node's clock is wrong, which matters for those about its own name.
    */
-  receiveDeltas({ sender, deltas }: ReplyMessage | DeltasMessage | RumorMessage, isRumor: boolean): boolean {
+  receiveDeltas(deltas: readonly Delta[], sender: PeerName, isRumor: boolean): boolean {
     const { name } = this.context.own
     const sizeBefore = this.peers.size
     let isIncomplete = false
     this.merger.reviveFailed(deltas)
     for (const delta of deltas) {
-      if (delta.name !== name && this.merger.mergeDelta(delta, sender.name, isRumor)) isIncomplete = true
+      if (delta.name === name) continue
+      const isConfirmedRumor = this.hearsay.confirm(delta.name)
+      if (this.merger.mergeDelta(delta, sender, isRumor || isConfirmedRumor)) isIncomplete = true
     }
     for (const delta of deltas) if (delta.name === name) this.receiveOwnName(delta)
     return isIncomplete || (!isRumor && this.peers.size - sizeBefore >= manyNewPeers)

@@ -115,7 +115,11 @@ export class Victim {
   #heard(): Input | undefined {
     const decoded = this.#codec.decode(this.#codec.encode(this.#liar.message()))
     if (!isRight(decoded)) return undefined
-    return { kind: 'message', message: decoded.right, channel: { from: 'liar:1', reply: () => undefined } }
+    return {
+      kind: 'message',
+      message: decoded.right,
+      channel: { from: 'liar:1', names: ['liar'], reply: () => undefined },
+    }
   }
 
   #step(input: Input): void {

@@ -213,8 +213,13 @@ export class Lab {
     this.sent.push(parcel)
   }
 
+  /** As if with a certificate, so that a test can introduce any peer with one message. */
   #channel(from: LabNode, to: LabNode): Channel {
-    return { from: from.address, reply: (message) => this.#send({ from: to, to: from, message, isAnswer: true }) }
+    return {
+      from: from.address,
+      names: [from.name],
+      reply: (message) => this.#send({ from: to, to: from, message, isAnswer: true }),
+    }
   }
 
   #throughCodec(message: Message): Message {
