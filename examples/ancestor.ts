@@ -1,8 +1,7 @@
-// The classic of gossip in Node, as the README of the ancestor of this library (npm `grapevine`) has it: a
-// seed, 20 peers that know only the seed, and an updater that joins later and sets a key for good and one that expires.
+// The example from the README of npm `grapevine`, the predecessor of this library.
 //
-// There the peers run for ever and the updater waits 15 seconds; here rounds are ten times as fast, and it ends once every
-// peer has seen it all. On screen: what each of the 20 sees of the updater.
+// A seed and 20 peers form a cluster. Another node joins, and sets a permanent key and an expiring one. The output shows what the
+// 20 peers see. Rounds are ten times as fast as the defaults.
 import { createGossip, type Gossip, type Schema, type ValuesOf } from 'grapevine-rx'
 import { filter, take } from 'rxjs'
 

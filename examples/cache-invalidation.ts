@@ -1,18 +1,17 @@
-// What one process changes, all others drop from their caches: a key for each record, that expires when no copy can be left.
-//
-// Two web servers read articles through a cache; one of them changes an article. On screen: what each reads and from where, and that
-// the note is gone everywhere once it is of no more use. A process that is cut off hears of it late: how long a copy lives is the
-// bound of how stale a read can be.
+// Cache invalidation with expiring keys: when one process changes a record, all others drop their cached copy.
+// Two web servers read articles through a cache, and one of them changes an article. The output shows each read, and
+// when the invalidation key expires. A partitioned process learns of the change late, so the cache's time to live
+// bounds the staleness.
 import { createGossip } from 'grapevine-rx'
 import { filter, take } from 'rxjs'
 
-/** No copy is used for longer; no note about one has to last longer. */
+/** The time to live of a cached copy, and therefore of an invalidation key. */
 const copyLivesMs = 2000
 
-/** Stands for a database that all share, and that takes a while to ask. */
+/** Stands for a slow shared database. */
 const articles = new Map([['42', 'Gossip, first edition']])
 
-// Ten times as fast as the defaults, so that nobody waits.
+// Ten times as fast as the defaults, to keep the example short.
 const options = { cluster: 'caching', roundIntervalMs: 100, roundJitterMs: 10 }
 
 function createServer(name: string, seeds: readonly string[] = []) {
@@ -32,7 +31,7 @@ function createServer(name: string, seeds: readonly string[] = []) {
   }
   const write = (id: string, article: string): void => {
     const key = `article:${id}`
-    articles.set(id, article) // first: whoever drops its copy must find the new one
+    articles.set(id, article) // write first, so that a server that drops its copy reads the new one
     cache.delete(key)
     gossip.set(key, Date.now(), Date.now() + copyLivesMs)
   }

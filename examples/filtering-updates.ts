@@ -10,12 +10,12 @@ const schema = {
   load: t.number,
   role: t.union([t.literal('api'), t.literal('batch'), t.literal('done')]),
 }
-// Ten times as fast as the defaults, so that nobody waits.
+// Ten times as fast as the defaults, to keep the example short.
 const options = { cluster: 'filtering', schema, roundIntervalMs: 100, roundJitterMs: 10 }
 
 await using watcher = createGossip({ ...options, name: 'watcher' })
 
-// Testing `key` narrows the value: a number here, a role there. Testing `kind` tells it from what is gone.
+// Testing `key` narrows the type of the value. Testing `kind` excludes deletions and expiries.
 const loads$ = watcher.updates$.pipe(
   filter((update) => update.key === 'load'),
   filter((update) => update.kind === 'set'),

@@ -10,7 +10,7 @@ import { BehaviorSubject, filter, interval, map, take } from 'rxjs'
 const cluster = {
   cluster: 'balancing',
   schema: { load: t.number },
-  // Twenty times as fast as the defaults, and quick to call somebody failed, so that nobody waits.
+  // Twenty times as fast as the defaults, to keep the example short.
   roundIntervalMs: 50,
   roundJitterMs: 5,
   heartbeatIntervalMs: 50,
@@ -23,7 +23,7 @@ await using balancer = createGossip({ ...cluster, name: 'balancer' })
 await balancer.start()
 const seeds = [`127.0.0.1:${balancer.address.port}`]
 
-/** A worker: its load is the number of requests in hand by what it can take. */
+/** A worker. Its load is its number of requests divided by its capacity. */
 function createWorker(name: string, capacity: number) {
   const gossip = createGossip({ ...cluster, name, seeds })
   const inHand = new BehaviorSubject(0)

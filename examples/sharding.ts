@@ -1,8 +1,6 @@
-// Who serves which shard: each node works it out from `peers$`, and all who know the same peers come to the same answer.
-//
-// By rendezvous hashing a shard belongs to the live node whose name scores highest with it, so that whoever comes or goes moves
-// its own shards and no others. On screen: how 120 shards are spread over three nodes, then what moves as a fourth comes and
-// as one of them fails. This is no lock: while two nodes know different peers, both may hold a shard, or neither.
+// Sharding without coordination: each node computes the owners from `peers$`. Nodes that see the same peers agree.
+// With rendezvous hashing, a node that joins or fails moves only its own shards. The output shows 120 shards on three
+// nodes, then a join and a failure. This is not a lock: while views differ, a shard may have two owners or none.
 import { createHash } from 'node:crypto'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { distinctUntilChanged, filter, firstValueFrom, map, type Observable } from 'rxjs'
@@ -11,11 +9,11 @@ const shards = Array.from({ length: 120 }, (_, i) => `shard-${i}`)
 
 const score = (shard: string, name: string): string => createHash('sha256').update(`${shard} ${name}`).digest('hex')
 
-/** Who of these serves a shard: the same wherever it is asked. */
+/** The owner of a shard among these nodes. */
 const ownerOf = (shard: string, names: readonly string[]): string =>
   names.reduce((best, name) => (score(shard, name) > score(shard, best) ? name : best))
 
-/** Who serves what, as one node sees it: again for each change of who is alive. A node is not among its own peers. */
+/** The owner of each shard, emitted whenever the live nodes change. `peers$` does not include the node itself. */
 const owners$ = ({ name, peers$ }: Pick<Gossip<object>, 'name' | 'peers$'>): Observable<ReadonlyMap<string, string>> =>
   peers$.pipe(
     map((peers) => [...peers.values()].filter(({ status }) => status === 'alive').map((peer) => peer.name)),
@@ -24,7 +22,7 @@ const owners$ = ({ name, peers$ }: Pick<Gossip<object>, 'name' | 'peers$'>): Obs
     map((names) => new Map(shards.map((shard) => [shard, ownerOf(shard, names)]))),
   )
 
-// Twenty times as fast as the defaults, and quick to call somebody failed, so that nobody waits.
+// Twenty times as fast as the defaults, to keep the example short.
 const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50, evaluationIntervalMs: 50 }
 const patience = { phiMinDeviationMs: 50, phiAcceptablePauseMs: 500 }
 const make = (name: string, ...seeds: readonly string[]) =>
@@ -35,10 +33,10 @@ await ada.start()
 const seed = `127.0.0.1:${ada.address.port}`
 const [bob, cem, dan] = [make('bob', seed), make('cem', seed), make('dan', seed)]
 
-/** Of a node that is stopped before it sees that. */
+/** The result if a node stops first. */
 const none = { defaultValue: new Map<string, string>() }
 
-/** Waits until each of these nodes sees just them; returns who serves what, on which all agree. */
+/** Waits until these nodes see exactly each other, and returns the owners of the shards. */
 async function agreed(...nodes: readonly ReturnType<typeof make>[]): Promise<ReadonlyMap<string, string>> {
   const isBetween = (owners: ReadonlyMap<string, string>): boolean => new Set(owners.values()).size === nodes.length
   const views = await Promise.all(nodes.map((node) => firstValueFrom(owners$(node).pipe(filter(isBetween)), none)))
@@ -47,7 +45,7 @@ async function agreed(...nodes: readonly ReturnType<typeof make>[]): Promise<Rea
   return views[0] as ReadonlyMap<string, string>
 }
 
-/** How many of the shards have another owner now, and of whose and to whom they went. */
+/** Describes which shards changed their owner. */
 function moved(before: ReadonlyMap<string, string>, after: ReadonlyMap<string, string>): string {
   const moves = shards.filter((shard) => before.get(shard) !== after.get(shard))
   const names = (owners: ReadonlyMap<string, string>) => [...new Set(moves.map((shard) => owners.get(shard)))].sort()

@@ -1,4 +1,4 @@
-// What one process deletes from its cache, all processes delete: for cacheable, cache-manager, NestJS and bentocache.
+// Shares cache deletions between processes, for cacheable, cache-manager, NestJS and bentocache.
 //
 // Only deletions are announced. If `set` were announced, too, caches that are filled again after a miss would empty each other for ever.
 // On screen: a value that two processes have cached, and that is gone from both after one of them has deleted it. A process that is

@@ -1,14 +1,12 @@
 // `gossip.sink(key)` is an Observer: subscribe it to a stream, and each value of the stream is published.
-//
-// A sensor that rises in steps writes `load`; another node prints what reaches it. On screen: a value that is refused, rising
-// ones, but not 0.9, which is overwritten at once (gossip carries the newest state, not a log), and the last one, which stays
-// after the stream ended.
+// A sensor writes `load`, and another node prints the updates. The first value is refused. 0.9 never arrives, because
+// it is overwritten at once. The last value stays after the stream has completed.
 import { createGossip } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { concat, distinctUntilChanged, filter, interval, map, of, take, takeWhile } from 'rxjs'
 
 const schema = { load: t.number }
-// Ten times as fast as the defaults, so that nobody waits.
+// Ten times as fast as the defaults, to keep the example short.
 const options = { cluster: 'sink', schema, roundIntervalMs: 100, roundJitterMs: 10 }
 
 await using reader = createGossip({ ...options, name: 'reader' })

@@ -32,7 +32,7 @@ export class Fleet {
     return this.#child(name).pid
   }
 
-  /** Gives an order; returns when, by the clock of this process. */
+  /** Sends an order, and returns the time on the parent's clock. */
   order(name: Name, order: Order): number {
     const child = this.#child(name)
     if (order.kind === 'leave') this.#mayExit.add(child)
@@ -41,7 +41,7 @@ export class Fleet {
     return atMs
   }
 
-  /** Kills a process without warning and waits until it is gone; returns when it was hit. */
+  /** Kills a process and waits for its exit. Returns the time of the signal. */
   async kill(name: Name): Promise<number> {
     const child = this.#child(name)
     this.#mayExit.add(child)
@@ -59,7 +59,6 @@ export class Fleet {
     return child.signalCode ?? child.exitCode
   }
 
-  /** Leaves nobody behind. */
   async killAll(): Promise<void> {
     const running = [...this.#children].filter(([, child]) => child.exitCode === null && child.signalCode === null)
     await Promise.all(running.map(([name]) => this.kill(name)))

@@ -33,10 +33,10 @@ export interface Outcome {
   readonly missing: readonly string[]
 }
 
-/** Longest time for the whole demo: whoever waits for what will not come gives up then. */
+/** The time limit of the whole demo. */
 const wholeMs = 55_000
 
-/** Everything that the processes reported, kept, so that a wait can begin after what it waits for. */
+/** Stores all reports, so that a wait also finds those that arrived before it began. */
 export class Journal {
   readonly #sightings = new ReplaySubject<Sighting>(Infinity)
   readonly sightings$: Observable<Sighting> = this.#sightings.asObservable()
@@ -68,7 +68,7 @@ export class Journal {
     return { seen: met.map(({ sighting }) => sighting), missing }
   }
 
-  /** Nothing happens for a while, but whoever aborts ends it. */
+  /** Waits for a fixed time, unless the demo is aborted. */
   async watch(forMs: number): Promise<void> {
     await lastValueFrom(this.sightings$.pipe(takeUntil(timer(forMs))), { defaultValue: undefined })
   }

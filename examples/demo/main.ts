@@ -1,10 +1,8 @@
 // `npm run demo`: five processes on this machine find each other, write, fail, come back and leave.
-//
-// Each is a process of its own with the library's default settings, so the times are those of real life: gossip rounds of
-// one second. Every time is taken by the clock of this process, from giving an order to receiving the report of it, so none
-// is shorter than it was. Takes about half a minute; ends with 0 only if every process saw what it should.
+// All processes use the default settings. The parent measures each time from its order to the report, so the times are
+// upper bounds. The demo takes about half a minute, and exits with 0 only if all checks pass.
 import { defaults } from 'grapevine-rx'
-import { falseAlarms } from './chapters/calm.js'
+import { falseAlarms } from './chapters/false-alarms.js'
 import { expire } from './chapters/expire.js'
 import { fail } from './chapters/fail.js'
 import { findEachOther } from './chapters/find.js'
@@ -27,7 +25,7 @@ async function play(): Promise<void> {
   console.log(
     `${colors.bold('grapevine-rx')}: five processes, default settings (a round each ${defaults.roundIntervalMs} ms)`,
   )
-  console.log(colors.dim('Times are from the order to the report, by the clock of the process that draws this.'))
+  console.log(colors.dim('Times are measured by the parent process, from its order to the report.'))
   await findEachOther(stage)
   await write(stage)
   await expire(stage)
@@ -53,7 +51,7 @@ async function main(): Promise<number> {
   if (failed !== undefined) console.log(`\n${colors.red(failed)}`)
   stage.results.print()
   const ok = failed === undefined && stage.results.ok
-  const verdict = ok ? colors.green('Everything was seen by everybody') : colors.red('Not everything was seen')
+  const verdict = ok ? colors.green('All checks passed') : colors.red('Some checks failed')
   console.log(`\n${verdict}, in ${(performance.now() / 1000).toFixed(0)} s.`)
   return ok ? 0 : 1
 }

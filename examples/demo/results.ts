@@ -4,14 +4,14 @@ import { called, colors, pad } from './timeline.js'
 const claims = {
   found: 'five processes found each other through one seed',
   write: 'a write reached every process',
-  came: 'a key that expires came to every process',
-  went: 'and it went from every process when its time was over',
-  failure: 'every survivor reported the failure of the one that was killed',
+  came: 'an expiring key reached every process',
+  went: 'and it expired on every process',
+  failure: 'aborts the running chapter',
   restart: 'it came back as the same peer, restarted',
   values: 'with its new values and none of the old, and it learnt what the others publish',
   left: 'everybody saw that one left, and its process ended by itself',
   polite: 'nobody called that a failure',
-  calm: 'nobody who was alive was ever called failed',
+  calm: 'no live process was declared failed',
 } as const
 
 export type Claim = keyof typeof claims
@@ -27,7 +27,7 @@ export class Results {
   readonly #rows: Row[] = []
   readonly #missing = new Map<Claim, readonly string[]>()
 
-  /** Settles a claim: it holds if nothing is missing. */
+  /** Records the result of a claim. */
   check(claim: Claim, missing: readonly string[]): void {
     this.#missing.set(claim, missing)
   }

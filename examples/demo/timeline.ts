@@ -49,7 +49,7 @@ export class Timeline {
   }
 }
 
-/** The words for a report; `undefined` for one that is not worth a line. */
+/** The text of a report; `undefined` if it is not printed. */
 function describe(report: Report): string | undefined {
   switch (report.kind) {
     case 'started':
@@ -70,7 +70,7 @@ function describe(report: Report): string | undefined {
     case 'diagnostic':
       return colors.dim(`notes: ${shorten(report.message)}`)
     case 'gone':
-      return 'is out of the door'
+      return 'has left'
     case 'ready':
     case 'looked':
       return undefined
@@ -79,7 +79,7 @@ function describe(report: Report): string | undefined {
 
 const shorten = (text: string): string => (text.length > 60 ? `${text.slice(0, 59)}…` : text)
 
-/** Pads by what is visible. */
+/** Pads a text, ignoring its colour codes. */
 export function pad(text: string, width: number): string {
   // eslint-disable-next-line no-control-regex -- colours are control characters
   const visible = text.replace(/\u001b\[\d+m/g, '').length

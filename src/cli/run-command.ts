@@ -8,7 +8,7 @@ import { watch } from './inspect/watch.js'
 import { why } from './inspect/why.js'
 import { keyCommand } from './key.js'
 import { loadCommand, simulateCommand } from './simulate/index.js'
-import { Interrupted } from './simulate/pace.js'
+import { Interrupted } from './simulate/time-driver.js'
 import { progressBar } from './simulate/progress-bar.js'
 import { UsageError } from './simulate/usage-error.js'
 

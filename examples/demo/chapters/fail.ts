@@ -4,7 +4,7 @@ import { type Stage, each, isMembership, msAfter, others, range, victim } from '
 export async function fail({ fleet, journal, timeline, results }: Stage): Promise<number> {
   timeline.chapter(
     `4. One is killed`,
-    `${victim} gets SIGKILL: no goodbye. The others must find out, and must not be rash: silence has to become improbable.`,
+    `${victim} gets SIGKILL and sends no goodbye. The others have to detect the failure.`,
   )
   timeline.line(victim, `${colors.red('✗')} killed (SIGKILL to pid ${fleet.pid(victim) ?? '?'})`)
   const killMs = await fleet.kill(victim)

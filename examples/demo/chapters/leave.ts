@@ -5,7 +5,7 @@ import { type Stage, each, isMembership, look, msAfter, others, seed } from './s
 export async function leave({ fleet, journal, timeline, results }: Stage): Promise<void> {
   timeline.chapter(
     '6. One leaves politely',
-    `${seed}, through which they all met, says goodbye and ends. It was a seed and nothing more: the others go on.`,
+    `${seed}, the seed, says goodbye and exits. The others do not need it any more.`,
   )
   timeline.line(seed, '▸ leaves')
   const leaveMs = fleet.order(seed, { kind: 'leave' })

@@ -12,9 +12,9 @@ export interface Stage {
   readonly results: Results
 }
 
-/** Through whom they find each other, and who leaves in the end. */
+/** The seed, which leaves at the end. */
 export const seed: Name = 'ada'
-/** Who is killed and comes back. */
+/** The process that is killed and restarted. */
 export const victim: Name = 'eve'
 
 export const others = (name: Name): Name[] => names.filter((other) => other !== name)
@@ -38,13 +38,13 @@ export const isKind =
   (report: Report): boolean =>
     report.kind === kind
 
-/** Each of them should see the same. */
+/** The same expectation for each of these processes. */
 export const each = (by: readonly Name[], what: string, matches: (report: Report) => boolean): Expectation[] =>
   by.map((name) => ({ by: name, what, matches }))
 
 export const msAfter = (startMs: number, seen: readonly Sighting[]): number[] => seen.map(({ atMs }) => atMs - startMs)
 
-/** Runs a chapter to its end or throws: without this there is nothing to go on with. */
+/** Waits for the expectations. Throws if one fails, because the demo cannot continue. */
 export const need = ({ seen, missing }: Outcome): readonly Sighting[] => {
   if (missing.length > 0) throw new Error(missing.join('; '))
   return seen
@@ -57,7 +57,7 @@ export async function addressOf(journal: Journal, name: Name, sinceMs: number): 
   return `${sighting.report.host}:${sighting.report.port}`
 }
 
-/** What each of `by` holds of its peers now. */
+/** The current view of each process in `by`. */
 export async function look(
   { fleet, journal }: Pick<Stage, 'fleet' | 'journal'>,
   by: readonly Name[],

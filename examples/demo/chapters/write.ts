@@ -2,7 +2,7 @@ import { colors } from '../timeline.js'
 import { type Stage, each, isUpdate, msAfter, others } from './stage.js'
 
 export async function write({ fleet, journal, timeline, results }: Stage): Promise<void> {
-  timeline.chapter('2. One writes, all read', 'bob tells nobody in particular; it spreads from one to the next.')
+  timeline.chapter('2. One writes, all read', 'bob sets a value, and gossip spreads it.')
   const value = 'curious'
   timeline.line('bob', `▸ sets mood to ${colors.bold(JSON.stringify(value))}`)
   const setMs = fleet.order('bob', { kind: 'set', key: 'mood', value })

@@ -6,12 +6,12 @@ import { type Flag, flagOf, linkFlags, optionFlags, outputFlags, simulationFlags
 import { defaultSetup, type SimulationSetup } from './setup.js'
 import { UsageError } from './usage-error.js'
 
-/** What is to be done. */
+/** The parsed command line. */
 export interface SimulateCommand {
   readonly setup: SimulationSetup
   readonly help: boolean
   readonly json: boolean
-  /** Where to draw the curves, and over what. */
+  /** The file and the parameters of the plot. */
   readonly plot:
     { readonly file: string; readonly sizes: readonly number[]; readonly thresholds: readonly number[] } | undefined
 }
@@ -141,7 +141,7 @@ const optionsOf = (text: (flag: string) => string | undefined): SimulationSetup[
   return options
 }
 
-/** The library's own check, in the words of the command. */
+/** Validates the options with the library, and uses the names of flags in its errors. */
 const checkOptions = (options: object, given?: string): void => {
   const checked = parseOptions({ cluster: 'simulation', ...options })
   if (!isLeft(checked)) return

@@ -8,7 +8,7 @@ export interface Box {
   readonly bottom: number
 }
 
-/** Maps a value to a place, and says which values are marked. */
+/** Maps values to coordinates, and lists the ticks. */
 export interface Axis {
   readonly place: (value: number) => number
   readonly ticks: readonly { readonly value: number; readonly label: string }[]

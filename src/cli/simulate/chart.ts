@@ -1,14 +1,14 @@
 import { type Box } from './axes.js'
 import { element, line, polyline, type Svg, text } from './svg.js'
 
-/** A place on a curve, and what is written above it. */
+/** A point of a curve, with its label. */
 export interface Point {
   readonly x: number
   readonly y: number
   readonly label?: string
 }
 
-/** A curve: what it is called, how it looks and where it runs. */
+/** A curve with its name and style. */
 export interface Series {
   readonly label: string
   readonly color: string
@@ -16,7 +16,7 @@ export interface Series {
   readonly points: readonly Point[]
 }
 
-/** Colours that are told apart by the colour-blind too (Okabe and Ito). */
+/** A palette for colour-blind readers (Okabe and Ito). */
 export const colors = { blue: '#0072b2', sky: '#56b4e9', green: '#009e73', orange: '#e69f00', red: '#d55e00' } as const
 
 /** A curve with a dot at each point. */
@@ -33,7 +33,7 @@ export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
   ),
 ]
 
-/** What the curves are, one under the other, below the chart. */
+/** The legend below a chart. */
 export const legend = ({ left, bottom, right }: Box, series: readonly Series[]): Svg[] =>
   series.flatMap(({ label, color, dashed = false }, i) => {
     const columns = 2

@@ -46,7 +46,7 @@ export const loadCommand: Command = async (argv, { stdout, stderr, signal, progr
   stdout.write(json ? `${JSON.stringify({ setup, runs }, null, 2)}\n` : loadTable(setup, runs))
 }
 
-/** Before minutes of simulation, not after. What is there already is written itself, whatever its folder allows. */
+/** Checks that the file is writable before the simulation starts. */
 const checkFile = async (file: string): Promise<void> => {
   if (file === '') throw new UsageError('--plot needs the name of a file') // a variable that is not set, say
   const there = await stat(file).catch(() => undefined)

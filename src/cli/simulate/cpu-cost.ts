@@ -1,17 +1,14 @@
-/**
- * CPU time that the nodes took at rest. It stands beside the measures and not among them: it is this machine's, and no two
- * runs take the same.
- */
+/** The CPU time of idle nodes. It is not part of `Measures`, because it is not reproducible. */
 export class CpuCost {
   #ms = 0
   #nodeSeconds = 0
 
-  /** Of one node in one second of virtual time, the simulator's own work included; `undefined` before anything was added. */
+  /** CPU time per node and virtual second, including the simulator. `undefined` before the first measurement. */
   get msPerNodeSecond(): number | undefined {
     return this.#nodeSeconds === 0 ? undefined : this.#ms / this.#nodeSeconds
   }
 
-  /** Does the work of so many node-seconds, and adds what it takes. */
+  /** Runs the work, and records its CPU time. */
   async of(nodeSeconds: number, work: () => Promise<void>): Promise<void> {
     const before = process.cpuUsage()
     await work()

@@ -1,7 +1,7 @@
 import { flagOf } from './flags.js'
 import { defaultSetup, type SimulationSetup } from './setup.js'
 
-/** Number of nodes, network, configuration and seeds in a line; of the configuration, what is not as usual. */
+/** Describes the setup in one line. Default options are left out. */
 export const describe = (setup: SimulationSetup): string => {
   const { nodes, splitMs, splitShare } = setup
   const share = splitShare === defaultSetup.splitShare ? '' : ` into ${percent(splitShare)} and the rest`

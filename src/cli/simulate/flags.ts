@@ -4,10 +4,10 @@ import { defaultSetup } from './setup.js'
 
 /** A flag of the command. */
 export interface Flag {
-  /** What stands behind it: a number, one of some words, a file; `undefined` for a switch. */
+  /** The placeholder for its value; `undefined` for a switch. */
   readonly takes?: string
   readonly says: string
-  /** What applies where it is left out, as it is shown. */
+  /** The default, as the help shows it. */
   readonly standard?: string | number
   readonly range?: Range
 }
@@ -35,7 +35,7 @@ export const simulationFlags = {
   },
   repeats: { takes: 'N', says: 'Whole runs, each with the next seed.', standard: 1, range: count(1, 10_000) },
   settled: {
-    says: 'Begin with nodes that know each other: the start of thousands takes long to simulate.',
+    says: 'Skip the join phase, which is slow with thousands of nodes.',
   },
   'duration-s': {
     takes: 'S',
@@ -58,7 +58,7 @@ export const simulationFlags = {
   },
   'split-share': {
     takes: 'P',
-    says: 'Which share of the nodes is on one side then.',
+    says: 'Share of the nodes on one side of the split.',
     standard: defaultSetup.splitShare,
     range: share,
   },
@@ -70,13 +70,13 @@ export const simulationFlags = {
   },
   'input-cost-ms': {
     takes: 'MS',
-    says: 'What each message and timer takes of a core that all share.',
+    says: 'CPU time of each message and timer, on one shared core.',
     standard: inputCostMs,
     range: { least: 0, most: 1000 },
   },
   'within-s': {
     takes: 'S',
-    says: 'How long anything is waited for.',
+    says: 'Time limit of each measurement.',
     standard: withinMs / 1000,
     range: { least: 1, most: 1e6 },
   },
@@ -117,7 +117,7 @@ export const linkFlags = {
   },
 } as const satisfies Record<string, Flag>
 
-/** What is made of the measurements. */
+/** The output format. */
 export const outputFlags = {
   json: { says: 'Print one JSON document instead of the table.' },
   plot: { takes: 'FILE', says: 'Draw curves over cluster sizes and phi thresholds into an SVG file.' },
@@ -139,36 +139,36 @@ const saysOfOptions: Partial<Record<OptionName | (string & {}), string>> = {
   roundJitterMs: 'Rounds vary by up to this much either way.',
   fanout: 'Live peers contacted in each round.',
   partners: 'Live peers contacted in turn; 0 for a random one each time.',
-  heartbeatIntervalMs: 'How often the own heartbeat is raised.',
-  evaluationIntervalMs: 'How often silences are weighed, at most.',
+  heartbeatIntervalMs: 'Time between two heartbeats.',
+  evaluationIntervalMs: 'Time between two evaluations of a silent peer.',
   exchangeTimeoutMs: 'How long a reply may take.',
   seedBackoffCapMs: 'Longest pause between attempts at a silent seed.',
   goodbyeFanout: 'Peers told directly when a node leaves.',
-  newsPauseMs: 'How long news waits for other news to travel with.',
-  newsFanout: 'Live peers that news is pushed to; 0 for none.',
-  newsRepeats: 'How often each node pushes a piece of news, at least.',
-  newsOverlapMs: 'How far back a push of news reaches.',
-  minWritesPerSecond: 'Writes a second that congestion leaves to each node.',
-  phiDistribution: 'How intervals between heartbeats are taken to scatter.',
+  newsPauseMs: 'How long rumors are collected before a push.',
+  newsFanout: 'Live peers that receive each push; 0 for none.',
+  newsRepeats: 'Minimum number of pushes of each rumor.',
+  newsOverlapMs: 'A push repeats the writes of this period.',
+  minWritesPerSecond: 'Lowest write limit under congestion.',
+  phiDistribution: 'Assumed distribution of heartbeat intervals.',
   phiThreshold: 'Phi, of silence and failed probes, at which a peer is suspected.',
   suspectPhi: 'Phi of its silence at which a peer is probed.',
-  probeTimeoutMs: 'Who has not answered by then counts as not answering.',
+  probeTimeoutMs: 'Minimum time to wait for an ack.',
   probers: 'About how many nodes probe the same peer.',
   phiWindow: 'Intervals remembered for each peer.',
-  phiMinDeviationMs: 'Least standard deviation assumed.',
-  phiAcceptablePauseMs: 'Silence beyond the mean that is forgiven.',
-  maxIntervalMs: 'A longer silence is no sample.',
+  phiMinDeviationMs: 'Minimum standard deviation of heartbeat intervals.',
+  phiAcceptablePauseMs: 'Additional silence that is tolerated.',
+  maxIntervalMs: 'Longer heartbeat intervals count as outages.',
   failedGraceMs: 'After this time a failed peer is forgotten.',
   tombstoneGraceMs: 'How long tombstones are kept.',
-  maxMessageBytes: 'No message is longer.',
-  maxDigestBytes: 'No digest takes more of a message.',
-  maxDigestPeers: 'No digest at rest holds more peers.',
+  maxMessageBytes: 'Maximum size of a message.',
+  maxDigestBytes: 'Maximum size of a digest.',
+  maxDigestPeers: 'Maximum number of peers in an idle digest.',
   maxEntryBytes: 'Largest entry.',
   maxKeyBytes: 'Longest key.',
   maxDepth: 'Deepest nesting of a value.',
-  maxKeysPerPeer: 'Most keys of one peer.',
-  maxPeers: 'Most peers taken in.',
-  maxStateBytes: 'Most bytes held of all peers.',
+  maxKeysPerPeer: 'Maximum number of keys of one peer.',
+  maxPeers: 'Maximum number of peers.',
+  maxStateBytes: 'Maximum size of the values of all peers.',
 }
 
 /** The flag of an option: `phiThreshold` is `phi-threshold`. */

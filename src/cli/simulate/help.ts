@@ -2,7 +2,7 @@ import { loadFlags, loadOutputFlags } from './load/args.js'
 import { defaultLoad, phases } from './load/setup.js'
 import { type Flag, linkFlags, optionFlags, outputFlags, simulationFlags } from './flags.js'
 
-/** Everything the command can do. */
+/** The text of `simulate --help`. */
 export const help = (): string =>
   [
     'Usage: grapevine-rx simulate [flags]',
@@ -10,8 +10,8 @@ export const help = (): string =>
     'Runs a whole cluster in this process, in virtual time, over a network with your delays and losses, and measures',
     '  - how long a write, and a new node, take to reach half and all of the others;',
     '  - how long the death of a node takes to be seen: by the first, by half, by all;',
-    '  - how long a split takes to be seen by the nodes on either side, and to be over once it has healed;',
-    '  - how often a live node is called failed, per node and hour of watching the others;',
+    '  - how long both sides take to detect a split, and to recover after it has healed;',
+    '  - how often a live node is declared failed, per node-hour;',
     '  - messages and bytes that each node sends in a second while nothing happens, and the CPU time it takes.',
     'Messages are counted in the bytes they would have on the wire. The same flags give the same result.',
     '',
@@ -26,18 +26,18 @@ export const help = (): string =>
     ...section('Network', Object.entries(linkFlags)),
     ...section('Output', Object.entries(outputFlags)),
     ...section('Configuration of every node (the options of createGossip)', [...optionFlags]),
-    'Exit status: 0 done, 1 something broke, 2 the flags make no sense, 130 interrupted.',
+    'Exit status: 0 success, 1 error, 2 invalid flags, 130 interrupted.',
     '',
   ].join('\n')
 
-/** Everything that the load run can do. */
+/** The text of `load --help`. */
 export const loadHelp = (): string =>
   [
     'Usage: grapevine-rx load [flags]',
     '',
     `Writes to a simulated cluster for ${phases.stopS} s, from ${phases.doubledFromS} s to ${phases.doubledUntilS} s twice as fast, with messages too small for that, and`,
     'measures each second how stale the copies are: with and without throttling, and in two orders of packing.',
-    'Some minutes. The same flags give the same result.',
+    'It takes a few minutes. The same flags give the same result.',
     '',
     'Example',
     '  grapevine-rx load --plot load.svg',
@@ -47,7 +47,7 @@ export const loadHelp = (): string =>
       Object.entries(loadFlags).map(([name, flag]) => [name, { ...flag, standard: defaultLoad[flag.of] }] as const),
     ),
     ...section('Output', Object.entries(loadOutputFlags)),
-    'Exit status: 0 done, 1 something broke, 2 the flags make no sense, 130 interrupted.',
+    'Exit status: 0 success, 1 error, 2 invalid flags, 130 interrupted.',
     '',
   ].join('\n')
 

@@ -1,6 +1,6 @@
 import type { SimulationSetup } from './setup.js'
 
-/** What was measured, in one run or several: every sample of each measure. `undefined`: not within the time allowed. */
+/** The samples of one or more runs. A sample is `undefined` if it exceeded the time limit. */
 export interface Measures {
   /** From the start of all nodes at once until each knows all. */
   readonly allKnowAllMs: readonly Sample[]
@@ -12,29 +12,29 @@ export interface Measures {
   /** From the start of a new node until half and all of the others know it. */
   readonly newPeerHalfMs: readonly Sample[]
   readonly newPeerAllMs: readonly Sample[]
-  /** From a split of the network in two until half and all of the pairs of two sides call each other failed. */
+  /** From a split until half and all of the pairs across it have declared each other failed. */
   readonly splitHalfMs: readonly Sample[]
   readonly splitAllMs: readonly Sample[]
-  /** From its end until half and all of these are alive to each other again. */
+  /** From the end of the split until half and all of these pairs have recovered. */
   readonly healHalfMs: readonly Sample[]
   readonly healAllMs: readonly Sample[]
   /** From a crash until the first, half and all of the others have called the peer failed. */
   readonly deathFirstMs: readonly Sample[]
   readonly deathMedianMs: readonly Sample[]
   readonly deathAllMs: readonly Sample[]
-  /** Bytes of news that all nodes sent about those writes. */
+  /** The bytes of all rumors about these writes. */
   readonly newsBytes: number
-  /** How many pieces of news that was: writes times nodes. */
+  /** Writes times nodes. */
   readonly newsNodeWrites: number
-  /** Verdicts against nodes that were running and could be reached, since all knew all. */
+  /** How often a running, reachable node was declared failed after the cluster had formed. */
   readonly falseFailures: number
-  /** Hours for which those verdicts were counted, times nodes. */
+  /** The node-hours in which false failures were counted. */
   readonly nodeHours: number
-  /** Sent while nothing happened, and for how many node-seconds that was counted. */
+  /** The idle traffic, and the node-seconds in which it was counted. */
   readonly restBytes: number
   readonly restMessages: number
   readonly restNodeSeconds: number
-  /** What that took of the core that all share, where it takes anything. */
+  /** The simulated CPU time in that period. */
   readonly restBusyMs: number
   readonly restLargestBytes: number
   /** The largest message of the whole run, which is usually one of the start. */
@@ -86,7 +86,7 @@ export const joined = (runs: readonly Measures[]): Measures => {
   }
 }
 
-/** The sample below which that share of them lies; one that never came counts as the greatest. */
+/** A quantile of the samples. Timeouts count as the largest samples. */
 export const quantile = (samples: readonly Sample[], share: number): Sample => {
   const sorted = samples.map((sample) => sample ?? Infinity).sort((a, b) => a - b)
   const found = sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)]
@@ -95,19 +95,19 @@ export const quantile = (samples: readonly Sample[], share: number): Sample => {
 
 export const median = (samples: readonly Sample[]): Sample => quantile(samples, 0.5)
 
-/** How much of the core that all share is taken at rest: of 1. */
+/** The idle utilization of the shared core, from 0 to 1. */
 export const coreShare = (
   { nodes }: Pick<SimulationSetup, 'nodes'>,
   { restBusyMs, restNodeSeconds }: Pick<Measures, 'restBusyMs' | 'restNodeSeconds'>,
 ): number => restBusyMs / ((1000 * restNodeSeconds) / nodes)
 
-/** False failures per node and hour; with none seen, `atMost` is what they are below with 95 % certainty. */
+/** False failures per node-hour. `atMost` is the upper bound with 95 % confidence. */
 export const falseFailureRate = ({
   falseFailures,
   nodeHours,
 }: Pick<Measures, 'falseFailures' | 'nodeHours'>): { readonly perNodeHour: number; readonly atMost: number } => ({
   perNodeHour: nodeHours === 0 ? 0 : falseFailures / nodeHours,
-  // the rule of three; above none, the mean and two deviations of a Poisson count are near enough
+  // the rule of three for a count of 0; otherwise the Poisson mean plus two standard deviations
   atMost:
     nodeHours === 0 ? Infinity : (falseFailures === 0 ? 3 : falseFailures + 2 * Math.sqrt(falseFailures)) / nodeHours,
 })

@@ -2,18 +2,18 @@ import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
 import { UsageError } from './usage-error.js'
 
-/** What one node's knowledge of another takes. */
+/** The memory for one node's record of one peer. */
 const bytesPerPair = 175
-/** What a node takes besides: its streams and timers, and what is under way to it. */
+/** The fixed memory of a node: streams, timers and messages in transit. */
 const bytesPerNode = 100_000
-/** How much of it is Node's heap, with room for garbage; the rest are plain numbers beside it. */
+/** The share that is on the JavaScript heap, including garbage. The rest is in typed arrays. */
 const heapShare = 0.7
 const megabyte = 1024 * 1024
 
-/** What a simulation of that size takes. All nodes live in one process, and each knows all others. */
+/** The memory that a simulation of this size needs. */
 export const bytesFor = (nodes: number): number => 200 * megabyte + nodes * (bytesPerNode + nodes * bytesPerPair)
 
-/** Throws when this machine is too small for it: better at once than after an hour of swapping. */
+/** Throws if this machine has too little memory. */
 export const checkMemory = (nodes: number, machineBytes = totalmem()): void => {
   if (bytesFor(nodes) <= machineBytes) return
   let most = nodes
@@ -24,12 +24,12 @@ export const checkMemory = (nodes: number, machineBytes = totalmem()): void => {
   )
 }
 
-/** Small simulations are done before another process of Node is up. */
-const leastNodesToTune = 300
-/** Room for what is made and dropped within a step, so that it is not taken for something that stays. */
+/** Smaller simulations finish faster than Node restarts with other flags. */
+const minNodesToTune = 300
+/** A larger young generation keeps temporary objects from being promoted. */
 const youngFlag = '--max-semi-space-size'
 
-/** The flags with which Node runs such a simulation well, and that it lacks. */
+/** The Node flags that a simulation of this size needs and this process lacks. */
 export const wantedFlags = (
   nodes: number,
   given: readonly string[] = process.execArgv,
@@ -40,7 +40,7 @@ export const wantedFlags = (
   const flags: string[] = []
   if (heapBytes > limitBytes) flags.push(`--max-old-space-size=${Math.ceil(heapBytes / megabyte)}`)
   const isTuned = given.some((flag) => flag.startsWith(youngFlag))
-  if (nodes >= leastNodesToTune && !isTuned) flags.push(`${youngFlag}=64`)
+  if (nodes >= minNodesToTune && !isTuned) flags.push(`${youngFlag}=64`)
   return flags
 }
 

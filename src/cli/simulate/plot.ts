@@ -96,7 +96,7 @@ const phiChart = (points: readonly PhiPoint[], nodes: number): Svg[] => {
 
 const rateOf = ({ falseFailuresPerNodeHour }: PhiPoint): string => String(rounded(falseFailuresPerNodeHour))
 
-/** Two digits: more are not known. */
+/** Rounds to two significant digits. */
 const rounded = (value: number): number => Number(value.toPrecision(2))
 
 const secondsOf = (ms: Sample): number[] => (ms === undefined ? [] : [Math.max(1, ms) / 1000])

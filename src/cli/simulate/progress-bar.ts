@@ -1,4 +1,4 @@
-import type { Progress } from './pace.js'
+import type { Progress } from './time-driver.js'
 
 /** What a progress bar is drawn on. */
 export interface Terminal {

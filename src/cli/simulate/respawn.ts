@@ -11,7 +11,7 @@ export const missingFlags = ([command, ...rest]: readonly string[]): readonly st
     const { setup, plot, help } = parseCommand(rest)
     return help ? [] : wantedFlags(Math.max(setup.nodes, ...(plot?.sizes ?? [])))
   } catch (cause) {
-    if (cause instanceof UsageError) return [] // said by whoever runs the command
+    if (cause instanceof UsageError) return [] // the command itself reports the error
     throw cause
   }
 }

@@ -2,7 +2,7 @@ import { pickOne, pickSome, randomBelow } from '../../core/lib/random.js'
 import { SimulatedCluster, simulatedPort } from '../../testing/simulated-cluster.js'
 import { CpuCost } from './cpu-cost.js'
 import type { Measures, Sample } from './measures.js'
-import { Pace, type Progress } from './pace.js'
+import { TimeDriver, type Progress } from './time-driver.js'
 import { type Quantiles, quantilesOf } from './quantiles.js'
 import type { SimulationSetup } from './setup.js'
 import { splitAndHeal } from './split.js'
@@ -11,14 +11,14 @@ import { type Sightings, Watcher } from './watcher.js'
 const hourMs = 3_600_000
 /** Nodes are killed one after the other, unless there are so many that a few at a time make no difference. */
 const survivorsPerVictim = 100
-/** News is pushed on for a while when everybody has it: after so long that is over. */
+/** Nodes keep pushing a rumor for up to this time after all have it. */
 const echoMs = 1000
 
 /** One simulated cluster, and what is measured on it. */
 export class SimulationRun {
   readonly #cluster: SimulatedCluster
   readonly #watcher: Watcher
-  readonly #pace: Pace
+  readonly #driver: TimeDriver
   #nodeMs = 0
   #calmSinceMs = 0
 
@@ -31,10 +31,10 @@ export class SimulationRun {
     this.#watcher = new Watcher(() => this.#nowMs)
     const { seed, link, inputCostMs, options } = setup
     this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, options, watch: this.#watcher.watch })
-    this.#pace = new Pace(this.#cluster.scheduler, progress, signal)
+    this.#driver = new TimeDriver(this.#cluster.scheduler, progress, signal)
   }
 
-  /** Starts the cluster, lets it rest, then tries writes, newcomers, a split and deaths. */
+  /** Starts the cluster and measures it: idle first, then with writes, joins, a split and crashes. */
   async measure(): Promise<Measures> {
     const { traffic } = this.#cluster.network
     const allKnowAllMs = await this.#start()
@@ -42,7 +42,7 @@ export class SimulationRun {
     const rest = await this.#rest()
     const { found: writes, ...news } = await this.#writes()
     const newcomers = await this.#newcomers()
-    const splits = await splitAndHeal(this.setup, this.#cluster, this.#watcher, this.#pace)
+    const splits = await splitAndHeal(this.setup, this.#cluster, this.#watcher, this.#driver)
     const deaths = await this.#deaths()
     this.#countNodeTime()
     return {
@@ -70,15 +70,15 @@ export class SimulationRun {
     const pairs = nodes * (nodes - 1)
     for (let i = 0; i < nodes; i++) {
       this.#startNode(`n${i}`)
-      await this.#pace.breathe(0, 'starting the nodes')
+      await this.#driver.yieldIfDue(0, 'starting the nodes')
     }
-    if (settled) await this.#pace.through(this.#cluster.introductions(), 'introducing the nodes')
+    if (settled) await this.#driver.through(this.#cluster.introductions(), 'introducing the nodes')
     let convergedMs: Sample
     const done = (): number => {
       if (this.#watcher.knownPairs === pairs) convergedMs ??= this.#nowMs
       return convergedMs === undefined ? (0.99 * this.#watcher.knownPairs) / pairs : 1
     }
-    await this.#pace.until(done, withinMs, 'until all know all', [0, 0.3])
+    await this.#driver.until(done, withinMs, 'until all know all', [0, 0.3])
     this.#watcher.falseFailures = 0
     this.#calmSinceMs = this.#nowMs
     return settled ? [] : [convergedMs]
@@ -92,7 +92,7 @@ export class SimulationRun {
     const { busyMs } = core
     traffic.largestBytes = 0
     const restNodeSeconds = (nodes * restMs) / 1000
-    await this.cpuAtRest.of(restNodeSeconds, () => this.#pace.pass(restMs, 'at rest', [0.3, 0.7]))
+    await this.cpuAtRest.of(restNodeSeconds, () => this.#driver.pass(restMs, 'at rest', [0.3, 0.7]))
     return {
       restBytes: traffic.bytes - bytes,
       restMessages: traffic.messages - messages,
@@ -110,16 +110,16 @@ export class SimulationRun {
     for (let i = 0; i < writes; i++) {
       const key = `write-${i}`
       const writer = pickOne(this.#cluster.random, this.#cluster.names) as string
-      await this.#pace.pass(this.#somePhase(), 'writes', [0.7, 0.7])
+      await this.#driver.pass(this.#somePhase(), 'writes', [0.7, 0.7])
       const seen = this.#watcher.ofWrite(key)
-      const audience = this.#cluster.names.length
+      const nodeCount = this.#cluster.names.length
       const atMs = this.#nowMs
       this.#cluster.gossip(writer).set(key, i)
       seen.set(`${writer}:${simulatedPort}`, atMs)
-      await this.#pace.until(() => seen.size / audience, withinMs, 'writes', [0.7 + (0.05 * i) / writes, 0.75])
-      found.push(quantilesOf(seen, audience, atMs))
+      await this.#driver.until(() => seen.size / nodeCount, withinMs, 'writes', [0.7 + (0.05 * i) / writes, 0.75])
+      found.push(quantilesOf(seen, nodeCount, atMs))
     }
-    if (writes > 0) await this.#pace.pass(echoMs, 'writes', [0.75, 0.75])
+    if (writes > 0) await this.#driver.pass(echoMs, 'writes', [0.75, 0.75])
     return { found, newsBytes: traffic.newsBytes - newsBytes, newsNodeWrites: writes * nodes }
   }
 
@@ -127,14 +127,14 @@ export class SimulationRun {
     const { newcomers, withinMs } = this.setup
     const found: Quantiles[] = []
     for (let i = 0; i < newcomers; i++) {
-      await this.#pace.pass(this.#somePhase(), 'newcomers', [0.75, 0.75])
+      await this.#driver.pass(this.#somePhase(), 'newcomers', [0.75, 0.75])
       this.#countNodeTime()
-      const audience = this.#cluster.names.length
+      const nodeCount = this.#cluster.names.length
       const seen = this.#watcher.ofNewcomer(`new${i}:${simulatedPort}`)
       const atMs = this.#nowMs
       this.#startNode(`new${i}`)
-      await this.#pace.until(() => seen.size / audience, withinMs, 'newcomers', [0.75, 0.8])
-      found.push(quantilesOf(seen, audience, atMs))
+      await this.#driver.until(() => seen.size / nodeCount, withinMs, 'newcomers', [0.75, 0.8])
+      found.push(quantilesOf(seen, nodeCount, atMs))
     }
     return found
   }
@@ -152,18 +152,18 @@ export class SimulationRun {
       const group = condemned.slice(done, done + atOnce)
       const sightings: (readonly [Sightings, number])[] = []
       for (const victim of group) {
-        await this.#pace.pass(this.#somePhase(), 'deaths', [0.8, 0.8])
+        await this.#driver.pass(this.#somePhase(), 'deaths', [0.8, 0.8])
         this.#countNodeTime()
         sightings.push([this.#watcher.dies(`${victim}:${simulatedPort}`), this.#nowMs])
         this.#cluster.crash(victim)
       }
-      const audience = this.#cluster.names.length
+      const nodeCount = this.#cluster.names.length
       const share = 0.8 + (0.2 * done) / condemned.length
-      const seen = (): number => Math.min(...sightings.map(([{ size }]) => size)) / audience
-      await this.#pace.until(seen, withinMs, 'deaths', [share, share + (0.2 * group.length) / condemned.length])
+      const seen = (): number => Math.min(...sightings.map(([{ size }]) => size)) / nodeCount
+      await this.#driver.until(seen, withinMs, 'deaths', [share, share + (0.2 * group.length) / condemned.length])
       for (const [sighting, atMs] of sightings) {
         for (const victim of group) sighting.delete(`${victim}:${simulatedPort}`) // what they saw before their own end
-        found.push(quantilesOf(sighting, audience, atMs))
+        found.push(quantilesOf(sighting, nodeCount, atMs))
       }
     }
     return found
@@ -173,7 +173,7 @@ export class SimulationRun {
     return this.#cluster.scheduler.now()
   }
 
-  /** Things happen at any moment of a round. */
+  /** Advances to a random moment within a round. */
   #somePhase(): number {
     return randomBelow(this.#cluster.random, this.setup.options.roundIntervalMs ?? 1000)
   }

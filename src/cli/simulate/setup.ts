@@ -1,17 +1,17 @@
 import type { DetectionOptions, LimitOptions, PaceOptions } from '../../options/options.js'
 import type { LinkRule } from '../../testing/link.js'
 
-/** What is simulated: a cluster, its network, and how long and how often things are tried. */
+/** The cluster, the network and the experiments of a simulation. */
 export interface SimulationSetup {
   readonly nodes: number
-  /** Everything that is drawn is drawn from it. Each repeat takes the next one. */
+  /** Seeds all random numbers. Each repeat uses the next seed. */
   readonly seed: number
   readonly link: Partial<LinkRule>
-  /** What each message and each timer takes of the core that all nodes share. */
+  /** The CPU time of each message and timer, on one shared core. */
   readonly inputCostMs: number
   /** The configuration of every node. */
   readonly options: PaceOptions & DetectionOptions & LimitOptions
-  /** Begins with nodes that know each other, instead of with their start. */
+  /** Skips the join phase. */
   readonly settled: boolean
   /** For how long traffic and false failures are counted while nothing else happens. */
   readonly restMs: number
@@ -23,15 +23,14 @@ export interface SimulationSetup {
   readonly newcomers: number
   /** For how long the network is split in two in each run, after the newcomers; 0 for never. */
   readonly splitMs: number
-  /** Which share of the nodes is on one side then; one at least, and not all. */
+  /** The share of the nodes on one side of the split. Each side has at least one node. */
   readonly splitShare: number
   /** Nodes that are killed in each run; never more than a fifth of all. */
   readonly victims: number
-  /** For how long anything is waited for. */
+  /** The time limit of each measurement. */
   readonly withinMs: number
 }
 
-/** What is simulated where nothing else is said. */
 export const defaultSetup: SimulationSetup = {
   nodes: 100,
   seed: 1,

@@ -1,6 +1,6 @@
 import type { CpuCost } from './cpu-cost.js'
 import { joined, type Measures } from './measures.js'
-import type { Progress } from './pace.js'
+import type { Progress } from './time-driver.js'
 import { SimulationRun } from './run.js'
 import type { SimulationSetup } from './setup.js'
 
@@ -9,7 +9,7 @@ export interface SimulationControl {
   readonly progress?: Progress
   /** Ends it: then the promise rejects with `Interrupted`. */
   readonly signal?: AbortSignal
-  /** Is told what the rest took. */
+  /** Receives the CPU time of the idle phase. */
   readonly cpuAtRest?: CpuCost
 }
 

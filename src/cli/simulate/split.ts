@@ -1,23 +1,23 @@
 import { type SimulatedCluster, simulatedPort } from '../../testing/simulated-cluster.js'
 import type { Measures, Sample } from './measures.js'
-import type { Pace } from './pace.js'
+import type { TimeDriver } from './time-driver.js'
 import type { SimulationSetup } from './setup.js'
 import type { Watcher } from './watcher.js'
 
 type SplitMeasures = Pick<Measures, 'splitHalfMs' | 'splitAllMs' | 'healHalfMs' | 'healAllMs'>
 
-/** What a split leaves behind shows within this time: by then false failures are counted. */
+/** False failures are counted for this long after a split has healed. */
 const aftermathMs = 30_000
 
 /**
- * Splits the network in two for `splitMs`, then heals it, and measures how long the pairs of two sides take to call each other
- * failed and to find each other again: half of these pairs, and all.
+ * Splits the network in two for `splitMs`, then heals it. Measures how long the pairs across the split take to declare
+ * each other failed, and to recover.
  */
 export const splitAndHeal = async (
   { splitMs, splitShare, withinMs }: Pick<SimulationSetup, 'splitMs' | 'splitShare' | 'withinMs'>,
   cluster: SimulatedCluster,
   watcher: Watcher,
-  pace: Pace,
+  driver: TimeDriver,
 ): Promise<SplitMeasures> => {
   if (splitMs === 0) return { splitHalfMs: [], splitAllMs: [], healHalfMs: [], healAllMs: [] }
   const { network, names, scheduler } = cluster
@@ -34,7 +34,7 @@ export const splitAndHeal = async (
     split.look((whole - watcher.pairsAcross) / whole)
     return (scheduler.now() - splitAtMs) / splitMs
   }
-  await pace.until(passed, splitMs, 'a split', [0.8, 0.8])
+  await driver.until(passed, splitMs, 'a split', [0.8, 0.8])
 
   const apart = whole - watcher.pairsAcross
   const healedAtMs = scheduler.now()
@@ -42,8 +42,8 @@ export const splitAndHeal = async (
   watcher.heals()
   network.heal()
   const together = (): number => healed.look(apart === 0 ? 1 : 1 - (whole - watcher.pairsAcross) / apart)
-  await pace.until(together, withinMs, 'healing', [0.8, 0.8])
-  await pace.pass(aftermathMs, 'the time after', [0.8, 0.8])
+  await driver.until(together, withinMs, 'healing', [0.8, 0.8])
+  await driver.pass(aftermathMs, 'after the split', [0.8, 0.8])
   return {
     splitHalfMs: [split.halfMs],
     splitAllMs: [split.allMs],
@@ -54,7 +54,7 @@ export const splitAndHeal = async (
 
 const peerName = (name: string): string => `${name}:${simulatedPort}`
 
-/** Pairs of two sides in which one holds the other to be alive. */
+/** The pairs across the split in which one node sees the other as alive. */
 const pairsAcross = (
   cluster: SimulatedCluster,
   [one, other]: readonly [readonly string[], readonly string[]],
@@ -66,7 +66,7 @@ const pairsAcross = (
   return pairs
 }
 
-/** When a share that is looked at again and again came to a half, and to the whole. */
+/** Records when a share reaches one half, and one. */
 class Reached {
   halfMs: Sample
   allMs: Sample

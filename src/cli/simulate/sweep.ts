@@ -3,7 +3,7 @@ import { falseFailureRate, type Measures, median, type Sample } from './measures
 import type { SimulationSetup } from './setup.js'
 import { simulate, type SimulationControl } from './simulate.js'
 
-/** What becomes of the times as the cluster grows: medians, ms. */
+/** The median times at one cluster size, in milliseconds. */
 export interface SizePoint {
   readonly nodes: number
   readonly writeHalfMs: Sample
@@ -13,7 +13,7 @@ export interface SizePoint {
   readonly deathAllMs: Sample
 }
 
-/** What a phi threshold costs and brings. */
+/** Detection times and false failures at one phi threshold. */
 export interface PhiPoint {
   readonly distribution: 'normal' | 'exponential'
   readonly phiThreshold: number
@@ -33,7 +33,7 @@ export interface Curves {
 
 const distributions = ['normal', 'exponential'] as const
 /** Detection hardly depends on the size above this many nodes, and the cost of watching grows with its square. */
-const mostPhiNodes = 100
+const maxPhiNodes = 100
 /** Traffic is not drawn, so a short rest will do: long enough for the detector to know its peers. */
 const restOfSizesMs = 10_000
 /** Small clusters are run several times, so that there is something to take a median of. */
@@ -47,7 +47,7 @@ export const sweep = async (
   control: SimulationControl = {},
 ): Promise<Curves> => {
   const suspectPhi = setup.options.suspectPhi ?? defaults.suspectPhi
-  const phiNodes = Math.min(setup.nodes, mostPhiNodes)
+  const phiNodes = Math.min(setup.nodes, maxPhiNodes)
   const jobs = [
     ...over.sizes.map((nodes) => ({ nodes, phiThreshold: undefined, distribution: undefined })),
     ...distributions.flatMap((distribution) =>
@@ -128,7 +128,7 @@ const failures = ({
 const repeatsFor = ({ repeats }: SimulationSetup, nodes: number): number =>
   Math.max(repeats, Math.ceil(nodesPerPoint / nodes))
 
-/** Roughly what a run costs: digests and verdicts are as many as pairs of nodes. */
+/** The approximate cost of a run. It grows with the number of pairs of nodes. */
 const costOf = ({ nodes, restMs, repeats }: SimulationSetup): number => repeats * nodes * nodes * (restMs + 60_000)
 
 const progressOf = (costs: readonly number[]): ((job: number, part: number) => number) => {

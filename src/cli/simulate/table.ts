@@ -28,7 +28,7 @@ const timedRows: readonly (readonly [SampledMeasure, string])[] = [
   ['deathAllMs', 'death -> all see it'],
 ]
 
-/** What was measured, for reading. */
+/** The results as a table. */
 export const table = (setup: SimulationSetup, measures: Measures, cpuAtRest?: CpuCost): string => {
   const times = timedRows
     .filter(([measure]) => measures[measure].length > 0)
@@ -66,7 +66,7 @@ const counts = (setup: SimulationSetup, measures: Measures, cpuMs: number | unde
 
 const seconds = (ms: Sample): string => (ms === undefined ? 'not in time' : `${(ms / 1000).toFixed(2)} s`)
 
-/** Three digits are enough to decide by. */
+/** Rounds to three significant digits. */
 const brief = (value: number): string => (value >= 1000 ? thousands(value) : String(Number(value.toPrecision(3))))
 
 const thousands = (value: number): string => Math.round(value).toLocaleString('en')

@@ -1,4 +1,4 @@
-/** What the user typed makes no sense; the message says what would. */
+/** An invalid command line. The message says how to correct it. */
 export class UsageError extends Error {
   override name = 'UsageError'
 }

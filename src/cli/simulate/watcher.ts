@@ -1,25 +1,22 @@
 import type { MembershipEvent } from '../../core/events.js'
 import type { GossipEnvironment } from '../../api/environment.js'
 
-/** When each observer came to know something. */
+/** When each node saw an event. */
 export type Sightings = Map<string, number>
 
-/**
- * Counts what the nodes of a simulated cluster are told, as it happens: no stream is subscribed to and no view is compared,
- * so that a thousand nodes cost no more than their own work.
- */
+/** Counts the effects of all nodes as they happen. This is much cheaper than subscribing to streams or comparing views. */
 export class Watcher {
   /** Pairs in which one node shows another as alive. */
   knownPairs = 0
-  /** The same of two sides of a split network. */
+  /** The same for pairs across a split. */
   pairsAcross = 0
-  /** Verdicts against nodes that were running, and could be reached. */
+  /** How often a running, reachable node was declared failed. */
   falseFailures = 0
   readonly #running = new Set<string>()
   readonly #writes = new Map<string, Sightings>()
   readonly #arrivals = new Map<string, Sightings>()
   readonly #deaths = new Map<string, Sightings>()
-  /** On which side of a split each is, or was. */
+  /** The side of each node in the last split. */
   #sides: ReadonlyMap<string, number> = new Map()
   #isSplit = false
 
@@ -37,19 +34,19 @@ export class Watcher {
     this.#running.add(name)
   }
 
-  /** A process is gone; returns when each of the others called it failed, filled in as time passes. */
+  /** Records a crash. The result fills with the times at which the other nodes detect it. */
   dies(name: string): Sightings {
     this.#running.delete(name)
     return sightings(this.#deaths, name)
   }
 
-  /** These reach each other only, each on its side: across, a verdict of failure is true. */
+  /** Records a split. Failures across it do not count as false. */
   splits(sides: readonly (readonly string[])[]): void {
     this.#sides = new Map(sides.flatMap((names, side) => names.map((name) => [name, side] as const)))
     this.#isSplit = true
   }
 
-  /** They reach all. */
+  /** Records the end of the split. */
   heals(): void {
     this.#isSplit = false
   }

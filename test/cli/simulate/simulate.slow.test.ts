@@ -1,7 +1,7 @@
 import { CpuCost } from '../../../src/cli/simulate/cpu-cost.js'
 import { describe as words } from '../../../src/cli/simulate/describe.js'
 import { coreShare, median, quantile } from '../../../src/cli/simulate/measures.js'
-import { Interrupted } from '../../../src/cli/simulate/pace.js'
+import { Interrupted } from '../../../src/cli/simulate/time-driver.js'
 import { defaultSetup, type SimulationSetup } from '../../../src/cli/simulate/setup.js'
 import { simulate } from '../../../src/cli/simulate/simulate.js'
 

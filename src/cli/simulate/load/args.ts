@@ -18,13 +18,13 @@ export const loadFlags = {
   'max-message-bytes': {
     of: 'maxMessageBytes',
     takes: 'N',
-    says: 'No message is longer: what makes the load one.',
+    says: 'Maximum size of a message. Small messages cause congestion.',
     range: count(4096, 1_048_576),
   },
   'news-fanout': {
     of: 'newsFanout',
     takes: 'N',
-    says: 'Live peers that news is pushed to; 0 for anti-entropy alone.',
+    says: 'Live peers that receive each push; 0 for anti-entropy alone.',
     range: count(0, 64),
   },
   seed: { of: 'seed', takes: 'N', says: 'The same seed makes the same run.', range: count(0, 2 ** 31) },
@@ -36,7 +36,7 @@ export const loadOutputFlags = {
   help: { says: 'Show this; also -h.' },
 } as const satisfies Record<string, Flag>
 
-/** What is to be done. */
+/** The parsed command line. */
 export interface LoadCommand {
   readonly setup: LoadSetup
   readonly json: boolean

@@ -1,4 +1,4 @@
-import type { Progress } from '../pace.js'
+import type { Progress } from '../time-driver.js'
 import { type LoadRun, runLoad } from './run.js'
 import { type LoadSetup, variants } from './setup.js'
 
@@ -6,7 +6,7 @@ export { loadFlags, loadOutputFlags, parseLoad } from './args.js'
 export { plotLoad } from './plot.js'
 export { loadTable } from './report.js'
 
-/** Runs the load in each way of carrying it, one after the other. */
+/** Runs each variant in turn. */
 export const runLoads = async (setup: LoadSetup, progress: Progress, signal?: AbortSignal): Promise<LoadRun[]> => {
   const runs: LoadRun[] = []
   for (const [i, variant] of variants.entries()) {

@@ -16,8 +16,8 @@ const panels: readonly {
   readonly up: string
 }[] = [
   { of: 'greatestS', title: 'Greatest staleness', up: 'seconds for which a copy has lacked something published' },
-  { of: 'staleMappings', title: 'Stale mappings', up: 'keys of owners of which an observer holds an older value' },
-  { of: 'waitingKeys', title: 'Waiting at the writers', up: 'keys whose latest write waits for its turn' },
+  { of: 'staleMappings', title: 'Stale mappings', up: 'outdated values in all replicas' },
+  { of: 'waitingKeys', title: 'Waiting at the writers', up: 'keys whose latest write is throttled' },
 ]
 
 const styles: readonly Pick<Series, 'color' | 'dashed'>[] = [

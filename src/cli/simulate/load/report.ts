@@ -5,7 +5,7 @@ import type { LoadSample } from './staleness.js'
 
 const columns = ['', 'staleness before', 'doubled', 'after', 'stale mappings', 'writes asked', 'published', 'all equal']
 
-/** What became of each run, for reading: the worst second of each phase. */
+/** The results as a table, with the worst second of each phase. */
 export const loadTable = (setup: LoadSetup, runs: readonly LoadRun[]): string => {
   const { doubledFromS, doubledUntilS, stopS, endS } = phases
   const rows = runs.map(({ label, samples, asked, published }) => {

@@ -1,16 +1,16 @@
 import { SimulatedCluster } from '../../../testing/simulated-cluster.js'
 import { randomBelow } from '../../../core/lib/random.js'
-import { Pace, type Progress } from '../pace.js'
+import { TimeDriver, type Progress } from '../time-driver.js'
 import { type LoadSetup, type LoadVariant, phases, rateAt } from './setup.js'
 import { type LoadSample, PublicationTimes } from './staleness.js'
 
-/** The limit on writes cannot fall below where it begins: there is no throttling. */
+/** Turns throttling off: the minimum write limit equals the initial one. */
 const unthrottled = 1000
-/** How long the cluster runs before the clock of the load starts: every key is written once by then, and everywhere. */
+/** The warm-up before the measurement. It lets the first value of each key reach all nodes. */
 const settlingMs = 60_000
 const tickMs = 100
 
-/** What one variant made of the load. */
+/** The result of one variant. */
 export interface LoadRun {
   readonly label: string
   readonly samples: readonly LoadSample[]
@@ -36,13 +36,13 @@ export const runLoad = async (
     settings: { packing },
   })
   const { scheduler, random } = cluster
-  const pace = new Pace(scheduler, progress, signal)
+  const driver = new TimeDriver(scheduler, progress, signal)
   const gossips = cluster.startMany(Array.from({ length: nodes }, (_, i) => `n${i}`))
-  const introduce = (): Promise<void> => pace.through(cluster.introductions(), label)
+  const introduce = (): Promise<void> => driver.through(cluster.introductions(), label)
   await introduce()
   for (const gossip of gossips) for (let key = 0; key < keys; key++) gossip.set(`k${key}`, 0)
   await introduce()
-  await pace.pass(settlingMs, label, [0, 0.2])
+  await driver.pass(settlingMs, label, [0, 0.2])
 
   const all = cluster.names.map((name) => cluster.node(name))
   const times = new PublicationTimes(all)
@@ -63,7 +63,7 @@ export const runLoad = async (
     }
     times.note(scheduler.now())
     const done = atMs / (phases.endS * 1000)
-    await pace.pass(tickMs, label, [0.2 + 0.8 * done, 0.2 + 0.8 * done])
+    await driver.pass(tickMs, label, [0.2 + 0.8 * done, 0.2 + 0.8 * done])
     times.note(scheduler.now())
     if ((atMs + tickMs) % 1000 === 0) samples.push(times.sample(scheduler.now(), startMs))
   }

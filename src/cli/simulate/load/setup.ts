@@ -4,10 +4,10 @@ export interface LoadSetup {
   readonly keys: number
   /** Writes that each node makes in a second, each to a key drawn at random. */
   readonly writesPerSecond: number
-  /** What a message may take: what makes the load one. */
+  /** Small messages cause the congestion. */
   readonly maxMessageBytes: number
   readonly seed: number
-  /** Live peers to whom news is pushed; 0 compares anti-entropy alone. */
+  /** With 0, only anti-entropy spreads writes. */
   readonly newsFanout: number
 }
 
@@ -20,7 +20,7 @@ export const defaultLoad: LoadSetup = {
   newsFanout: 0,
 }
 
-/** When the rate is doubled, when it is as before, when writing stops, and when looking does; seconds. */
+/** The start and end of the doubled rate, the end of writing, and the end of the run, in seconds. */
 export const phases = { doubledFromS: 25, doubledUntilS: 75, stopS: 120, endS: 180 } as const
 
 /** How fast each node writes at that time, in multiples of its usual rate. */
@@ -29,7 +29,7 @@ export const rateAt = (atS: number): number => {
   return atS >= phases.doubledFromS && atS < phases.doubledUntilS ? 2 : 1
 }
 
-/** One way to carry the load. */
+/** A packing order, with or without throttling. */
 export interface LoadVariant {
   readonly label: string
   readonly packing: 'depth' | 'breadth'

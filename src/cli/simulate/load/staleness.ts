@@ -3,9 +3,9 @@ import type { GossipNode } from '../../../core/node.js'
 /** How far behind all copies are at one moment. */
 export interface LoadSample {
   readonly atS: number
-  /** For how long the owner has had something newer than what is held somewhere: the longest such time. */
+  /** The age of the oldest write that some replica lacks. */
   readonly greatestS: number
-  /** Keys of owners of which some observer holds an older value, each observer counted. */
+  /** The number of outdated values in all replicas. */
   readonly staleMappings: number
   /** Keys whose latest write waits at its writer, over all nodes. */
   readonly waitingKeys: number
@@ -19,7 +19,7 @@ export class PublicationTimes {
     this.#timesMs = nodes.map(() => [])
   }
 
-  /** To be called after every moment at which something may have been published. */
+  /** Call it whenever a write may have been published. */
   note(nowMs: number): void {
     for (const [i, { own }] of this.nodes.entries()) {
       const times = this.#timesMs[i] as number[]

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { VirtualScheduler } from '../../testing/virtual-scheduler.js'
 
-/** Sees how far a simulation has come: a share of 1, and what it does. */
+/** Receives the progress, from 0 to 1, and the current phase. */
 export type Progress = (share: number, doing: string) => void
 
 /** The user wants the simulation to end. */
@@ -12,13 +12,13 @@ export class Interrupted extends Error {
   }
 }
 
-/** How virtual time passes in one slice; events are timed exactly, whatever it is. */
+/** Virtual time advances in steps of this length. It does not affect the measurements. */
 const sliceMs = 25
-/** After how much real time the process looks up: for a signal, for the progress bar. */
-const breathMs = 50
+/** How often the simulation yields to the event loop, for signals and the progress bar. */
+const yieldIntervalMs = 50
 
-/** Lets virtual time pass without keeping the process from anything else. */
-export class Pace {
+/** Advances virtual time without blocking the event loop. */
+export class TimeDriver {
   #lookedUpAt = performance.now()
 
   constructor(
@@ -28,8 +28,8 @@ export class Pace {
   ) {}
 
   /**
-   * Lets time pass until the condition holds, or `withinMs` have passed. Progress goes over `share` of the whole, of which
-   * `condition` may return how much is done instead of a boolean.
+   * Advances time until the condition holds, or for `withinMs`. This phase is `share` of the total progress. The
+   * condition may return its own progress instead of a boolean.
    */
   async until(done: () => number, withinMs: number, doing: string, share: readonly [number, number]): Promise<void> {
     const startMs = this.scheduler.now()
@@ -37,7 +37,7 @@ export class Pace {
     for (;;) {
       const part = Math.min(1, done())
       const passed = this.scheduler.now() - startMs
-      await this.breathe(from + (to - from) * part, doing)
+      await this.yieldIfDue(from + (to - from) * part, doing)
       if (part >= 1 || passed >= withinMs) return
       this.scheduler.advanceBy(Math.min(sliceMs, withinMs - passed))
     }
@@ -48,14 +48,14 @@ export class Pace {
     await this.until(() => (this.scheduler.now() - startMs) / Math.max(1, ms), ms, doing, share)
   }
 
-  /** Does one piece of work after the other, in which no time passes. */
+  /** Runs the steps of an iterator without advancing time. */
   async through(pieces: Iterator<unknown>, doing: string): Promise<void> {
-    while (pieces.next().done !== true) await this.breathe(0, doing)
+    while (pieces.next().done !== true) await this.yieldIfDue(0, doing)
   }
 
-  /** Lets the rest of the process have its turn, now and then. */
-  async breathe(share: number, doing: string): Promise<void> {
-    if (performance.now() - this.#lookedUpAt < breathMs) return
+  /** Yields to the event loop if that is due. */
+  async yieldIfDue(share: number, doing: string): Promise<void> {
+    if (performance.now() - this.#lookedUpAt < yieldIntervalMs) return
     this.progress(share, doing)
     await setImmediate()
     if (this.signal?.aborted === true) throw new Interrupted()
