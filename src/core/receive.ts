@@ -10,12 +10,12 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
   const { context, own, gate, identity, claim, reachability, localHealth, merger, advertisedAddress } = parts
   const { sender } = message
   if (message.type === 'refusal') {
-    const isAnswer = reachability.turnedAway(message)
+    const isAnswer = reachability.handleRefusal(message)
     if (message.reason !== 'name' || sender.name !== own.name) gate.reportRefusal(message, channel)
     else if (isAnswer) identity.refusedBy(sender)
     return
   }
-  if (!gate.accept(message, channel) || reachability.isEcho(message)) return
+  if (!gate.accept(message, channel) || reachability.handleEcho(message)) return
   if (message.type === 'digest' && message.from !== undefined) {
     return context.emit({ kind: 'reply', channel, message: answerObserver(context, parts.peers, message) })
   }

@@ -42,7 +42,7 @@ export class KnownRuns {
   /** Accepts the first message of a run. Earlier messages of that run may be recordings: they are rejected from now on. */
   add(runId: string, key: ClusterKey, secret: KeyObject, counter: number): void {
     const window = new ReplayWindow(Math.min(this.#oldestFresh, counter) - 1)
-    window.accepts(counter)
+    window.tryAccept(counter)
     if (this.#runs.size >= mostRuns) this.#dropOldest()
     this.#runs.set(runId, { key, secret, window })
   }

@@ -19,7 +19,7 @@ export class ReplayWindow {
   }
 
   /** Whether the number arrives for the first time; remembers it. */
-  accepts(counter: number): boolean {
+  tryAccept(counter: number): boolean {
     if (counter <= this.rejectedUpTo) return false
     const seen = this.#seen
     let place = seen.length

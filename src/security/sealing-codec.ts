@@ -87,7 +87,7 @@ export class SealingCodec implements Codec {
     if (text === undefined) return left(forged)
     if (run !== undefined) {
       Object.assign(run, { key, secret })
-      if (!run.window.accepts(counter)) return left(repeated)
+      if (!run.window.tryAccept(counter)) return left(repeated)
     }
     const message = this.json.decode(text)
     if (isLeft(message)) return message

@@ -1,5 +1,5 @@
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
-import { LazyDeletionHeap } from '../core/lib/lazy-deletion-heap.js'
+import { LazyDeletionHeap } from '../core/lib/heap.js'
 
 /**
  * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.

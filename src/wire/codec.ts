@@ -6,7 +6,7 @@ import { isCount } from './codecs/count.js'
 import { describe, firstError } from './codecs/fault.js'
 import { fitsBytes } from './codecs/text.js'
 import { messageCodec } from './messages/message.js'
-import { flatten } from './messages/text.js'
+import { flatten } from './messages/envelope.js'
 import { protocolVersion } from '../core/messages/protocol-version.js'
 
 /**

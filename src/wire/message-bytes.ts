@@ -25,7 +25,7 @@ import {
   senderBytes,
   statusBytes,
   suspicionBytes,
-} from './part-bytes.js'
+} from './sizes.js'
 
 /**
  * The exact size of a message on the wire. The simulated network uses it to count bytes without encoding.

@@ -1,4 +1,4 @@
-import { QueuedWrites } from '../../src/api/queued-writes.js'
+import { QueuedWrites } from '../../src/api/running.js'
 
 const queued = (...writes: [string, number | undefined][]): QueuedWrites => {
   const queue = new QueuedWrites()

@@ -197,8 +197,8 @@ test('a replay window accepts each number once, in any order of up to 32', () =>
   fc.assert(
     fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 10_000 }), { maxLength: 32 }), (counters) => {
       const window = new ReplayWindow(0)
-      expect(counters.every((counter) => window.accepts(counter))).toBe(true)
-      expect(counters.some((counter) => window.accepts(counter))).toBe(false)
+      expect(counters.every((counter) => window.tryAccept(counter))).toBe(true)
+      expect(counters.some((counter) => window.tryAccept(counter))).toBe(false)
     }),
   )
 })

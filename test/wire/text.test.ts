@@ -1,5 +1,5 @@
 import { isLeft, isRight } from 'fp-ts/lib/Either.js'
-import { senderCodec } from '../../src/wire/codecs/sender.js'
+import { senderCodec } from '../../src/wire/codecs/address.js'
 import { isOneLine } from '../../src/wire/codecs/text.js'
 
 const isControl = (code: number): boolean =>

@@ -5,11 +5,11 @@ import type { Run } from '../state/fingerprint.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import { GossipTargets } from './gossip-targets.js'
+import { GossipTargets, fanoutOf } from './gossip-targets.js'
 import { RumorPacking } from './rumor-packing.js'
 import { type DueRumor, RumorQueue } from './rumor-queue.js'
-import { transmitLimit } from './transmit-limit.js'
-import { maxStatusPauses } from './tuning.js'
+import { maxStatusPauses, ordinaryNodes } from './tuning.js'
+import type { Settings } from '../settings.js'
 
 /**
  * Dissemination: pushes fresh changes at once, without a digest (rumor mongering, Demers et al. 1987, section 1.4).
@@ -118,4 +118,22 @@ export class Dissemination {
     for (const rumor of rumors) if (!isCurrent(rumor)) this.#statusRumors.pushed(rumor.name)
     return rumors.filter(isCurrent)
   }
+}
+
+/**
+ * How many times a node pushes a rumor, to `newsFanout` peers each time (the transmit limit of SWIM's and memberlist's dissemination).
+ *
+ * If p pushes arrive at an average node, about n * e^(-p) of n nodes get none, and have to wait for a round. To keep this number as
+ * low as among 100 nodes, p grows with the logarithm of n, and the number of pushes with the share that gets lost.
+ *
+ * @param failureRate The share of exchanges without a reply, below 1. An exchange fails if either of its two messages is lost.
+ */
+export const transmitLimit = (
+  settings: Pick<Settings, 'newsRepeats' | 'newsFanout'>,
+  nodes: number,
+  failureRate: number,
+): number => {
+  const arrivingShare = Math.sqrt(1 - failureRate)
+  const additional = Math.max(0, Math.log(nodes / ordinaryNodes)) / fanoutOf(settings)
+  return Math.round((settings.newsRepeats + additional) / arrivingShare)
 }

@@ -18,7 +18,7 @@ export class Reachability {
    * Whether a message is this node's own digest: one of the seeds is this node, or stands for it among others. It does not count as
    * hearing from a peer.
    */
-  isEcho(said: InnerMessage): boolean {
+  handleEcho(said: InnerMessage): boolean {
     if (said.type !== 'digest') return false
     const { sender, to, exchange } = said
     const { own, report } = this.context
@@ -34,7 +34,7 @@ export class Reachability {
   }
 
   /** A node refused a question: the peer that this node looked for is not there. Returns whether this node had asked it. */
-  turnedAway({ exchange }: RefusalMessage): boolean {
+  handleRefusal({ exchange }: RefusalMessage): boolean {
     const pending = exchange === undefined ? undefined : this.exchange.initiator.pending.settle(exchange)
     if (pending === undefined) return false
     if (pending.isGivenUp) return true

@@ -1,4 +1,4 @@
-import { LazyDeletionHeap } from '../lib/lazy-deletion-heap.js'
+import { LazyDeletionHeap } from '../lib/heap.js'
 import type { PendingWrite } from '../state/own-peer.js'
 
 /** One of this many writes is the oldest one. Otherwise keys that expire and are renewed all the time would block the others. */

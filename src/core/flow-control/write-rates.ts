@@ -1,6 +1,5 @@
 import type { WriteRate } from '../messages/message.js'
 import { averageRounds } from './tuning.js'
-import { WantedRate } from './wanted-rate.js'
 import { toWriteRate, WriteLimit } from './write-limit.js'
 
 /** How fast this node may publish writes, and how fast its application writes. Exchanges balance the two between nodes. */
@@ -50,5 +49,32 @@ export class WriteRates {
   /** Applies the change that a reply carries. */
   adjust(change: number): void {
     this.#limit.adjust(change)
+  }
+}
+
+/** How many writes a second the application asks for: an exponentially weighted average. */
+export class WantedRate {
+  #count = 0
+  #countedMs: number
+
+  /** @param memoryMs After this time a write counts for a third (1/e). */
+  constructor(
+    private readonly memoryMs: number,
+    nowMs: number,
+  ) {
+    this.#countedMs = nowMs
+  }
+
+  add(nowMs: number): void {
+    this.#count = this.#decayed(nowMs) + 1
+    this.#countedMs = nowMs
+  }
+
+  perSecond(nowMs: number): number {
+    return (this.#decayed(nowMs) / this.memoryMs) * 1000
+  }
+
+  #decayed(nowMs: number): number {
+    return this.#count === 0 ? 0 : this.#count * Math.exp((this.#countedMs - nowMs) / this.memoryMs)
   }
 }

@@ -4,8 +4,8 @@ import { backlogAgeMs } from '../state/backlog.js'
 import type { PendingWrite } from '../state/own-peer.js'
 import type { VersionedMap } from '../state/versioned-map.js'
 import type { Context } from '../step.js'
-import { TokenBucket } from './token-bucket.js'
 import { WriteQueue } from './write-queue.js'
+import { burstSeconds } from './tuning.js'
 
 /**
  * Publishes the application's writes: at once while they are below the write limit, and otherwise later.
@@ -133,5 +133,35 @@ export class WriteThrottle {
     if (own.maxVersion === maxVersion) return
     own.checkpoints.advance(maxVersion, maxVersion, now.monotonicMs, backlogAgeMs(settings))
     this.published(maxVersion)
+  }
+}
+
+/** A token bucket: each write takes a token, and tokens return at the rate of the current limit. */
+export class TokenBucket {
+  #tokens = Infinity
+  #filledMs: number
+
+  constructor(nowMs: number) {
+    this.#filledMs = nowMs
+  }
+
+  /** Takes a token. Returns false if there is none. */
+  take(perSecond: number, nowMs: number): boolean {
+    this.#fill(perSecond, nowMs)
+    if (this.#tokens < 1) return false
+    this.#tokens -= 1
+    return true
+  }
+
+  /** When the next token is available, if the limit stays the same. */
+  nextMs(perSecond: number, nowMs: number): number {
+    this.#fill(perSecond, nowMs)
+    return this.#tokens >= 1 ? nowMs : nowMs + ((1 - this.#tokens) / perSecond) * 1000
+  }
+
+  #fill(perSecond: number, nowMs: number): void {
+    const filled = this.#tokens + ((nowMs - this.#filledMs) / 1000) * perSecond
+    this.#tokens = Math.min(filled, Math.max(1, perSecond * burstSeconds))
+    this.#filledMs = nowMs
   }
 }

@@ -1,7 +1,7 @@
 import { pickIndexes, type Random } from '../lib/random.js'
 import type { PeerStore } from '../state/peer-store.js'
 import { Replica } from '../state/replica.js'
-import type { SlotGroup } from '../state/slot-group.js'
+import type { SlotGroup } from '../state/peer-records.js'
 
 /** The peers with one status. */
 export class PeerGroup {

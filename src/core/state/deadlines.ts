@@ -1,4 +1,4 @@
-import { LazyDeletionHeap } from '../lib/lazy-deletion-heap.js'
+import { LazyDeletionHeap } from '../lib/heap.js'
 import type { PeerName } from '../messages/message.js'
 import type { Entry } from './entry.js'
 import type { VersionedMap } from './versioned-map.js'

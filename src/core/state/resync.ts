@@ -1,7 +1,6 @@
 import type { Delta } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
-import { type Change, changeBetween } from './change.js'
-import { type Entry, entryOf, expired } from './entry.js'
+import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
 import { VersionedMap } from './versioned-map.js'
 
 /**

@@ -69,7 +69,7 @@ export class Pool {
       this.#report(address, 'not-sent', tooManyUnknown)
       return undefined
     }
-    if (!this.#hasRoom()) {
+    if (!this.#makeRoom()) {
       const lost = `all ${options.maxOutboundConnections} connections are in use; the message is lost`
       this.#report(address, 'not-sent', lost)
       return undefined
@@ -78,7 +78,7 @@ export class Pool {
   }
 
   /** Cuts one where there is no room: to end in good order it would need its socket for longer, and so would the next. */
-  #hasRoom(): boolean {
+  #makeRoom(): boolean {
     if (this.#byAddress.size + this.#others.size < this.#context.options.maxOutboundConnections) return true
     for (const outbound of [...this.#others, ...this.#byAddress.values()]) {
       if (!outbound.disposable) continue

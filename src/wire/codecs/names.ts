@@ -1,7 +1,8 @@
 import * as E from 'fp-ts/lib/Either.js'
 import type { PeerName } from '../../core/messages/message.js'
-import { fault, type Read, within } from './fault.js'
+import { fault, type Read, within, type HandWritten, handWritten } from './fault.js'
 import { readLine } from './text.js'
+import type { WireBounds } from '../bounds.js'
 
 /** Reads a list of peers' names. */
 export const readNames = (input: unknown, maxNameBytes: number): Read<readonly PeerName[]> => {
@@ -12,3 +13,13 @@ export const readNames = (input: unknown, maxNameBytes: number): Read<readonly P
   }
   return E.right(input as readonly PeerName[])
 }
+
+type Names = readonly PeerName[] | undefined
+
+/** The peers whose deltas the sender declines. Left out if empty. */
+export const declinedCodec = ({ maxNameBytes }: WireBounds): HandWritten<Names, Names> =>
+  handWritten(
+    'Unwanted',
+    (input) => (input === undefined ? E.right(undefined) : readNames(input, maxNameBytes)),
+    (names) => names,
+  )

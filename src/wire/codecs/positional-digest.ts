@@ -6,8 +6,7 @@ import type {
   Sections,
   Versions,
 } from '../../core/messages/message.js'
-import { isCount, notCount } from './count.js'
-import { readCounts } from './counts.js'
+import { isCount, notCount, readCounts } from './count.js'
 import { joinDigits, splitDigits } from './digits.js'
 import { fault, type Read, within } from './fault.js'
 import type { Reader } from './properties.js'

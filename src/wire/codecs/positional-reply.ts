@@ -1,7 +1,6 @@
 import * as E from 'fp-ts/lib/Either.js'
 import type { PositionalReply } from '../../core/messages/message.js'
-import { isCount, notCount } from './count.js'
-import { readCounts } from './counts.js'
+import { isCount, notCount, readCounts } from './count.js'
 import { joinDigits, splitDigits } from './digits.js'
 import { fault, type Read, within } from './fault.js'
 import type { Reader } from './properties.js'

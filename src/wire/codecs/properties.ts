@@ -1,5 +1,5 @@
 import * as E from 'fp-ts/lib/Either.js'
-import { type Fault, type Read, within } from './fault.js'
+import { type Fault, type Read, within, fault, type HandWritten, handWritten } from './fault.js'
 
 /** Reads one value. */
 export interface Reader<A> {
@@ -37,4 +37,13 @@ export class Properties {
   make<A>(whole: A): Read<A> {
     return this.#fault ?? E.right(whole)
   }
+}
+
+/** A codec for one of several literal values. */
+export const oneOf = <const T extends string | number | boolean>(
+  what: string,
+  values: readonly T[],
+): HandWritten<T, T> => {
+  const read = (input: unknown): Read<T> => (values.includes(input as T) ? E.right(input as T) : fault(what, input))
+  return handWritten(what, read, (value) => value)
 }

@@ -2,8 +2,7 @@ import type { DeltasMessage } from '../../core/messages/message.js'
 import type { WireBounds } from '../bounds.js'
 import { deltasCodec } from '../codecs/delta.js'
 import { Properties } from '../codecs/properties.js'
-import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
-import { listText } from './text.js'
+import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope, listText } from './envelope.js'
 
 /** The third message of an exchange: what the responder lacks. */
 export const deltasMessageCodec = (bounds: WireBounds): MessageCodec<DeltasMessage> => {

@@ -6,13 +6,11 @@ import { positionalDigestPart, positionalDigestText } from '../codecs/positional
 import { countCodec } from '../codecs/count.js'
 import { fault } from '../codecs/fault.js'
 import { writeRateCodec } from '../codecs/write-rate.js'
-import { oneOf } from '../codecs/one-of.js'
-import { declinedCodec } from '../codecs/declined.js'
+import { oneOf, Properties } from '../codecs/properties.js'
+import { declinedCodec } from '../codecs/names.js'
 import { observerText } from '../codecs/observer-text.js'
-import { Properties } from '../codecs/properties.js'
-import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
+import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope, propertyText } from './envelope.js'
 import { rowsText, takeRows } from './rows.js'
-import { propertyText } from './text.js'
 
 const exchangePart = countCodec('a number of an exchange')
 const flagPart = oneOf('boolean', [true, false])

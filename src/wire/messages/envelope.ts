@@ -3,9 +3,8 @@ import type { Message, Sender } from '../../core/messages/message.js'
 import { protocolVersion } from '../../core/messages/protocol-version.js'
 import type { WireBounds } from '../bounds.js'
 import type { Read } from '../codecs/fault.js'
-import { oneOf } from '../codecs/one-of.js'
-import type { Parsed, Properties, Reader } from '../codecs/properties.js'
-import { senderCodec, type SenderTuple } from '../codecs/sender.js'
+import { oneOf, type Parsed, type Properties, type Reader } from '../codecs/properties.js'
+import { senderCodec, type SenderTuple } from '../codecs/address.js'
 import { lineCodec } from '../codecs/text.js'
 
 /** Reads one type of message from a parsed object, and writes it as text. */
@@ -45,3 +44,14 @@ export const envelopeText = ({ type, cluster, sender }: Pick<Message, 'type' | '
   }
   return `${written.start}"${type}"${written.end}`
 }
+
+/** A further property as text; empty if there is no value. */
+export const propertyText = (key: string, value: unknown): string =>
+  value === undefined ? '' : `,"${key}":${JSON.stringify(value)}`
+
+/** The same for a list, which is often empty. */
+export const listText = (key: string, list: readonly unknown[]): string =>
+  list.length === 0 ? `,"${key}":[]` : propertyText(key, list)
+
+/** Makes V8 join a text that was built from parts. Otherwise each reader of the text would do so. */
+export const flatten = (text: string): string => (Number.isNaN(text.charCodeAt(0)) ? '' : text)

@@ -1,11 +1,9 @@
 import type { RefusalMessage } from '../../core/messages/message.js'
 import type { WireBounds } from '../bounds.js'
 import { countCodec, optionalCountCodec } from '../codecs/count.js'
-import { oneOf } from '../codecs/one-of.js'
+import { oneOf, Properties } from '../codecs/properties.js'
 import { lineCodec } from '../codecs/text.js'
-import { Properties } from '../codecs/properties.js'
-import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
-import { propertyText } from './text.js'
+import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope, propertyText } from './envelope.js'
 
 // beside the names of both clusters
 const fewWords = 256

@@ -4,12 +4,11 @@ import { positionalReplyPart, positionalReplyText } from '../codecs/positional-r
 import { countCodec } from '../codecs/count.js'
 import { deltasCodec } from '../codecs/delta.js'
 import { writeRateChangeCodec } from '../codecs/write-rate.js'
-import { declinedCodec } from '../codecs/declined.js'
+import { declinedCodec } from '../codecs/names.js'
 import { observerText } from '../codecs/observer-text.js'
 import { Properties } from '../codecs/properties.js'
-import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
+import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope, listText, propertyText } from './envelope.js'
 import { rowsText, takeRows } from './rows.js'
-import { listText, propertyText } from './text.js'
 
 const exchangePart = countCodec('a number of an exchange')
 

@@ -2,7 +2,7 @@ import type { DigestRow, Sender } from '../../core/messages/message.js'
 import type { WireBounds } from '../bounds.js'
 import type { Parsed, Properties } from '../codecs/properties.js'
 import { baseCodec, baseOf, readRows, writeRows } from '../codecs/row.js'
-import { listText, propertyText } from './text.js'
+import { listText, propertyText } from './envelope.js'
 
 /** Reads the rows of a message, after its sender. */
 export const takeRows = (

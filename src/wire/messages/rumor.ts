@@ -4,8 +4,7 @@ import { deltasCodec } from '../codecs/delta.js'
 import { indirectProbesCodec } from '../codecs/indirect-probes.js'
 import { suspicionsCodec } from '../codecs/suspicions.js'
 import { Properties } from '../codecs/properties.js'
-import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope } from './envelope.js'
-import { listText, propertyText } from './text.js'
+import { envelopeParts, envelopeText, type MessageCodec, takeEnvelope, listText, propertyText } from './envelope.js'
 
 /** Rumors: deltas outside an exchange, suspicions, and indirect probes. */
 export const rumorCodec = (bounds: WireBounds): MessageCodec<RumorMessage> => {

@@ -1,4 +1,4 @@
-import { transmitLimit } from '../../../src/core/dissemination/transmit-limit.js'
+import { transmitLimit } from '../../../src/core/dissemination/dissemination.js'
 
 const settings = { newsRepeats: 3, newsFanout: 3 }
 

@@ -38,10 +38,10 @@ describe('an address at which a node of another cluster answers', () => {
 
   it('is not where the peer is that was asked there, which counts as a question that it did not answer, once', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
-    reachability.turnedAway(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP))
     expect(p.failedProbes?.unanswered).toBe(1)
     at(timeoutMs)
-    reachability.turnedAway(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP))
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
@@ -49,20 +49,20 @@ describe('an address at which a node of another cluster answers', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
     at(timeoutMs)
     expect(p.failedProbes?.unanswered).toBe(1)
-    reachability.turnedAway(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP))
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
   it('is a seed that is not reported as silent', () => {
     const { reachability, ofSeed, at, reported } = asking()
-    reachability.turnedAway(refusal(ofSeed))
+    reachability.handleRefusal(refusal(ofSeed))
     at(60_000)
     expect(reported()).toEqual([])
   })
 
   it.each([undefined, 77])('tells nothing by a refusal of what was not asked: %p', (exchange) => {
     const { p, reachability } = asking()
-    reachability.turnedAway(refusal(exchange))
+    reachability.handleRefusal(refusal(exchange))
     expect(p.failedProbes).toBeUndefined()
   })
 })
@@ -100,8 +100,8 @@ describe('a digest that came back', () => {
   }
   const outcome = (said: (parts: Parts) => Partial<DigestMessage>) => {
     const { parts, reachability, reported } = asking()
-    const isEcho = reachability.isEcho(digest(parts, said(parts)))
-    return [isEcho, reported().join()]
+    const handleEcho = reachability.handleEcho(digest(parts, said(parts)))
+    return [handleEcho, reported().join()]
   }
 
   it('is an echo: the seed is this node', () => {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import { TokenBucket } from '../../../src/core/flow-control/token-bucket.js'
-import { WantedRate } from '../../../src/core/flow-control/wanted-rate.js'
+import { TokenBucket } from '../../../src/core/flow-control/write-throttle.js'
+import { WantedRate } from '../../../src/core/flow-control/write-rates.js'
 import { WriteQueue } from '../../../src/core/flow-control/write-queue.js'
 
 const write = (key: string, value: number) => ({ key, value, deadlineMs: Infinity, bytes: 10 })

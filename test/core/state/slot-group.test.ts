@@ -1,6 +1,5 @@
 import fc from 'fast-check'
-import { PeerRecords } from '../../../src/core/state/peer-records.js'
-import { SlotGroup } from '../../../src/core/state/slot-group.js'
+import { PeerRecords, SlotGroup } from '../../../src/core/state/peer-records.js'
 
 const members = (group: SlotGroup): number[] => Array.from({ length: group.size }, (_, place) => group.at(place))
 

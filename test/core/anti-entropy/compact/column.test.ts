@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { Column } from '../../../../src/core/anti-entropy/compact/column.js'
+import { Column } from '../../../../src/core/anti-entropy/compact/digest-columns.js'
 import { jsonSizes } from '../../../../src/wire/sizes.js'
 
 describe('a column', () => {

@@ -1,5 +1,4 @@
-import { Column } from '../../../../src/core/anti-entropy/compact/column.js'
-import { DigestColumns } from '../../../../src/core/anti-entropy/compact/digest-columns.js'
+import { Column, DigestColumns } from '../../../../src/core/anti-entropy/compact/digest-columns.js'
 import { hashEnd } from '../../../../src/core/state/fingerprint.js'
 import { jsonSizes } from '../../../../src/wire/sizes.js'
 import { Parts } from '../../support/context.js'
