@@ -21,12 +21,12 @@ export class Answers {
     private readonly outbox: Outbox,
   ) {}
 
-  add(topic: string, answer: Answer): Subscription {
+  add(topic: string, project: Answer): Subscription {
     this.topics.check(topic)
     if (this.#answers.has(topic)) {
       throw new LifecycleError(`requests about "${topic}" are answered already: unsubscribe that answer first`)
     }
-    this.#answers.set(topic, answer)
+    this.#answers.set(topic, project)
     return new Subscription(() => this.#answers.delete(topic))
   }
 
@@ -34,11 +34,11 @@ export class Answers {
   reply(peer: PeerName, topic: string, question: unknown, id: string, timeoutMs: number): void {
     const { context, topics, outbox } = this
     const refuse = (why: string): void => void outbox.send(peer, topic, ['refusal', id, why.slice(0, maxReasonLength)])
-    const answer = this.#answers.get(topic)
-    if (answer === undefined) return refuse(`nobody answers requests about "${topic}" there`)
+    const project = this.#answers.get(topic)
+    if (project === undefined) return refuse(`nobody answers requests about "${topic}" there`)
     const work = new Subscription()
     this.#inProgress.add(work)
-    const sent$ = defer(() => answer(topics.decode(topic, question), peer)).pipe(
+    const sent$ = defer(() => project(topics.decode(topic, question), peer)).pipe(
       take(1),
       throwIfEmpty(() => new Error('the answer completed without a value')),
       map((value) => outbox.send(peer, topic, ['answer', id, topics.encode(topic, value, 'answer')])),

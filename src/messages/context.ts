@@ -1,5 +1,5 @@
 import type { SchedulerLike } from 'rxjs'
-import type { Gossip } from '../index.js'
+import type { Gossip, PeerName } from '../index.js'
 import type { Admit } from '../options/admit.js'
 import type { Keyring } from '../security/keyring.js'
 import type { Connections } from './connections.js'
@@ -7,7 +7,8 @@ import type { Directory } from './directory.js'
 
 /** What all parts of one node's messages share. */
 export interface Context {
-  readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect'>
+  readonly gossip: Pick<Gossip, 'address' | 'suspect'>
+  readonly name: PeerName
   /** Identifies this process among all that have had its name. */
   readonly run: string
   readonly directory: Directory

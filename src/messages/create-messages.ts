@@ -68,10 +68,11 @@ const open = async (
 ): Promise<Messages> => {
   const { ports, topics, ...limits } = readOptions(options)
   await gossip.start()
+  const { name, keyring } = gossip
   const { host, admit } = gossip.config
   const run = randomBytes(12).toString('base64url')
   const directory = new Directory(gossip)
-  const context = { gossip, run, directory, keyring: gossip.keyring, admit, connections, scheduler, ...limits }
+  const context = { gossip, name, run, directory, keyring, admit, connections, scheduler, ...limits }
   const inbox = new Inbox(context)
   const listener = await listenOnFirstFree(ports, (port) => connections.listen({ host, port }, inbox.accept))
   const node = new MessageNode(context, topics, inbox, listener)

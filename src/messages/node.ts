@@ -34,7 +34,7 @@ export class MessageNode {
   ) {
     this.#outbox = new Outbox(context, listener.port, {
       lost: (message) => this.#defer(() => this.#lost.next(message)),
-      looped: (content) => this.#defer(() => this.#take(context.gossip.name, content)),
+      looped: (content) => this.#defer(() => this.#take(context.name, content)),
       ended: (peer, cause) => {
         this.#requests.failAll(peer, cause)
         if (cause.reason === 'disconnected') context.gossip.suspect(peer)
@@ -69,8 +69,8 @@ export class MessageNode {
     return this.#requests.make(peer, topic, value, options?.timeoutMs)
   }
 
-  answer(topic: string, answer: Answer): Subscription {
-    return this.#answers.add(topic, answer)
+  answer(topic: string, project: Answer): Subscription {
+    return this.#answers.add(topic, project)
   }
 
   close(): Promise<void> {

@@ -56,7 +56,7 @@ export class Outbox {
   close(): void {
     this.#isClosed = true
     for (const queue of this.#queues.values()) queue.end(closed.reason, closed.detail)
-    this.events.ended(this.context.gossip.name, closed)
+    this.events.ended(this.context.name, closed)
   }
 
   #sendTo(peers: Iterable<PeerName>, topic: string, content: Content): Cause | undefined {
@@ -72,14 +72,14 @@ export class Outbox {
   }
 
   #enqueue(peer: PeerName, envelope: Encoded, receipt: Receipt): Cause | undefined {
-    const { directory, gossip, maxQueuedBytes } = this.context
-    let queue = this.#queues.get(peer)
-    if (queue === undefined) {
-      if (this.#isClosed) return closed
-      if (peer === gossip.name) return void this.events.looped(envelopesIn(batchOf([envelope]))[0] as Content)
-      if (directory.isGone(peer)) return gone
-      queue = this.#open(peer)
+    const { directory, name, maxQueuedBytes } = this.context
+    if (this.#isClosed) return closed
+    if (peer === name) {
+      this.events.looped(envelopesIn(batchOf([envelope]))[0] as Content)
+      return undefined
     }
+    const queue = this.#queues.get(peer) ?? (directory.isGone(peer) ? undefined : this.#open(peer))
+    if (queue === undefined) return gone
     if (queue.queuedBytes >= maxQueuedBytes) return full
     queue.add(envelope, receipt)
     return undefined

@@ -82,7 +82,7 @@ export class Outgoing {
   }
 
   #connect(): Connection | undefined {
-    const { connections, directory, gossip, run } = this.context
+    const { connections, directory, gossip, name, run } = this.context
     const endpoint = directory.find(this.peer)
     if (endpoint === undefined) return undefined
     const connection = connections.connect(this.peer, endpoint, {
@@ -90,7 +90,7 @@ export class Outgoing {
       closed: (detail) => this.end('disconnected', detail),
     })
     const from: Endpoint = { host: gossip.address.host, port: this.own.port, run }
-    const hello = encode(['hello', version, gossip.name, from, endpoint.run, this.own.connection])
+    const hello = encode(['hello', version, name, from, endpoint.run, this.own.connection])
     connection.write(this.#records.wrap(batchOf([hello])))
     this.#link = { endpoint, connection }
     return connection

@@ -57,7 +57,9 @@ const listen = (at: Address, accept: Accept, tls: Tls | undefined): Promise<List
 
 const accepted = (socket: Socket): Connection => ({
   // This side writes only confirmations. They fill the buffers only if the caller never reads.
-  write: (bytes) => void (socket.write(bytes) || socket.destroy()),
+  write: (bytes) => {
+if (!socket.write(bytes)) socket.destroy()
+},
   close: () => {
     socket.end()
     setTimeout(() => socket.destroy(), lingerMs).unref()
@@ -69,7 +71,7 @@ const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: T
   const heldBack: Buffer[] = []
   const handshake = new AbortController()
   let secured: Socket | undefined
-  const fail = ({ message }: Pick<Error, 'message'>): void => {
+  const fail = ({ message }: Error): void => {
     if (handshake.signal.aborted || secured !== undefined) return
     handshake.abort()
     socket.destroy()
@@ -77,16 +79,19 @@ const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: T
   }
   const shakeHands = async (): Promise<void> => {
     const result = await tls.client.secure(socket, handshakeTimeoutMs, handshake.signal)
-    if (isLeft(result)) return fail(result.left)
+    if (isLeft(result)) throw result.left
     const { names } = result.right.certificate
-    if (!isNamed(peer, names)) return fail({ message: `its certificate is for ${names.join(', ') || 'no name'}` })
+    if (!isNamed(peer, names)) throw new Error(`its certificate is for ${names.join(', ') || 'no name'}`)
     secured = result.right.socket
     follow(secured, events)
     for (const bytes of heldBack.splice(0)) secured.write(bytes)
   }
-  socket.on('error', fail).once('connect', () => void shakeHands())
+  socket.on('error', fail).once('connect', () => void shakeHands().catch((cause: unknown) => fail(cause as Error)))
   return {
-    write: (bytes) => void (secured === undefined ? heldBack.push(bytes) : secured.write(bytes)),
+    write: (bytes) => {
+if (secured === undefined) heldBack.push(bytes)
+else secured.write(bytes)
+},
     close: () => {
       handshake.abort()
       reset(socket, secured)

@@ -1,9 +1,10 @@
 import { filter, Subscription } from 'rxjs'
-import { type ClusterMessage, type ClusterResponse, ClusterAdapterWithHeartbeat, MessageType } from 'socket.io-adapter'
+import { Adapter, type ClusterMessage, type ClusterResponse, ClusterAdapterWithHeartbeat, MessageType } from 'socket.io-adapter'
 import type { Gossip, PeerName } from '../index.js'
 import type { Messages } from '../messages/index.js'
+import { expand, type ShortEvent, shorten } from './short-event.js'
 
-/** The longest that a timer of Node takes. The gossip nodes have heartbeats of their own. */
+/** The limit of Node's timers. Gossip replaces the heartbeats of the base class. */
 const never = 2 ** 31 - 1
 
 /** One namespace of a Socket.IO server. The base class does the work; this one tells it which servers there are and carries its messages. */
@@ -25,7 +26,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
 
   override init(): void {
     const { gossip, messages } = this
-    const received$ = messages.of$<ClusterMessage>(this.#topic)
+    const received$ = messages.of$<ClusterMessage | ShortEvent>(this.#topic)
     const unreachable$ = messages.lost$.pipe(filter(({ topic, reason }) => topic === this.#topic && reason !== 'full'))
     this.#subscriptions.add(received$.subscribe(({ peer, value }) => this.#take(peer, value)))
     this.#subscriptions.add(gossip.values$(this.#topic).subscribe((ids) => this.#follow(ids)))
@@ -40,7 +41,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {
-    orWarn(() => this.messages.broadcast(this.#topic, message))
+    orWarn(() => this.messages.broadcast(this.#topic, shorten(message) ?? message))
     return Promise.resolve('')
   }
 
@@ -50,8 +51,9 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
     return Promise.resolve()
   }
 
-  /** A message may come from a server that gossip does not know yet, and also from one that it takes for dead. */
-  #take(peer: PeerName, message: ClusterMessage): void {
+  /** A message may come from a server that gossip does not know yet, and also from one that it considers failed. */
+  #take(peer: PeerName, message: ClusterMessage | ShortEvent): void {
+    if (Array.isArray(message)) return Adapter.prototype.broadcast.apply(this, expand(message)) // to local clients
     const { uid } = message
     const isNew = !this.#peers.has(uid)
     this.#peers.set(uid, peer)
@@ -69,7 +71,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
     }
   }
 
-  /** Requests under way do without its answer. It stays a member until gossip says otherwise: the connection may have broken alone. */
+  /** Pending requests continue without this peer. It stays a member, because only the connection may have broken. */
   #waitNoLongerFor(peer: PeerName): void {
     for (const [id, name] of this.#peers) {
       if (name !== peer) continue
@@ -83,7 +85,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
     this.#tell(id, MessageType.ADAPTER_CLOSE)
   }
 
-  /** What the adapter of another server would say. */
+  /** The base class learns about servers from their messages only, so this makes one up. */
   #tell(uid: string, type: MessageType.HEARTBEAT | MessageType.ADAPTER_CLOSE): void {
     this.onMessage({ uid, nsp: this.namespace.name, type })
   }

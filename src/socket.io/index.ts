@@ -24,6 +24,6 @@ export const createAdapter = <V extends object, S extends MessageSchema>(
 ): AdapterFactory =>
   // no arrow function: Socket.IO calls it with `new`
   function (namespace) {
-    // The casts: schemas do not apply to the keys and topics of the adapter.
-    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages as Messages)
+    // The cast: schemas do not apply to the keys and topics of the adapter.
+    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages)
   }

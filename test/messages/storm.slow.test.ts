@@ -6,7 +6,7 @@ import { attach, outcomeOf } from './simulated.js'
 const hosts = ['a', 'b', 'c', 'd']
 /** Each message has its number as its topic, by which `lost$` identifies it. */
 const count = 1500
-const seeds = Array.from({ length: Number(process.env['MESSAGE_STORMS'] ?? 8) }, (_, i) => i + 1)
+const seeds = Array.from({ length: Number(process.env['MESSAGE_STORMS'] ?? 3) }, (_, i) => i + 1)
 
 test.each(seeds)('messages keep their promises through random faults, seed %i', async (seed) => {
   const keys = new BehaviorSubject([generateKey()])

@@ -3,6 +3,7 @@ import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } fro
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 
 const root = join(__dirname, '../..')
 /** Next.js is installed here and not by `npm ci`, which it would make much slower. It builds no application inside of `node_modules`. */
@@ -39,32 +40,63 @@ afterAll(() => {
   for (const child of children) child.kill()
 })
 
-/** Starts the standalone server of the build; returns how to read the price, which each instance caches. */
-const startInstance = async (gossipPort: number, seed?: number) => {
+/** Starts the standalone server of the build. Resolves to its URL. */
+const startInstance = async (gossipPort: number, seed?: number): Promise<string> => {
   const port = await freePort()
   const gossip = { GOSSIP_PORT: String(gossipPort), ...(seed && { GOSSIP_SEED: `127.0.0.1:${seed}` }) }
-  const cwd = join(folder, '.next/standalone')
-  const child = spawn(process.execPath, ['server.js'], { cwd, env: { ...env, ...gossip, PORT: String(port) } })
+  // A copy for each, as on separate machines: Next.js also caches on disk.
+  const cwd = join(folder, `.next/instance-${children.length}`)
+  cpSync(join(folder, '.next/standalone'), cwd, { recursive: true })
+  const address = { HOSTNAME: '127.0.0.1', PORT: String(port) }
+  const child = spawn(process.execPath, ['server.js'], { cwd, env: { ...env, ...gossip, ...address } })
   children.push(child)
   const url = `http://127.0.0.1:${port}`
-  const price = async (): Promise<string | undefined> => {
-    const page = await fetch(url).then((response) => response.text(), () => '') // prettier-ignore
-    return /price (0\.\d+)/.exec(page)?.[1]
-  }
-  while ((await price()) === undefined) {
+  while ((await priceAt(url).catch(() => undefined)) === undefined) {
     if (child.exitCode !== null) throw new Error('the server of the build has ended')
-    await new Promise((resolve) => setTimeout(resolve, 100))
+    await setTimeout(100)
   }
-  return { url, price }
+  return url
 }
 
-test('revalidateTag on one instance of a production build reaches the cache of another', async () => {
-  const gossipPort = await freePort()
-  const one = await startInstance(gossipPort)
-  const other = await startInstance(await freePort(), gossipPort)
-  const before = await other.price()
-  expect(await other.price()).toBe(before)
-  await fetch(`${one.url}/revalidate`, { method: 'POST' })
-  while ((await other.price()) === before) await new Promise((resolve) => setTimeout(resolve, 20))
-  expect(await other.price()).toMatch(/^0\.\d+$/)
-}, 180_000)
+const find = async (url: string, pattern: RegExp): Promise<string> => {
+  const [found] = pattern.exec(await (await fetch(url)).text()) ?? []
+  if (found === undefined) throw new Error(`${url} does not contain ${pattern}`)
+  return found
+}
+
+/** Each page caches a random price. */
+const priceAt = (url: string): Promise<string> => find(url, /price 0\.\d+/)
+
+describe('two instances of a production build', () => {
+  let one: string
+  let other: string
+
+  beforeAll(async () => {
+    const seed = await freePort()
+    one = await startInstance(seed)
+    other = await startInstance(0, seed)
+  }, 180_000)
+
+  const revalidate = (query: string) => () => fetch(`${one}/revalidate?${query}`, { method: 'POST' })
+
+  /** Submits the form of the page as a browser without JavaScript does. */
+  const submit = async (): Promise<Response> => {
+    const body = new FormData()
+    body.set(await find(one, /\$ACTION_ID_\w+/), '')
+    return fetch(one, { method: 'POST', body })
+  }
+
+  test.each([
+    ['revalidateTag', '/', revalidate('tag=price')],
+    ['updateTag in a server action', '/', submit],
+    ['revalidateTag with the profile "max"', '/', revalidate('tag=price&profile=max')],
+    ['revalidateTag for a prerendered page', '/prerendered', revalidate('tag=prerendered')],
+    ['revalidatePath', '/prerendered', revalidate('path=/prerendered')],
+    ['revalidateTag for unstable_cache', '/unstable', revalidate('tag=unstable')],
+  ])('%s on one reaches the other', async (_, path, act) => {
+    const before = await priceAt(other + path)
+    expect(await priceAt(other + path)).toBe(before)
+    expect((await act()).status).toBe(200)
+    while ((await priceAt(other + path)) === before) await setTimeout(20)
+  })
+})

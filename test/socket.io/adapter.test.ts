@@ -1,3 +1,4 @@
+// With unresponsive.slow.test.ts, this covers the 26 behaviors that socket.io-adapter tests for its cluster adapter.
 import { io as connect } from 'socket.io-client'
 import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServers, until } from './servers.js'
 
@@ -86,37 +87,56 @@ describe('broadcasts with acknowledgements', () => {
     for (const i of [a, b]) {
       expect(await ioOf(a).to(sockets[i]!.id).timeout(5000).emitWithAck('ask')).toEqual([i])
     }
+    expect(await sockets[a]!.emitWithAck('ask')).toBe(a)
     const [remote] = await ioOf(a).in(sockets[c]!.id).fetchSockets()
     expect(await remote!.timeout(5000).emitWithAck('ask')).toBe(c)
   })
 })
 
 describe('sockets of all servers', () => {
-  test('join and leave rooms: all, those of a room, local ones, and one by its id', async () => {
-    const inRoom = (room: string): boolean[] => sockets.map((socket) => socket.rooms.has(room))
-    ioOf(a).socketsJoin('all')
-    await until(() => inRoom('all').every(Boolean))
-    ioOf(a).in(sockets[b]!.id).socketsJoin('one')
-    await until(() => inRoom('one')[b]!)
-    ioOf(a).in('one').socketsJoin('two')
-    await until(() => inRoom('two')[b]!)
-    ioOf(a).local.socketsJoin('local')
-    ioOf(a).in('one').socketsLeave('all')
-    await until(() => !inRoom('all')[b]!)
-    expect([inRoom('all'), inRoom('one'), inRoom('local')]).toEqual([
-      [true, false, true],
-      [false, true, false],
-      [true, false, false],
-    ])
-    ioOf(a).local.socketsLeave('all')
-    ioOf(a).in(sockets[c]!.id).socketsLeave('all')
-    await until(() => !inRoom('all').some(Boolean))
+  /** Who is in the room, after all servers have handled what the first one sent before. */
+  const inRoom = async (room: string): Promise<number[]> => {
+    await ioOf(a).fetchSockets()
+    return [a, b, c].filter((i) => sockets[i]!.rooms.has(room))
+  }
+
+  test.each([
+    ['all', () => ioOf(a), [a, b, c], []],
+    ['those in a room', () => ioOf(a).in('some'), [a, c], [b]],
+    ['one by its id', () => ioOf(a).in(sockets[b]!.id), [b], [a, c]],
+    ['local ones', () => ioOf(a).local, [a], [b, c]],
+  ])('join and leave a room: %s', async (_, select, selected, others) => {
+    for (const i of [a, c]) await sockets[i]!.join('some')
+    for (const socket of sockets) await socket.join('old')
+    select().socketsJoin('new')
+    select().socketsLeave('old')
+    expect([await inRoom('new'), await inRoom('old')]).toEqual([selected, others])
   })
 
-  test('are disconnected', async () => {
-    const gone = clients.map((client) => once(client, 'disconnect'))
+  test('get an event for the room that they have just joined', async () => {
+    ioOf(a).socketsJoin('new')
+    expect(await receivers('x', () => ioOf(a).to('new').emit('x'))).toEqual([a, b, c])
+  })
+
+  test('are disconnected, after the last event has arrived', async () => {
+    const events = clients.map((client) => Promise.all([once(client, 'x'), once(client, 'disconnect')]))
+    ioOf(a).emit('x', 'last')
     ioOf(a).disconnectSockets(true)
-    await Promise.all(gone)
+    expect(await Promise.all(events)).toEqual(Array(3).fill(['last', 'io server disconnect']))
+  })
+
+  test('are fetched although the answer has megabytes, as with thousands of clients', async () => {
+    sockets[b]!.data = 'x'.repeat(3_000_000)
+    expect(await ioOf(a).fetchSockets()).toHaveLength(3)
+  })
+
+  test('whose data cannot be sent cause a warning, not an unhandled rejection', async () => {
+    const warn = jest.spyOn(process, 'emitWarning').mockReturnValue()
+    sockets[b]!.data = { id: 1n }
+    await expect(ioOf(a).timeout(50).fetchSockets()).rejects.toThrow('timeout')
+    await until(() => warn.mock.calls.length > 0)
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('BigInt'), 'GrapevineWarning')
+    warn.mockRestore()
   })
 
   test('are fetched: all, those of a room, and local ones', async () => {
@@ -125,10 +145,10 @@ describe('sockets of all servers', () => {
     const all = await ioOf(a).fetchSockets()
     expect(all.map(({ id }) => id).sort()).toEqual(sockets.map(({ id }) => id).sort())
     const [found, ...others] = await ioOf(a).in('room').fetchSockets()
-    expect([found!.id, found!.data, found!.handshake.headers.host, others]).toEqual([
+    expect([found!.id, found!.data, found!.handshake, others]).toEqual([
       sockets[b]!.id,
       { user: 'bob' },
-      sockets[b]!.handshake.headers.host,
+      sockets[b]!.handshake,
       [],
     ])
     expect((await ioOf(a).local.fetchSockets()).map(({ id }) => id)).toEqual([sockets[a]!.id])
@@ -159,9 +179,7 @@ describe('servers', () => {
 
   test('one that dies is not waited for', async () => {
     await nodes[c]!.gossip.stop()
-    const startedAt = performance.now()
-    const found = await ioOf(a).fetchSockets()
+    const found = await ioOf(a).timeout(3000).fetchSockets()
     expect(found.map(({ id }) => id).sort()).toEqual([sockets[a]!.id, sockets[b]!.id].sort())
-    expect(performance.now() - startedAt).toBeLessThan(3000)
   })
 })

@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
+import * as t from 'io-ts'
 import { Server, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
@@ -22,7 +23,7 @@ export let sockets: ServerSocket[] = []
 
 const startServer = async (name: string, seeds: readonly string[]): Promise<Node> => {
   const gossip = createGossip({ cluster: 'sockets', name, seeds, ...pace })
-  const messages = await createMessages(gossip)
+  const messages = await createMessages(gossip, { schema: { chat: t.string } }) // the adapter is exempt from it
   const http = createServer()
   const io = new Server(http, { adapter: createAdapter(gossip, messages) })
   await new Promise<void>((resolve) => http.listen(0, resolve))

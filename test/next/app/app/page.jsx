@@ -1,4 +1,4 @@
-import { cacheTag } from 'next/cache'
+import { cacheTag, updateTag } from 'next/cache'
 import { connection } from 'next/server'
 import { Suspense } from 'react'
 
@@ -13,10 +13,16 @@ async function Price() {
   return <p>{await price()}</p>
 }
 
+async function update() {
+  'use server'
+  updateTag('price')
+}
+
 export default function Page() {
   return (
     <Suspense>
       <Price />
+      <form action={update} />
     </Suspense>
   )
 }

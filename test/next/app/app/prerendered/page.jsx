@@ -1,0 +1,7 @@
+import { cacheTag } from 'next/cache'
+
+export default async function Page() {
+  'use cache'
+  cacheTag('prerendered')
+  return <p>{`price ${Math.random()}`}</p>
+}
