@@ -8,7 +8,7 @@ export default {
   testSequencer: '<rootDir>/test/support/slow-first.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/retry-in-ci.js'],
   // Reading a global in Jest's sandbox calls into C++ and through a Proxy. These become parameters of each module instead.
-  sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object Set String Symbol'.split(' '),
+  sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object String Symbol'.split(' '),
   modulePathIgnorePatterns: ['<rootDir>/dist/'],
   moduleNameMapper: {
     '^fast-check$': '<rootDir>/test/support/fast-check.cjs',

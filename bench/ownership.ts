@@ -20,6 +20,10 @@ const events: Readonly<Record<string, Disturb>> = {
   'a node joins': (cluster) => void cluster.start('newcomer'),
   'a node leaves': (cluster, names) => cluster.leave(names[1]!),
   'a node crashes': (cluster, names) => cluster.crash(names[1]!),
+  'a machine vanishes': (cluster, names) => {
+    cluster.network.partition([names[1]!])
+    cluster.crash(names[1]!)
+  },
   'a partition heals': (cluster, names) => {
     cluster.network.partition(names.slice(0, names.length / 2), names.slice(names.length / 2))
     cluster.advanceBy(60_000)

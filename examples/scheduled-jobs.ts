@@ -10,6 +10,7 @@ import { Cron as NestCron, ScheduleModule } from '@nestjs/schedule'
 import { Cron } from 'croner'
 import { createGossip, type Gossip } from 'grapevine-rx'
 import cron from 'node-cron'
+import { setTimeout } from 'node:timers/promises'
 
 Logger.overrideLogger(false)
 const everySecond = '* * * * * *'
@@ -62,13 +63,16 @@ const startProcess = async (name: string, ...seeds: readonly string[]) => {
   return { gossip, stop }
 }
 
-const seconds = (count: number) => new Promise((resolve) => setTimeout(resolve, count * 1000))
+/** Ends halfway between two runs. A job may run twice if a process joins or leaves in the moment in which it starts. */
+const seconds = (count: number) => setTimeout(count * 1000 + 500 - (Date.now() % 1000))
 
 const ada = await startProcess('ada')
 const seed = `127.0.0.1:${ada.gossip.address.port}`
 const [bob, cem] = [await startProcess('bob', seed), await startProcess('cem', seed)]
+do await seconds(1)
+while ([ada, bob, cem].some(({ gossip }) => gossip.peers.size < 2))
 runs.clear() // while the processes start one after the other, they know different peers
-await seconds(3)
+await seconds(2)
 await bob.stop()
 await seconds(2)
 await Promise.all([ada.stop(), cem.stop()])

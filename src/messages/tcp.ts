@@ -58,8 +58,8 @@ const listen = (at: Address, accept: Accept, tls: Tls | undefined): Promise<List
 const accepted = (socket: Socket): Connection => ({
   // This side writes only confirmations. They fill the buffers only if the caller never reads.
   write: (bytes) => {
-if (!socket.write(bytes)) socket.destroy()
-},
+    if (!socket.write(bytes)) socket.destroy()
+  },
   close: () => {
     socket.end()
     setTimeout(() => socket.destroy(), lingerMs).unref()
@@ -89,9 +89,9 @@ const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: T
   socket.on('error', fail).once('connect', () => void shakeHands().catch((cause: unknown) => fail(cause as Error)))
   return {
     write: (bytes) => {
-if (secured === undefined) heldBack.push(bytes)
-else secured.write(bytes)
-},
+      if (secured === undefined) heldBack.push(bytes)
+      else secured.write(bytes)
+    },
     close: () => {
       handshake.abort()
       reset(socket, secured)

@@ -4,24 +4,16 @@
  * @module
  */
 import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '../index.js'
+import { SharedTags } from './shared-tags.js'
 
 /** What a cache handler of Next.js must have so that its tags can be shared. */
 export interface TagHandler {
   updateTags(tags: string[], durations?: { expire?: number }): Promise<void>
 }
 
-/** A revalidated tag, as the instances tell each other. `at` makes each revalidation a new value. */
-interface Revalidation {
-  readonly at: number
-  readonly expire?: number
-}
-
-/** An instance that was away for longer has nothing in its cache that is still valid by default. */
-const tagTtlMs = 24 * 60 * 60 * 1000
-
 /** Next.js may load the file of the cache handler several times in one process: all share one node. */
 const nodeKey = Symbol.for('grapevine-rx/next')
-const shared = globalThis as { [nodeKey]?: Gossip | undefined }
+const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 
 /**
  * Wraps a cache handler of Next.js 16, so that `revalidateTag` and `updateTag` on one instance reach the caches of all instances. What
@@ -36,16 +28,14 @@ const shared = globalThis as { [nodeKey]?: Gossip | undefined }
  */
 export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptions): H => {
   if (process.env['NEXT_PHASE'] === 'phase-production-build') return handler
-  const gossip = (shared[nodeKey] ??= startNode(options))
-  gossip.updates$.subscribe(({ kind, key, value }) => {
-    if (kind !== 'set') return
-    const { expire } = value as unknown as Revalidation
-    void (expire === undefined ? handler.updateTags([key]) : handler.updateTags([key], { expire }))
+  const sharedTags = (shared[nodeKey] ??= new SharedTags(startNode(options)))
+  sharedTags.received$.subscribe(({ tag, durations }) => {
+    handler.updateTags([tag], durations).catch((cause: unknown) => warn(`cannot revalidate ${tag}: ${String(cause)}`))
   })
   const updateTags: TagHandler['updateTags'] = (tags, durations) => {
     for (const tag of tags) {
       try {
-        gossip.set(tag, { at: Date.now(), ...durations }, { ttlMs: tagTtlMs })
+        sharedTags.publish(tag, durations)
       } catch (cause) {
         warn(`the revalidation of ${tag} stays on this instance: ${String(cause)}`)
       }

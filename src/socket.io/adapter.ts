@@ -1,5 +1,11 @@
 import { filter, Subscription } from 'rxjs'
-import { Adapter, type ClusterMessage, type ClusterResponse, ClusterAdapterWithHeartbeat, MessageType } from 'socket.io-adapter'
+import {
+  Adapter,
+  type ClusterMessage,
+  type ClusterResponse,
+  ClusterAdapterWithHeartbeat,
+  MessageType,
+} from 'socket.io-adapter'
 import type { Gossip, PeerName } from '../index.js'
 import type { Messages } from '../messages/index.js'
 import { expand, type ShortEvent, shorten } from './short-event.js'

@@ -45,17 +45,9 @@ const said: Record<string, readonly RegExp[]> = {
     /^the page shows: first -, second 0\.5$/m,
     /^the page shows: first -$/m,
   ],
-  'cache-invalidation': [
-    /^second: "Gossip, first edition", from the cache\nsecond: first has changed article:42\nsecond: "Gossip, second edition", from the database$/m,
-    /^no copy can be older than that: the note is gone$/m,
-  ],
-  sharding: [
-    /^ada has 47 shards, bob 31, cem 42$/m,
-    /^dan has come: 31 of 120 shards have moved, from ada, bob, cem to dan$/m,
-    /^bob has failed: 22 of 120 shards have moved, from bob to ada, cem, dan$/m,
-  ],
+  sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
   'scheduled-jobs': [/^node-cron at /m, /^croner at /m, /^nest at /m, /^\d+ runs, 0 of them twice$/m],
-  'shared-caches': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(
+  'cache-invalidation': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(
     (cache) => new RegExp(`^${cache}: ada has deleted it, and bob has none any more$`, 'm'),
   ),
   'load-balancer': [

@@ -1,5 +1,5 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
-import { isEmpty, map, of, throwError, timer } from 'rxjs'
+import { isEmpty, map, NEVER, of, throwError, timer } from 'rxjs'
 import { attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
@@ -109,6 +109,16 @@ test('a peer that publishes an invalid port is ignored', async () => {
   cluster.start('d').set('grapevine-rx/messages', { port: 100_000, run: 'run' })
   cluster.advanceBy(3000)
   expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
+})
+
+test('a connection from a sender that gossip does not list ends after 10 s', async () => {
+  const { cluster, a } = await startThree()
+  jest.spyOn(cluster.start('d'), 'set').mockReturnValue()
+  const d = await attach(cluster, 'd')
+  cluster.advanceBy(2000)
+  a.answer('never', () => NEVER)
+  const outcome = outcomeOf(d.request(a.name, 'never', null, { timeoutMs: 60_000 }))
+  expect(cluster.runUntil(() => outcome.includes('GONE'), 60_000, 1000)).toBe(11_000)
 })
 
 describe('the end', () => {

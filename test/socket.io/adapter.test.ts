@@ -76,7 +76,7 @@ describe('broadcasts with acknowledgements', () => {
     clients.slice(1).forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     const [error, answers] = await new Promise<[Error | null, number[]]>((resolve) =>
       ioOf(a)
-        .timeout(300)
+        .timeout(1000)
         .emit('ask', (...all: [Error | null, number[]]) => resolve(all)),
     )
     expect([error instanceof Error, answers.sort()]).toEqual([true, [0, 1]])

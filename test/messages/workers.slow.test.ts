@@ -1,0 +1,14 @@
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+
+test('workers of node:cluster find each other in a port range, also after one was killed', async () => {
+  const script = join(__dirname, 'fixtures/workers.ts')
+  const { stdout } = await promisify(execFile)(process.execPath, ['--import', 'tsx', script], { timeout: 100_000 })
+  expect(stdout.trim().split('\n').sort()).toEqual([
+    'worker 1 reaches 2 and 3',
+    'worker 2 reaches 1 and 3',
+    'worker 3 reaches 1 and 2',
+    'worker 4 reaches 2 and 3',
+  ])
+}, 120_000)
