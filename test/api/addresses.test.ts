@@ -10,7 +10,7 @@ afterEach(() => cluster.stop())
 /** A caller that makes another address of one that it was given, perhaps to show it. */
 const redirect = (address: Address): unknown => Object.assign(address, { host: 'elsewhere', port: 1 })
 
-test('nobody can change where a node reaches its peers, or is reached, by what it is told of them', async () => {
+test('the application cannot mutate the addresses that the node uses', async () => {
   const [a, b] = [cluster.make('a'), cluster.make('b', { seeds: ['a:9000'] })]
   const told: Address[] = []
   for (const node of [a, b]) {
@@ -30,7 +30,7 @@ test('nobody can change where a node reaches its peers, or is reached, by what i
 test.each([
   ['bound', { host: '127.0.0.1' }],
   ['advertised', { host: '127.0.0.1', advertise: 'public.test' }],
-])('an own address that is the %s one is its own, whatever the transport keeps', async (_, options) => {
+])("the %s address is a copy of the transport's object", async (_, options) => {
   const bound = { host: '127.0.0.1', port: 9000 }
   const transport = Object.assign(memoryNetwork().transport(), { listen: () => Promise.resolve(bound) })
   const node = createGossip({ cluster: 'test', ...options }, { transport })

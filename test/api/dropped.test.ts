@@ -5,7 +5,7 @@ import { closeAll, cleanUp, rawClient } from '../transport/sockets.js'
 
 afterEach(closeAll)
 
-test('who connects again and again, and is turned away for the same each time, is told of once', async () => {
+test('a host that is refused repeatedly for the same reason is reported once', async () => {
   const node = createGossip({ cluster: 'test' }, { transport: nssocketTransport({ maxInboundConnections: 1 }) })
   cleanUp(() => node.stop())
   const told: Diagnostic[] = []

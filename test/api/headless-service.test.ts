@@ -22,7 +22,7 @@ const itselfFirst = (index: number): (() => number) => {
 }
 
 test.each(Object.entries(transports))(
-  'nodes of one headless service find each other, though each draws itself first: over %s',
+  'nodes of a headless service meet although DNS first returns their own address: over %s',
   async (_, transportOf) => {
     const scout = createGossip({ cluster: 'test', host: service.hosts[0]! }, { transport: transportOf(itselfFirst(0)) })
     await scout.start()

@@ -87,7 +87,7 @@ describe('start', () => {
     await expect(a.start()).rejects.toThrow('make a new one with createGossip()')
   })
 
-  test('is given up by a stop that comes before it is done', async () => {
+  test('is aborted by stop', async () => {
     const a = cluster.make('a')
     const started = a.start()
     await a.stop()
@@ -116,7 +116,7 @@ describe('before start', () => {
     expect(cluster.make('a').name).toBe('a')
   })
 
-  test('there is nobody, and streams may be subscribed to', async () => {
+  test('there are no peers, and streams accept subscribers', async () => {
     const a = cluster.make('a')
     expect(a.peers.size).toBe(0)
     expect(a.entries('b').size).toBe(0)
@@ -148,7 +148,7 @@ describe('stop', () => {
     expect(record(a.peers$).at(-1)).toBe('end')
   })
 
-  test('says nothing any more: no rounds, no heartbeats', async () => {
+  test('ends rounds and heartbeats', async () => {
     const a = await cluster.start('a')
     const rounds = record(a.rounds$, () => 'round')
     const beats = record(a.heartbeats$, () => 'beat')
@@ -160,7 +160,7 @@ describe('stop', () => {
     expect([rounds.length, beats.length]).toEqual(before)
   })
 
-  test('of one is a failure to the others, leave is not', async () => {
+  test('looks like a failure to peers, and leave does not', async () => {
     const a = await cluster.start('a')
     const b = await cluster.start('b', { seeds: ['a:9000'] })
     const c = await cluster.start('c', { seeds: ['a:9000'] })
@@ -175,7 +175,7 @@ describe('stop', () => {
   test.each([
     ['stop', undefined],
     ['leave', 'bye'],
-  ] as const)('%s: of what was set just before the others have %p', async (end, expected) => {
+  ] as const)('%s: peers see the last write as %p', async (end, expected) => {
     const { a, b } = await cluster.pair()
     a.set('last', 'bye')
     await a[end]()
@@ -206,7 +206,7 @@ describe('stop', () => {
   })
 })
 
-describe('a step that throws, which none should', () => {
+describe('a step that throws because of a bug', () => {
   /** A node that breaks down when somebody sets `fatal`. */
   const fragile = async () => {
     const broken = new Error('broken')
@@ -263,7 +263,7 @@ describe('a transport that cannot close', () => {
   const make = (name: string, transport: Transport, options = {}): Gossip<{ readonly [key: string]: Json }> =>
     new VirtualCluster().make(name, options, { transport })
 
-  test.each(['stop', 'leave'] as const)('is told by %s', async (end) => {
+  test.each(['stop', 'leave'] as const)('makes %s reject', async (end) => {
     const node = make('a', sticking(memoryNetwork().transport()))
     await node.start()
     await expect(node[end]()).rejects.toBe(stuck)
@@ -276,7 +276,7 @@ describe('a transport that cannot close', () => {
     await expect(node.stop()).rejects.toBe(stuck)
   })
 
-  test('is told by stop to whoever asks for it where the node ends by itself', async () => {
+  test('makes a later stop reject if the node stopped on its own', async () => {
     const broken = new Error('a step threw')
     const watch = (): never => {
       throw broken

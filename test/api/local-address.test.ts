@@ -25,7 +25,7 @@ const advertised = (bound: Address, options: Partial<PlaceOptions> = {}): Addres
 
 const bound = { host: '10.0.0.5', port: 9000 }
 
-test('what was bound, unless told otherwise', () => {
+test('advertises the bound address by default', () => {
   expect(advertised(bound)).toEqual(bound)
   expect(advertised(bound, { advertise: 'outside' })).toEqual({ host: 'outside', port: 9000 })
   expect(advertised(bound, { advertise: 'outside:9100' })).toEqual({ host: 'outside', port: 9100 })

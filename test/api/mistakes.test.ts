@@ -110,7 +110,7 @@ describe('a key that cannot be published', () => {
   })
 })
 
-describe('an expiry that is none', () => {
+describe('an invalid expiry', () => {
   test.each([
     ['past', -1],
     ['now', 0],

@@ -113,7 +113,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
       '"transport" belongs in the environment, not in the options: createGossip(options, {',
     ],
     [{}, { seeds: ['b:9000'] }, '"seeds" belongs in the options, not in the environment: createGossip({ seeds }, env'],
-  ])('what is in the wrong place is told its place: %p, %p', (options, environment, message) => {
+  ])('a property in the wrong parameter is reported with the right one: %p, %p', (options, environment, message) => {
     const misplaced = () => createGossip({ cluster: 'orders', ...options }, environment as never)
     expect(misplaced).toThrow(ConfigError)
     expect(misplaced).toThrow(message)
@@ -145,7 +145,7 @@ describe('all nodes may have the same seeds', () => {
   test.each([
     ['one', { seeds: ['a:9000', 'a:9000'] }],
     ['one as it is advertised', { seeds: ['outside:9100'], advertise: 'outside:9100' }],
-  ])('%s: the node that it is says that it waits for others', async (_, options) => {
+  ])('%s: the seed itself reports that it waits for others', async (_, options) => {
     const a = cluster.make('a', options)
     const said = saidOf(a)
     await cluster.until(a.start())
@@ -198,7 +198,7 @@ describe('start, where only this machine could reach the node', () => {
   })
 })
 
-describe('the smallest messages allowed either do or are refused', () => {
+describe('the smallest message limits either work or are refused', () => {
   const smallest = { maxMessageBytes: 1024, maxEntryBytes: 256 }
   const outcome = (act: () => Promise<string>): Promise<string> =>
     act().catch((cause: unknown) => (cause instanceof ConfigError ? 'refused' : 'neither'))

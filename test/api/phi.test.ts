@@ -6,7 +6,7 @@ beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
 describe('phi$', () => {
-  test('tells of every live peer each evaluationIntervalMs, counted from when the first listens', async () => {
+  test('emits all live peers every evaluationIntervalMs, from the first subscription on', async () => {
     const { a } = await cluster.pair()
     const startMs = cluster.nowMs
     const samples = record(a.phi$, (phis) => [cluster.nowMs - startMs, ...phis.keys()])
@@ -24,7 +24,7 @@ describe('phi$', () => {
     expect(new Set(phis).size).toBe(3)
   })
 
-  test('is one for all who listen, says nothing before the start, and ends with the node', async () => {
+  test('is shared, silent before the start, and completes with the node', async () => {
     const a = cluster.make('a')
     const [samples, others] = [record(a.phi$), record(a.phi$)]
     cluster.run(1000)
@@ -38,19 +38,16 @@ describe('phi$', () => {
     expect([samples.slice(4), others.slice(4), record(a.phi$)]).toEqual([['end'], ['end'], ['end']])
   })
 
-  test.each([0, 30, 300, 600, 900])(
-    'after an own pause of a node %p ms later nobody seems silent for as long',
-    (ms) => {
-      const simulated = new SimulatedCluster()
-      const [a] = simulated.startMany(['a', 'b', 'c'])
-      simulated.advanceBy(20_000 + ms)
-      const greatest = record(a.phi$, (phis) => Math.max(...phis.values()))
-      simulated.pause('a')
-      simulated.advanceBy(30_000)
-      simulated.resume('a')
-      simulated.advanceBy(250)
-      expect(greatest.length).toBeGreaterThan(0)
-      expect(Math.max(...greatest)).toBeLessThan(5)
-    },
-  )
+  test.each([0, 30, 300, 600, 900])('does not count a pause of this node as silence, %p ms later', (ms) => {
+    const simulated = new SimulatedCluster()
+    const [a] = simulated.startMany(['a', 'b', 'c'])
+    simulated.advanceBy(20_000 + ms)
+    const greatest = record(a.phi$, (phis) => Math.max(...phis.values()))
+    simulated.pause('a')
+    simulated.advanceBy(30_000)
+    simulated.resume('a')
+    simulated.advanceBy(250)
+    expect(greatest.length).toBeGreaterThan(0)
+    expect(Math.max(...greatest)).toBeLessThan(5)
+  })
 })

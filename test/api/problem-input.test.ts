@@ -9,12 +9,12 @@ const problem = (kind: TransportProblem['kind'], refused = false): TransportProb
   detail: 'so it was',
 })
 
-test('nobody reached, and whether that was said, is for the node to judge', () => {
+test('an unreachable address becomes an input for the failure detector', () => {
   const input = { kind: 'unreachable', address: 'b:9000', detail: 'so it was' }
   expect(problemInput(problem('unreachable', true))).toEqual(input)
 })
 
-test("what could not be sent here is nobody's fault there", () => {
+test('a local send failure does not count against the peer', () => {
   expect(problemInput(problem('not-sent'))).toEqual({ kind: 'unsent', address: 'b:9000', detail: 'so it was' })
 })
 
@@ -29,7 +29,7 @@ test.each(['slow-reader', 'oversized', 'stalled', 'too-many-connections', 'socke
   },
 )
 
-test('of a connection that somebody else dialled the port says nothing: it is another each time', () => {
+test('inbound problems are grouped by host, because the port varies', () => {
   expect(problemInput({ ...problem('stalled'), address: '[fd00::2]:41000', outbound: false })).toMatchObject({
     kind: 'dropped',
     address: '[fd00::2]:41000',

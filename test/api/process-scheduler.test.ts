@@ -12,7 +12,7 @@ const timesDuring = (ms: number, schedule: (run: (name: string) => () => void) =
   return times
 }
 
-test('a short delay lasts as long as it says', () => {
+test('a short delay is exact', () => {
   const times = timesDuring(1000, (run) => {
     processScheduler.schedule(run('at once'))
     processScheduler.schedule(run('soon'), 20)
@@ -30,7 +30,7 @@ test('long delays of different beginnings end together, at most half a slot from
   expect(times).toEqual({ 'node 0': [1000], 'node 1': [1000], 'node 2': [1000], 'node 3': [1000] })
 })
 
-test('a rhythm is kept, also by who is late to renew it', () => {
+test('an interval does not drift if it is rescheduled late', () => {
   const times = timesDuring(3500, (run) => {
     const told = run('tick')
     const tick = (): void => {
@@ -50,7 +50,7 @@ test('work is done once, with its state, and is over then', () => {
   expect(action.closed).toBe(true)
 })
 
-test('what is scheduled anew waits for the latest time alone', () => {
+test('rescheduling replaces the timer', () => {
   const times = timesDuring(5000, (run) => {
     const told = run('work')
     processScheduler.schedule(function (isLast?: boolean) {
@@ -63,7 +63,7 @@ test('what is scheduled anew waits for the latest time alone', () => {
   expect(times).toEqual({ work: [1000, 3000] })
 })
 
-test('what is called off does not happen, and leaves no timer', () => {
+test('cancelled work does not run, and leaves no timer', () => {
   const work = jest.fn()
   processScheduler.schedule(work, 1000).unsubscribe()
   expect(jest.getTimerCount()).toBe(0)

@@ -6,8 +6,8 @@ const queued = (...writes: [string, number | undefined][]): QueuedWrites => {
   return queue
 }
 
-describe('writes that wait for their turn', () => {
-  test('are read, the latest of each key, until the last had its turn', () => {
+describe('queued writes', () => {
+  test('return the latest value of each key until the queue is empty', () => {
     const queue = queued(['a', 1], ['b', 1], ['a', undefined])
     expect([queue.get('a')?.value, queue.get('b')?.value, queue.get('c')]).toEqual([undefined, 1, undefined])
     queue.taken()
@@ -17,7 +17,7 @@ describe('writes that wait for their turn', () => {
     expect([queue.get('a'), queue.size]).toEqual([undefined, 0])
   })
 
-  test('add the keys that they set and the node has not, also those that had their turn, once', () => {
+  test('count each new key once', () => {
     const queue = queued(['a', 1], ['a', 2], ['b', 1], ['b', undefined], ['c', undefined], ['held', 1])
     const held = new Set(['held'])
     const has = (key: string) => held.has(key)

@@ -8,7 +8,7 @@ let cluster: VirtualCluster
 beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
-describe('a subscriber that calls the node while it is told', () => {
+describe('a subscriber that calls the node during an emission', () => {
   test('set: published, and every subscriber is told the event first', async () => {
     const { a, b } = await cluster.pair()
     const seen: string[] = []
@@ -136,7 +136,7 @@ describe('a subscriber that calls the node while it is told', () => {
   })
 })
 
-describe('a subscriber of phi$ that calls the node while it is told', () => {
+describe('a subscriber of phi$ that calls the node during an emission', () => {
   test('stop: every subscriber is told the sample first, then the end', async () => {
     const { a } = await cluster.pair()
     a.phi$.subscribe(() => void a.stop())
@@ -145,7 +145,7 @@ describe('a subscriber of phi$ that calls the node while it is told', () => {
     expect(seen).toEqual([['b'], 'end'])
   })
 
-  test('what follows from the call is told after the sample', async () => {
+  test('the effects of the call follow the sample', async () => {
     const { a } = await cluster.pair()
     const seen: string[] = []
     a.diagnostics$.subscribe(({ kind }) => seen.push(kind))
@@ -156,7 +156,7 @@ describe('a subscriber of phi$ that calls the node while it is told', () => {
   })
 })
 
-describe('a subscriber that brings about a change while it is told how things stand', () => {
+describe('a subscriber that causes a change while it receives the current state', () => {
   /** Nodes that know each other, and a lease of `b` that `a` will find to be over with its next step. */
   const withLeaseThatEnds = async () => {
     const { a, b } = await cluster.pair()
@@ -165,7 +165,7 @@ describe('a subscriber that brings about a change while it is told how things st
     return { a, b }
   }
 
-  test('values$: is told of the change next', async () => {
+  test('values$: emits the change next', async () => {
     const { a } = await withLeaseThatEnds()
     const seen: unknown[] = []
     a.values$('lease').subscribe((having) => {
@@ -176,7 +176,7 @@ describe('a subscriber that brings about a change while it is told how things st
     expect(seen).toEqual([{ b: 'mine' }, 'told', {}, 'told'])
   })
 
-  test('peers$: is told of the change next', async () => {
+  test('peers$: emits the change next', async () => {
     const { a, b } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe((peers) => {
@@ -188,7 +188,7 @@ describe('a subscriber that brings about a change while it is told how things st
     expect(seen).toEqual(['alive', 'left'])
   })
 
-  test('pressure$: is told that its writes wait', async () => {
+  test('pressure$: emits that writes wait', async () => {
     const { a } = await cluster.pair()
     const seen: number[] = []
     a.pressure$.subscribe(({ waitingKeys }) => {
@@ -198,7 +198,7 @@ describe('a subscriber that brings about a change while it is told how things st
     expect(seen).toEqual([0, 1])
   })
 
-  test('stop: is told of the end', async () => {
+  test('stop: the stream completes', async () => {
     const { a } = await cluster.pair()
     const seen: unknown[] = []
     a.peers$.subscribe({ next: () => seen.push(a.stop()), complete: () => seen.push('end') })
@@ -206,10 +206,10 @@ describe('a subscriber that brings about a change while it is told how things st
   })
 })
 
-describe('more writes before the start than go at once, and a subscriber that is told so', () => {
+describe('a subscriber of pressure$, while the writes from before the start exceed the limit', () => {
   const many = Array.from({ length: 2000 }, (_, i) => `k${i}`)
 
-  test('reads, overwrites and deletes those whose turn has not come', async () => {
+  test('can read, overwrite and delete the pending values', async () => {
     const a = cluster.make('a')
     for (const key of many) a.set(key, 'before')
     const read: unknown[] = []
@@ -229,7 +229,7 @@ describe('more writes before the start than go at once, and a subscriber that is
     expect(['k1997', 'k1998', 'k1999'].map((key) => a.get(key))).toEqual(['before', 'while told', undefined])
   })
 
-  test('has no room for more keys than the node may have', async () => {
+  test('cannot exceed the limit of keys', async () => {
     const a = cluster.make('a', { maxKeysPerPeer: many.length })
     for (const key of many) a.set(key, 'before')
     const told = record(a.diagnostics$, () => {

@@ -70,7 +70,7 @@ const disagreeing = async () => {
 }
 
 describe("a peer's value that does not fit the schema", () => {
-  test('is a diagnostic, and nowhere else', async () => {
+  test('appears only as a diagnostic', async () => {
     const { a, b } = await disagreeing()
     const [updates, diagnostics, values] = [record(a.updates$), record(a.diagnostics$), record(a.values$('load'))]
     b.set('load', 'high')
@@ -84,7 +84,7 @@ describe("a peer's value that does not fit the schema", () => {
     expect(values.at(-1)).toEqual(new Map())
   })
 
-  test('takes the place of one that did: that one is shown no more', async () => {
+  test('hides the valid value that it replaces', async () => {
     const { a, b } = await disagreeing()
     const values = record(a.values$('load'))
     b.set('load', 1)
@@ -96,7 +96,7 @@ describe("a peer's value that does not fit the schema", () => {
     expect(values.at(-1)).toEqual(new Map())
   })
 
-  test('takes the place of one that did: who keeps account by updates$ hears that it is gone', async () => {
+  test('appears on updates$ as a deletion of the valid value', async () => {
     const { a, b } = await disagreeing()
     const account = new Map<string, number>()
     a.updates$.subscribe(({ peer, kind, value }) => {
@@ -114,7 +114,7 @@ describe("a peer's value that does not fit the schema", () => {
     expect(account).toEqual(new Map())
   })
 
-  test('does not go either when it is deleted, and a good one comes as if it were the first', async () => {
+  test('emits no deletion, and is not the previous value of a later update', async () => {
     const { a, b } = await disagreeing()
     const updates = record(a.updates$)
     b.set('load', 'high')
@@ -141,7 +141,7 @@ describe("a peer's value that does not fit the schema", () => {
     expect(a.entries('b')).toEqual(new Map([['load', 1]]))
   })
 
-  test('is relayed all the same to those whom it fits', async () => {
+  test('is still relayed to nodes whose schema accepts it', async () => {
     await cluster.start('a', { schema: numeric })
     const b = await cluster.start('b', { schema: textual, seeds: ['a:9000'] })
     cluster.run(5000)
@@ -179,7 +179,7 @@ describe.each<[string, t.Mixed, (...parts: string[]) => unknown]>([
   ['object without prototype', bareRecord, (...parts) => bare(parts)],
   ['object that refuses to be converted', opaque, (...parts) => new Opaque(parts)],
 ])('a codec that decodes to a %s', (_, codec, make) => {
-  test('values$ tells of each change, and of nothing else', async () => {
+  test('values$ emits only changes', async () => {
     const { a, b } = await cluster.pair({ schema: { tags: codec, other: t.number } })
     const values = record(a.values$('tags'), (map) => codec.encode(map.get('b') ?? make('none')) as unknown)
     const steps = [['x'], ['x', 'y'], ['x', 'y'], ['z', 'y']]

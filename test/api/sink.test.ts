@@ -65,7 +65,7 @@ describe('sink', () => {
     expect(a.get('when')).toEqual(new Date(0))
   })
 
-  test('a stream that errs with what cannot be shown is reported all the same', async () => {
+  test('reports an error that cannot be converted to text', async () => {
     const a = await cluster.start('a', { schema })
     const diagnostics = record(a.diagnostics$)
     a.sink('load').error(Object.create(null))

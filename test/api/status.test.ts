@@ -70,7 +70,7 @@ describe('members', () => {
     expect(a.members.get('a')).toMatchObject({ name: 'a', address: a.address, status: 'alive' })
   })
 
-  test('are told of to a new subscriber, and then with each change', async () => {
+  test('are emitted at once, and after each change', async () => {
     const a = cluster.make('a')
     const lists = record(a.members$, (members) => [...members.keys()].join())
     await a.start()

@@ -13,7 +13,7 @@ const brief = ({ peer, kind, key, value, version }: Update<Record<string, Json>>
   `${version} ${peer} ${kind} ${key} ${JSON.stringify(value)}`
 
 describe('updates$', () => {
-  test('set, set again, deleted: what was and what is', async () => {
+  test('set, overwrite and delete carry the previous and the new value', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$)
     for (const write of [() => b.set('load', 1), () => b.set('load', { x: 2 }), () => b.delete('load')]) {
@@ -41,7 +41,7 @@ describe('updates$', () => {
     expect(Math.abs(updates[0]!.expiresAt! - expiresAt)).toBeLessThanOrEqual(5) // the time under way
   })
 
-  test('an expiry beyond what a Date can hold is the last that it can', async () => {
+  test('a very late expiry is capped at the maximum Date', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, ({ expiresAt }) => new Date(expiresAt!).toISOString())
     for (const [i, never] of [Number.MAX_SAFE_INTEGER, 8.64e15].entries()) {
@@ -72,7 +72,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set lease "me"', '2 b set lease "me"'])
   })
 
-  test('an object that is changed and set again is published: what was set before is not changed by it', async () => {
+  test('mutating and setting an object again does not change the earlier value', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, brief)
     const config = { limit: 1 }

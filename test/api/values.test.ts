@@ -33,7 +33,7 @@ describe('peers$', () => {
     expect(statuses.at(-1)).toBe('end')
   })
 
-  test('says who, where, which run and since when', async () => {
+  test('contains name, address, generation and time of each peer', async () => {
     const { a, b } = await three()
     const { name, address, status, generation, since } = a.peers.get('b')!
     expect({ name, address, status }).toEqual({ name: 'b', address: b.address, status: 'alive' })
@@ -46,7 +46,7 @@ describe('peers$', () => {
 })
 
 describe('values$', () => {
-  test('who has what: the latest to a late subscriber, then each change, then the end', async () => {
+  test('emits the current values, then each change, then completes', async () => {
     const { a, b, c } = await three()
     b.set('load', 1)
     cluster.run(5000)
@@ -62,7 +62,7 @@ describe('values$', () => {
     expect(values).toEqual([{ b: 1 }, { b: 1, c: 2 }, { b: 3, c: 2 }, { b: 3 }, 'end'])
   })
 
-  test('live peers only: who failed or left is not among them', async () => {
+  test('excludes peers that failed or left', async () => {
     const { a, b, c } = await three()
     b.set('load', 1)
     c.set('load', 2)
@@ -149,7 +149,7 @@ describe('reading', () => {
   test.each([
     ['without a schema', {}],
     ['with a schema', { schema: { doc: t.type({ list: t.array(t.number), at: t.type({ n: t.number }) }) } }],
-  ])('%s, what is read cannot be changed: it is what is relayed', async (_, options) => {
+  ])('%s, returned values are frozen', async (_, options) => {
     const a = await cluster.start('a', options)
     const b = await cluster.start('b', { ...options, seeds: ['a:9000'] })
     const read: Doc[] = []

@@ -6,7 +6,7 @@ const heartbeats = fc.array(
   { maxLength: 200 },
 )
 
-test('a floor does the work that it stands for: after an exchange both hold the newer heartbeats', () => {
+test('the baseline exchange leaves both sides with the newer heartbeats', () => {
   fc.assert(
     fc.property(heartbeats, (pairs) => {
       const asking = new Numbers(pairs.length, (place) => pairs[place]!.asking)

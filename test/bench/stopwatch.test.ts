@@ -20,7 +20,7 @@ describe('Stopwatch', () => {
     ])
   })
 
-  it('counts what is timed within something else as the one and not as the other', () => {
+  it('does not count nested time twice', () => {
     const watch = new Stopwatch()
 
     const startedMs = performance.now()
@@ -48,7 +48,7 @@ describe('Stopwatch', () => {
     expect([...watch.take().keys()]).toEqual(['a', 'b'])
   })
 
-  it('begins anew once it was taken', () => {
+  it('resets after it is read', () => {
     const watch = new Stopwatch()
 
     watch.time('a', () => undefined)

@@ -25,7 +25,7 @@ const answers = ({ effects }: Parts): Message[] =>
   effects.flatMap((effect) => (effect.kind === 'reply' ? [effect.message] : []))
 
 describe('the gate', () => {
-  it('lets in its own cluster without a word', () => {
+  it('accepts its own cluster silently', () => {
     const { parts, gate } = make()
     expect(gate.accept(digest('test'), channel)).toBe(true)
     expect(parts.effects).toEqual([])
@@ -61,7 +61,7 @@ describe('the gate', () => {
     expect(parts.diagnostics[0]?.message).toMatch(/staging/)
   })
 
-  it('tells who speaks another protocol version both numbers', () => {
+  it('answers another protocol version with both version numbers', () => {
     const { parts, gate } = make()
     gate.refuse({ kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1' }, channel)
     expect(answers(parts)).toMatchObject([{ type: 'refusal', reason: 'protocol-version' }])
@@ -79,14 +79,14 @@ describe('the gate', () => {
     expect(parts.diagnostics[0]?.message).toBe(`${channel.from}: so it was; ${advice}`)
   })
 
-  it('drops and reports what is no message', () => {
+  it('drops and reports invalid data', () => {
     const { parts, gate } = make()
     gate.refuse({ kind: 'not-json', detail: '5 characters that are not JSON' }, channel)
     expect(answers(parts)).toEqual([])
     expect(parts.diagnostics).toMatchObject([{ kind: 'refused-message', address: channel.from }])
   })
 
-  it('remembers no more than so many addresses', () => {
+  it('remembers a bounded number of addresses', () => {
     const { parts, gate } = make()
     for (let i = 0; i < 3000; i++) gate.accept(digest('staging', `p${i}`), channel)
     gate.accept(digest('staging', 'p2999'), channel)

@@ -24,7 +24,7 @@ const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: str
   return diagnostics.map((diagnostic, i) => rarely.tryReport(diagnostic, i * stepMs, about))
 }
 
-describe('what lasts is reported once a minute', () => {
+describe('a lasting problem is reported once a minute', () => {
   it.each<[string, readonly Diagnostic[], readonly boolean[]]>([
     [
       'a sender that is refused for the same each time, over new connections',
@@ -57,7 +57,7 @@ describe('what lasts is reported once a minute', () => {
     ],
   ])('%s', (_, diagnostics, expected) => expect(admitted(diagnostics)).toEqual(expected))
 
-  it('what is about the same one, by whatever address', () => {
+  it('also if the peer uses different addresses', () => {
     const twice = [dropped('10.0.0.1:41000', 'stalled'), dropped('10.0.0.1:41001', 'stalled')]
     expect(admitted(twice)).toEqual([true, true])
     expect(admitted(twice, 1000, '10.0.0.1')).toEqual([true, false])

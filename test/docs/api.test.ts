@@ -103,7 +103,7 @@ describe('what docs/api.md lists', () => {
 })
 
 describe('the streams in the README', () => {
-  it('are all that there are', () => {
+  it('are complete', () => {
     const source = read('src/api/types.ts')
     const streams = [...source.matchAll(/^ {2}(?:readonly )?(\w+\$)/gm)].map(([, name = '']) => name)
     const documented = rowsUnder(read('README.md'), /^stream$/).map(([name = '']) => name.replace(/\(.*/, ''))

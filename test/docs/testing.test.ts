@@ -28,5 +28,5 @@ describe('the examples in docs/testing.md', () => {
     expect(() => void runInNewContext(code, { SimulatedCluster, withCluster })).not.toThrow()
   })
 
-  it('are some', () => expect(blocks.length).toBeGreaterThan(1))
+  it('exist', () => expect(blocks.length).toBeGreaterThan(1))
 })

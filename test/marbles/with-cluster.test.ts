@@ -87,7 +87,7 @@ describe('withCluster', () => {
   })
 })
 
-describe('what is drawn wrongly is said', () => {
+describe('invalid diagrams throw', () => {
   test('a letter without an action', () => {
     expect(failureOf(inSeconds, ({ timeline, heal }) => timeline('-p-h', { h: heal() }))).toBe(
       '"-p-h": no action is given for "p"',
@@ -100,7 +100,7 @@ describe('what is drawn wrongly is said', () => {
     )
   })
 
-  test('a drawing that goes on later', () => {
+  test('an async callback', () => {
     const late = async ({ cluster, expectStream }: ClusterStage): Promise<void> => {
       await Promise.resolve()
       expectStream(cluster.gossip('a').failures$).toBe('x')
@@ -108,7 +108,7 @@ describe('what is drawn wrongly is said', () => {
     expect(failureOf(inSeconds, late as (stage: ClusterStage) => void)).toMatch(/must not be async/)
   })
 
-  test('marbles of another trade', () => {
+  test('subscription marbles', () => {
     expect(failureOf(inSeconds, ({ timeline }) => timeline('--^--', {}))).toMatch(/"\^" and "!" are not supported/)
   })
 

@@ -69,7 +69,7 @@ describe('ranges', () => {
   })
 
   test.each(ranges.filter(([option]) => !['maxMessageBytes', 'suspectPhi', 'roundJitterMs'].includes(option)))(
-    '%s is nothing below %d, nothing above %d',
+    '%s is refused below %d and above %d',
     (option, least, most, alongside = {}) => {
       const step = Number.isInteger(least) ? 1 : 0.005
       expect(faultOf({ ...alongside, [option]: least - step })).toContain(`"${option}"`)
@@ -91,7 +91,7 @@ describe('ranges', () => {
     }
   })
 
-  test('the law of phi is one of two', () => {
+  test('there are two phi distributions', () => {
     expect(faultOf({ phiDistribution: 'exponential' })).toBe('none')
     expect(faultOf({ phiDistribution: 'gauss' })).toBe(
       'option "phiDistribution" must be "normal" or "exponential", not "gauss"',

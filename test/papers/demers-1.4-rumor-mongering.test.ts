@@ -16,7 +16,7 @@ const push = (fresh: RumorQueue, nowMs: number): string[] => {
 }
 
 describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumors', () => {
-  it('wait for a pause that gathers what else is fresh', () => {
+  it('wait for a pause that collects further rumors', () => {
     const fresh = rumors()
     expect(fresh.nextPushMs).toBe(Infinity)
     fresh.add(run('a'), 4, 1000, repeats)
@@ -25,7 +25,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(fresh.takeDue(1020).map(({ name }) => name)).toEqual(['a', 'b'])
   })
 
-  it('are told a bounded number of times', () => {
+  it('are pushed a bounded number of times', () => {
     const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     expect([push(fresh, 20), push(fresh, 40)]).toEqual([['a'], ['a']])
@@ -33,7 +33,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(push(fresh, 60)).toEqual([])
   })
 
-  it('are told as often again when there is more news', () => {
+  it('restart their count after a new change', () => {
     const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     push(fresh, 20)
@@ -41,7 +41,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect([40, 60, 80].map((nowMs) => push(fresh, nowMs).length)).toEqual([1, 1, 0])
   })
 
-  it('that found no room come first next time, and are told as often as the others', () => {
+  it('that did not fit come first next time, and keep their count', () => {
     const fresh = rumors()
     for (const name of ['a', 'b', 'c']) fresh.add(run(name), 0, 0, repeats)
     const pushed: string[] = []
@@ -64,7 +64,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(fresh.nextPushMs).toBe(190 + pauseMs) // in time: as ever
   })
 
-  it('are gathered so by the next news, too, and never for longer than a round', () => {
+  it('keep the longer pause for the next rumor, up to one round', () => {
     const fresh = rumors()
     fresh.add(run('a'), 4, 0, 1)
     push(fresh, 5000)
@@ -73,7 +73,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(fresh.nextPushMs).toBe(5000 + longestPauseMs)
   })
 
-  it('are gathered for the longer the more there are, up to so many pauses', () => {
+  it('wait longer if there are many, up to a limit', () => {
     const pausesFor = (count: number): number => {
       const fresh = new RumorQueue(pauseMs, longestPauseMs, overlapMs, 10)
       for (let i = 0; i < count; i++) fresh.add(run(`p${i}`), 0, 0, repeats)
@@ -92,7 +92,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(fresh.takeDue(920)).toEqual([{ ...run('a'), overlapping: 5, unpushed: 9, newest: 9 }])
   })
 
-  it('start with what was never told, however long ago it came', () => {
+  it('start at the first unsent version, however old', () => {
     const fresh = rumors()
     fresh.add(run('a'), 0, 0, repeats)
     push(fresh, 80) // late by 60 ms: the pause after it takes 960 ms
@@ -101,7 +101,7 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(due).toEqual({ ...run('a'), overlapping: 1, unpushed: 1, newest: 9 })
   })
 
-  it('that come right after a push are apart from what it told', () => {
+  it('keep a change right after a push separate', () => {
     const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     push(fresh, 20)
@@ -109,14 +109,14 @@ describe('rumor mongering with a counter (Demers et al. 1987, section 1.4): rumo
     expect(fresh.takeDue(40)).toEqual([{ ...run('a'), overlapping: 4, unpushed: 5, newest: 5 }])
   })
 
-  it('of a later run begin with nothing known, and those of the former run are over', () => {
+  it('of a new generation start at version 0, and replace those of the old one', () => {
     const fresh = rumors()
     fresh.add(run('a'), 30, 0, repeats)
     fresh.add(run('a', 2048), 0, 10, repeats)
     expect(fresh.takeDue(30)).toEqual([{ ...run('a', 2048), overlapping: 0, unpushed: 0, newest: 0 }])
   })
 
-  it('count news within one pause as one', () => {
+  it('merge changes within one pause', () => {
     const fresh = rumors()
     fresh.add(run('a'), 4, 0, repeats)
     fresh.add(run('a'), 5, 10, repeats)

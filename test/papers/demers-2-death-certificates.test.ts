@@ -29,7 +29,7 @@ describe('death certificates (Demers et al. 1987, section 2): a deleted value do
     expect(observer.updatesOf('owner')).toEqual(['set k@1', 'set x@2', 'expired k@1', 'deleted x@3'])
   })
 
-  it('an older one, when a newer one expires: its tombstone buries the older one elsewhere', () => {
+  it('when a newer value expires, because its tombstone replaces the older value', () => {
     const lab = new Lab()
     const [owner, observer, missed] = [lab.add('owner'), lab.add('observer'), lab.add('missed')]
     lab.set(owner, 'k', 'older')

@@ -25,7 +25,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(Math.abs(strangers(contacted) - 1 / contactsPerReplacement)).toBeLessThan(0.01)
   })
 
-  it('are everybody in the long run, each as often', () => {
+  it('include all peers equally often in the long run', () => {
     const contacted = cluster(10).rounds(40_000).flat()
     for (const name of names(10)) {
       expect(Math.abs(contacted.filter((other) => other === name).length / contacted.length - 0.1)).toBeLessThan(0.02)
@@ -48,7 +48,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     for (const name of [silent, failed, gone]) expect(next).not.toContain(name)
   })
 
-  it('are as likely to be one who came as one who was there, when a cluster has grown', () => {
+  it('include new and old peers with equal probability', () => {
     const runs = 400
     let ofThoseBefore = 0
     for (let run = 0; run < runs; run++) {
@@ -63,7 +63,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(Math.abs(ofThoseBefore - 0.1)).toBeLessThan(0.04)
   })
 
-  it('are those who ask while they are new here', () => {
+  it('include new peers that start an exchange', () => {
     const { parts, partners, rounds } = cluster(100)
     const before = rounds(4).flat()
     parts.nowMs = 60_000
@@ -79,7 +79,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(next).not.toContain('p99')
   })
 
-  it('are no more for all the newcomers who ask', () => {
+  it('stay bounded when many peers join', () => {
     const { parts, partners, rounds } = cluster(100)
     rounds(4)
     for (const name of ['x', 'y', 'z', 'u', 'v', 'w']) {
@@ -103,12 +103,12 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     ).toEqual(new Set([3]))
   })
 
-  it('need not be: with 0 each contact is with a random peer', () => {
+  it('are not used with `partners: 0`', () => {
     const contacted = cluster(100, { partners: 0 }).rounds(10_000).flat()
     expect(Math.abs(strangers(contacted) - 0.96)).toBeLessThan(0.01)
   })
 
-  it('are nobody where nobody lives', () => {
+  it('are none without live peers', () => {
     expect(cluster(0).rounds(3)).toEqual([[], [], []])
   })
 })

@@ -50,7 +50,7 @@ describe('Scuttlebutt reconciliation (section 3.2): what the sender of a row lac
     expect(lack({ generation: generationAt(1) })).toBeUndefined()
   })
 
-  it('is everything, even nothing, of an unknown peer or a later generation', () => {
+  it('is the whole map, even an empty one, for an unknown peer or generation', () => {
     const empty = replicaOf(delta())
     expect(missingDelta(empty, undefined)).toMatchObject({ fromVersion: 0, isWholeMap: true })
     expect(missingDelta(empty, row({ generation: 0 }))).toMatchObject({ fromVersion: 0, isWholeMap: true })
@@ -60,7 +60,7 @@ describe('Scuttlebutt reconciliation (section 3.2): what the sender of a row lac
     })
   })
 
-  it('is not told by one who resyncs that peer, but to whom it is unknown', () => {
+  it('is only an introduction during a local resync', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a')] }))
     replica.apply(delta({ gcVersion: 5, entries: [set(6, 'b')], toVersion: 6, senderMaxVersion: 9 }), 10, 0)
     expect(replica.resync).toBeDefined()
@@ -88,7 +88,7 @@ describe('Scuttlebutt reconciliation (section 3.2): which side is behind', () =>
     expect(isBehind(holding(), row(theirs))).toBe(behind)
   })
 
-  it('while resyncing: whoever is further than the new map', () => {
+  it('during a resync, compared with the new copy', () => {
     const replica = holding()
     replica.apply(delta({ gcVersion: 15, entries: [set(12, 'x')], toVersion: 12, senderMaxVersion: 20 }), 10, 0)
     expect(replica.resync).toBeDefined()
@@ -96,7 +96,7 @@ describe('Scuttlebutt reconciliation (section 3.2): which side is behind', () =>
     expect(isBehind(replica, row({ maxVersion: 12, gcVersion: 19 }))).toBe(false)
   })
 
-  it('in life: an older heartbeat, or no goodbye', () => {
+  it('in heartbeat or status', () => {
     const alive = replicaOf(delta({ heartbeat: 5 }))
     expect(isLifecycleNewer(alive, row({ heartbeat: 4 }))).toBe(true)
     expect(isLifecycleNewer(alive, row({ heartbeat: 5 }))).toBe(false)

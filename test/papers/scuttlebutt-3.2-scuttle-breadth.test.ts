@@ -25,24 +25,24 @@ describe('scuttle-breadth (Scuttlebutt, section 3.2): packing the oldest write o
     expect([shown(deltas), isCut]).toEqual([[['a', [2, 3], 3], ['b', [1], 1]], false]) // prettier-ignore
   })
 
-  it('gives each as many as the others, where the room ends', () => {
+  it('gives each peer equally many entries', () => {
     const { deltas } = packed([lack('a', 9), lack('b', 9, { from: 4 })], 2 * headerBytes + 5 * entryBytes)
     expect(shown(deltas)).toEqual([['a', [1, 2, 3], 3], ['b', [5, 6], 6]]) // prettier-ignore
   })
 
-  it('has no byte for what does not fit whole', () => {
+  it('sends no partial entry', () => {
     const room = headerBytes + 2 * entryBytes
     expect(shown(packed([lack('a', 9)], room).deltas)).toEqual([['a', [1, 2], 2]])
     expect(shown(packed([lack('a', 9)], room - 1).deltas)).toEqual([['a', [1], 1]])
     expect(packed([lack('a', 9)], headerBytes + entryBytes - 1).deltas).toEqual([])
   })
 
-  it('tells of an empty map that is not known, and of nothing to whom nothing is lacking', () => {
+  it('introduces an unknown empty map, and sends no needless delta', () => {
     const { deltas } = packed([lack('a', 0, { whole: true }), lack('b', 2, { from: 2 })], 10_000)
     expect(shown(deltas)).toEqual([['a', [], 0]])
   })
 
-  it('shows congestion where writes were cut, not where a whole map was, or what was written long ago', () => {
+  it('reports congestion only if recent writes were cut', () => {
     const room = headerBytes + 2 * entryBytes
     const old = replicaOf(delta({ name: 'a', entries: Array.from({ length: 9 }, (_, i) => set(i + 1, `k${i}`, 'x')) }))
     old.startCheckpoints(5, 0)

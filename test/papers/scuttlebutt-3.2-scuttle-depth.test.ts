@@ -57,7 +57,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack([whole, other], header('whole') + entryBytes))).toEqual([['whole', 1]])
   })
 
-  it('draws the order in one of sixteen that cannot carry everything: what comes first may have no room there', () => {
+  it('uses a random order in one of sixteen full messages', () => {
     const lacks = [lack('deepest', 9), lack('unknown', 5, { whole: true }), lack('a', 1)]
     const room = header('deepest') + entryBytes
     const random = seededRandom(1)
@@ -68,7 +68,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(share('a')).toBeCloseTo(1 / 48, 2)
   })
 
-  it('draws nothing when all fits', () => {
+  it('uses no random numbers if everything fits', () => {
     const lacks = [lack('a', 2), lack('b', 1, { whole: true })]
     const none = (): number => {
       throw new Error('nothing is to be drawn')
@@ -92,7 +92,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack([large, lack('a', 1)], 1000))).toEqual([['a', 1]])
   })
 
-  it('tells of an empty map and of a gc version', () => {
+  it('sends an empty map, and a new gc version', () => {
     const collected = replicaOf(
       delta({ name: 'g', entries: [deleted(3, 'a')] }),
       delta({ fromVersion: 3, gcVersion: 3 }),
@@ -107,12 +107,12 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     })
   })
 
-  it('sends nothing into no room', () => {
+  it('sends nothing without a budget', () => {
     expect(pack([lack('a', 3), lack('b', 0, { whole: true })], 20)).toEqual([])
     expect(pack([lack('a', 3)], -500)).toEqual([])
   })
 
-  it('counts the remaining time, and sends what has run out as the tombstone it is about to become', () => {
+  it('sends the remaining time, or a tombstone if it is over', () => {
     const peer = replicaOf(delta({ entries: [set(1, 'a', 1, 100), set(2, 'b', 1, 300)] }))
     const [only] = pack([{ peer, fromVersion: 0, isWholeMap: true }], 1000, byDepth, 100)
     expect(only!.entries).toMatchObject([
@@ -138,7 +138,7 @@ describe('scuttle-depth: packing whole maps', () => {
     expect(deltas.find(({ name }) => name === 'calm')?.entries).toHaveLength(1)
   })
 
-  it('gives them what all who wait leave, not only the first of these', () => {
+  it('gives them the space that all recent writes leave', () => {
     const waiting = [lack('a', 10, { from: 1 }), lack('b', 10, { from: 1 })]
     const deltas = pack([lack('new', 100, { whole: true }), ...waiting], budget)
     expect(shown(deltas.slice(1))).toEqual([['a', 9], ['b', 9]]) // prettier-ignore
@@ -160,13 +160,13 @@ describe('scuttle-depth: packing for a node that does not know all peers', () =>
       expect([fromVersion, toVersion, senderMaxVersion]).toEqual([0, 0, 10])
   })
 
-  it('keeps no room for that where the order is drawn: the other side may take in none of them', () => {
+  it('reserves nothing for introductions in random order', () => {
     const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
     const deltas = pack(all, 10 * header('a'), () => 0)
     expect(Math.max(...deltas.map(({ entries }) => entries.length))).toBe(10)
   })
 
-  it('introduces nobody at the cost of news', () => {
+  it('prefers recent writes to introductions', () => {
     const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
     const room = 10 * header('a') + 20 * entryBytes
     const deltas = pack([...all, lack('busy', 100, { from: 10 })], room)

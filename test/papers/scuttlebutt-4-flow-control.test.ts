@@ -34,7 +34,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     expect(limit.perSecond).toBe(502)
   })
 
-  it('grows back to where it began, and no further, once there was no congestion for long, whatever is wanted', () => {
+  it('returns to the initial limit after a long time without congestion', () => {
     const limit = new WriteLimit(1)
     limit.congested()
     for (let round = 0; round <= 64; round++) limit.round(0)
@@ -70,7 +70,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     expect(limit.perSecond).toBe(before + 10)
   })
 
-  it('has nothing to tell while it is what partners assume', () => {
+  it('is not advertised while it has the default', () => {
     const limit = new WriteLimit(1)
     expect(limit.advertised(0)).toBeUndefined()
     expect(limit.advertised(499)).toBeUndefined()
@@ -80,7 +80,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     expect(limit.advertised(0)).toEqual({ limit: 500_000, wanted: 0 })
   })
 
-  it('levels with a partner: the sum stays, to the last write', () => {
+  it('keeps the exact sum when two nodes balance', () => {
     const rate = fc.integer({ min: 1000, max: 500_000_000 })
     fc.assert(
       fc.property(
@@ -100,7 +100,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     )
   })
 
-  it('keeps its least when it levels with somebody who wants everything', () => {
+  it('keeps its minimum against a greedy peer', () => {
     const limit = limitOf(15_000, 10)
     const gained = limit.balance(0, { limit: 1_000_000, wanted: 1e9 })
     expect([limit.perSecond, gained]).toEqual([10, 5000])
@@ -127,7 +127,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     expect(limit.perSecond).toBe(expected)
   })
 
-  it('goes to a busy node among idle ones in some rounds, nearly all there is', () => {
+  it('moves to the only busy node within a few rounds', () => {
     const limits = Array.from({ length: 100 }, () => limitOf(40_000))
     const wanted = (i: number): number => (i === 0 ? 3500 : 0)
     for (let round = 0; round < 400; round++) {

@@ -21,15 +21,15 @@ const filled = (seed = 3): SimulatedCluster => {
 const limits = (cluster: SimulatedCluster): number[] =>
   cluster.names.map((name) => cluster.node(name).writes.pressure.limitPerSecond)
 
-describe('what was written long ago is no congestion', () => {
-  it('when somebody joins, whose copies begin with a piece of each map', () => {
+describe('old writes cause no congestion', () => {
+  it('when a node joins', () => {
     const cluster = filled()
     cluster.start('newcomer')
     expect(cluster.runUntil(() => differences(cluster).length === 0, 60_000)).toBeDefined()
     expect(limits(cluster)).toEqual([1000, 1000, 1000, 1000, 1000])
   })
 
-  it('when somebody comes back who was out of reach', () => {
+  it('when a partitioned node returns', () => {
     const cluster = filled()
     cluster.network.partition(['a', 'b', 'c'], ['d'])
     for (const key of keys) {
@@ -42,7 +42,7 @@ describe('what was written long ago is no congestion', () => {
     expect(limits(cluster)).toEqual([1000, 1000, 1000, 1000])
   })
 
-  it('when somebody has no room for more: nobody else has to write more slowly for good', () => {
+  it('when a node is full', () => {
     const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
     const nodes = cluster.startMany(names)
     cluster.start('full', { options: { maxKeysPerPeer: 10 } })
@@ -61,7 +61,7 @@ describe('what was written long ago is no congestion', () => {
   })
 })
 
-describe('news of a peer for whose map there is no room', () => {
+describe('a rumor about a peer whose state does not fit', () => {
   it('is not asked about again and again', () => {
     const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
     const [a] = cluster.startMany(names)

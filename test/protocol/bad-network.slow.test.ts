@@ -17,7 +17,7 @@ describe('thirty nodes that start on a network that loses every other message', 
 
 // Whoever has heard little of a peer of late may call it failed while others still tell of its last heartbeats.
 describe('sixty nodes on a network that loses one message in twenty', () => {
-  it.each([1, 2])('call each of those who die failed, and none of them recovered (seed %i)', (seed) => {
+  it.each([1, 2])('detect every crash, without false recoveries (seed %i)', (seed) => {
     const log = new MembershipLog()
     const link = { latencyMs: 2, jitterMs: 2, loss: 0.05 }
     const cluster = new SimulatedCluster({ seed, link, watch: log.watch })

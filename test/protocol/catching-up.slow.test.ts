@@ -43,7 +43,7 @@ describe('a newcomer', () => {
     expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
   })
 
-  it('does not tell others as news what it catches up with', () => {
+  it('does not push old state as rumors', () => {
     const cluster = started({ latencyMs: 50 })
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -87,7 +87,7 @@ test('a newcomer among many knows all at once, though one message does not intro
   expect(cluster.runUntil(() => newcomer.peers.size === many.length, 60_000)).toBeLessThanOrEqual(200)
 })
 
-test('nodes that were made known to each other by one who knew nothing of their maps soon have them', () => {
+test('nodes that were introduced without values soon have them', () => {
   const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
   for (const name of names) cluster.start(name, { seeds: ['hub'] })
@@ -99,7 +99,7 @@ test('nodes that were made known to each other by one who knew nothing of their 
   expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(3000)
 })
 
-test('two who have much to tell each other tell it once', () => {
+test('two nodes that both catch up send each write once', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
@@ -115,7 +115,7 @@ test('two who have much to tell each other tell it once', () => {
   expect(sent.bytes).toBeLessThan(1.2 * neededBytes)
 })
 
-test('who was out of reach for minutes soon has what was written meanwhile', () => {
+test('a node catches up soon after minutes of partition', () => {
   const cluster = started()
   write(cluster, names, 'x')
   cluster.network.partition(names.slice(1), ['a'])
@@ -125,7 +125,7 @@ test('who was out of reach for minutes soon has what was written meanwhile', () 
   expect(cluster.runUntil(isEqual(cluster), 120_000)).toBeLessThanOrEqual(5000)
 })
 
-test('what is written faster than rounds carry it is not fetched faster: else nobody would slow down', () => {
+test('catch-up does not bypass flow control', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },

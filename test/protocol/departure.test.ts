@@ -18,7 +18,7 @@ describe('leaving', () => {
       time.expectObservable(play(time, nodeA({ newsFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
-  test('does so too where other news are not pushed', () =>
+  test('does so even if rumors are off', () =>
     inVirtualTime((time) => {
       const commands = time.hot('---l---', { l: leave })
       const received = time.hot('n------', { n: known })
@@ -49,7 +49,7 @@ describe('leaving', () => {
       time.expectObservable(play(time, nodeA({ newsFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
-  test('is the last word: what is written after it is not published', () =>
+  test('ignores later writes', () =>
     inVirtualTime((time) => {
       const commands = time.hot('-l-w----', { l: leave, w: set('load', 1) })
       const received = time.hot('-----d--', { d: heard(digestFrom('b', { complete: false, rows: [ask('a')] })) })
@@ -69,7 +69,7 @@ describe('a peer that says goodbye', () => {
       time.expectObservable(events$).toBe(expected, { j: 'joined b', l: 'left b' })
     }))
 
-  test('stays gone in that generation, whatever rows are still about', () =>
+  test('stays left in that generation despite old rows', () =>
     inVirtualTime((time) => {
       const old = heard(digestFrom('c', { complete: false, rows: [row('b', 7)] }))
       const late = heard(newsFrom('c', delta('b', 8)))

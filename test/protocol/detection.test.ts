@@ -72,7 +72,7 @@ describe('a failed peer', () => {
     }))
 })
 
-describe('an own pause', () => {
+describe('a pause of this node', () => {
   const paused = { ...pace, evaluationIntervalMs: 1000 }
   const until = '       21s !'
 
@@ -86,7 +86,7 @@ describe('an own pause', () => {
   const playIn = (process: NodeTime, received: Sources['received']) =>
     play({ scheduler: process }, nodeA(paused), { heartbeats: heartbeatTicks(1000, process), received: received! })
 
-  test('counts against nobody: no conviction, a diagnostic instead', () =>
+  test('causes a diagnostic and no failure', () =>
     inVirtualTime((time) => {
       const received = time.hot('n 999ms 2 999ms 3               ', beats)
       const expected = '         j 999ms - 999ms - 9999ms -      '

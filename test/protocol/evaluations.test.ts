@@ -30,7 +30,7 @@ describe('an evaluation', () => {
       time.expectObservable(asked(time, { received, rounds }), '1s !').toBe(expected)
     }))
 
-  test('wakes nobody while all is well', () =>
+  test('is not scheduled in a healthy cluster', () =>
     inVirtualTime((time) => {
       const node = nodeA(options)
       const woken = jest.fn()

@@ -110,7 +110,7 @@ describe('an exchange', () => {
       time.expectObservable(replies$).toBe(replies, { r: { to: 'b:40000', message: answer } })
     }))
 
-  test('a delta heard twice, late or with a gap tells nothing new', () =>
+  test('a repeated, late or non-contiguous delta emits nothing', () =>
     inVirtualTime((time) => {
       const first = heard(newsFrom('b', delta('b', 1, [role])))
       const gap = heard(newsFrom('b', delta('b', 2, [entry('load', 5, 1)], { fromVersion: 4 })))

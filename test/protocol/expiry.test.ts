@@ -9,7 +9,7 @@ const lease = (version: number, value: string, remainingMs?: number) =>
 const about = { peer: 'b', key: 'lease' }
 
 describe('expiry', () => {
-  test("a peer's value goes at its very millisecond, woken by nothing but its own time", () =>
+  test("a peer's value expires on the exact millisecond, without other inputs", () =>
     inVirtualTime((time) => {
       const received = time.hot('-s---------', { s: lease(1, 'me', 5) })
       const updates = '          -S----E----'
@@ -72,7 +72,7 @@ describe('expiry', () => {
       })
     }))
 
-  test('further away than a timer reaches', () =>
+  test('beyond the maximum delay of a timer', () =>
     inVirtualTime((time) => {
       const reachMs = 2 ** 31 - 1
       const received = time.hot('s', { s: lease(1, 'me', reachMs + 1000) })

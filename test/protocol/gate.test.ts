@@ -37,7 +37,7 @@ describe('another cluster', () => {
       })
     }))
 
-  test('teaches nothing', () =>
+  test('changes no state', () =>
     inVirtualTime((time) => {
       const foreign = heard({ ...newsFrom('x', delta('x', 1)), ...stranger })
       const received = time.hot('-n---', { n: foreign })
@@ -67,7 +67,7 @@ describe('a refusal', () => {
     }))
 })
 
-describe('what is no message', () => {
+describe('invalid data', () => {
   test('is a diagnostic and goes no further', () =>
     inVirtualTime((time) => {
       const received = time.hot('-j---', { j: junk({ kind: 'not-json', detail: '4 characters that are not JSON' }) })

@@ -7,7 +7,7 @@ import { inVirtualTime } from '../support/virtual-time.js'
 
 const role = newsFrom('b', delta('b', 1, [entry('role', 1, 'api')]))
 
-describe('a subscriber that acts while it is told', () => {
+describe('a subscriber that writes during an emission', () => {
   const noTime = new VirtualTimeScheduler() // never set in motion
 
   /** Two subscribers, of which the first acts on each effect; what they are told, in order. */
@@ -34,7 +34,7 @@ describe('a subscriber that acts while it is told', () => {
     return { told, commands, received }
   }
 
-  test('both see the whole step before what the act leads to', () => {
+  test('all subscribers see the whole step first', () => {
     const { told, received } = toldToTwo((effect, commands) => {
       if (effect.kind === 'membership') commands.next(leave) // which sends a goodbye
     })
@@ -43,7 +43,7 @@ describe('a subscriber that acts while it is told', () => {
     expect(told.second).toEqual(told.first)
   })
 
-  test('nothing has changed before everybody was told of the step under way', () => {
+  test('the state changes only after the current step was emitted', () => {
     const { told, received } = toldToTwo((effect, commands) => {
       if (effect.kind === 'membership') commands.next(set('load', 1))
     })
@@ -83,7 +83,7 @@ describe('the protocol as a stream', () => {
       time.expectObservable(updates$).toBe(updates, { u: expect.objectContaining({ key: 'x' }) as unknown })
     }))
 
-  test('is shared: however many listen, each source is subscribed to once, and let go by the last', () =>
+  test('shares one subscription to each source', () =>
     inVirtualTime((time) => {
       const received = time.hot('-n----', { n: heard(role) })
       const subs = '             ^---! '

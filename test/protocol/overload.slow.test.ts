@@ -24,7 +24,7 @@ const inAWhile = (cluster: SimulatedCluster) => {
 }
 
 describe('nodes that share a core', () => {
-  it('are at rest again after it was too slow for them for a while, and have called nobody failed', () => {
+  it('recover from a temporary overload without false failures', () => {
     const { cluster, log } = started(2)
     cluster.advanceBy(20_000)
     const before = inAWhile(cluster)
@@ -40,7 +40,7 @@ describe('nodes that share a core', () => {
     expect(log.of('failed')).toEqual([])
   })
 
-  it('get along with one that is always too slow: they do less of everything, and call nobody failed who runs', () => {
+  it('slow down under permanent overload without false failures', () => {
     const { cluster, log, allKnowAllMs } = started(5)
     expect(allKnowAllMs).toBeLessThan(35_000) // 58 s when news is gathered for no longer than usual
     cluster.advanceBy(60_000)

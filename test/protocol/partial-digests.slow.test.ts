@@ -19,7 +19,7 @@ const settled = (loss: number) => {
 }
 
 describe.each([0, 0.25])('digests that hold a tenth of the peers, where %d of the messages are lost', (loss) => {
-  it('are read by everybody, however rarely each is heard of, and nobody is called failed', () => {
+  it('are readable, and cause no false failure', () => {
     const { cluster, held, failed } = settled(loss)
     cluster.advanceBy(20_000)
     held.length = 0

@@ -25,7 +25,7 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
   return { cluster, still, dead: `${dead}:7000` }
 }
 
-describe('a node that stood still for so long that others have forgotten who died meanwhile', () => {
+describe('a node that was paused until others forgot a dead peer', () => {
   it.each([6, 12])('does not offer them the map of the dead again and again, among %d', (count) => {
     const { cluster, still, dead } = afterLong(count)
     expect(cluster.gossip(still).peers.get(dead)?.status).toBe('failed')
@@ -42,7 +42,7 @@ describe('a node that stood still for so long that others have forgotten who die
     expect(cluster.runUntil(() => differences(cluster).length === 0, 3000)).toBeDefined()
   })
 
-  it.each([6, 12])('leaves them open to all whom others know once nobody speaks of the dead, among %d', (count) => {
+  it.each([6, 12])('lets them discover peers again once the dead peer is no longer gossiped, among %d', (count) => {
     const { cluster, still, dead } = afterLong(count)
     cluster.advanceBy(failedGraceMs)
     expect(cluster.gossip(still).peers.has(dead)).toBe(false)
@@ -56,14 +56,14 @@ describe('a node that stood still for so long that others have forgotten who die
   })
 })
 
-describe('what waited while a node stood still', () => {
+describe('a message that waited during a pause', () => {
   const rhythms = (cluster: SimulatedCluster): number[] =>
     [...cluster.node('n0').peers.all()].map((replica) => replica.expectedIntervals(replica.lastArrivalMs).meanMs)
 
   it.each([
     ['once, for long', 300_000, 1],
     ['again and again', 3000, 100],
-  ])('says nothing of how often peers are heard of: %s', (_, pauseMs, times) => {
+  ])('does not affect heartbeat intervals: %s', (_, pauseMs, times) => {
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 } })
     cluster.startMany(['n0', 'n1', 'n2'])
     cluster.advanceBy(60_000)
@@ -78,7 +78,7 @@ describe('what waited while a node stood still', () => {
     for (const [i, meanMs] of rhythms(cluster).entries()) expect(meanMs).toBeGreaterThan(0.8 * (before[i] as number))
   })
 
-  it('convicts nobody, however soon silence is suspicious', () => {
+  it('causes no failure, even with a low threshold', () => {
     const options = {
       phiDistribution: 'exponential',
       phiWindow: 10,

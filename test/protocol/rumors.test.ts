@@ -10,7 +10,7 @@ const role = entry('role', 2, 'api')
 const writes = { v: set('load', 0.5), w: set('role', 'api') }
 const toB = (...deltas: Delta[]) => ({ to: 'b:9000', message: newsFrom('a', ...deltas) })
 
-describe('news', () => {
+describe('rumors', () => {
   test('a write is pushed after a pause, a few times', () =>
     inVirtualTime((time) => {
       const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 3 }
@@ -42,7 +42,7 @@ describe('news', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [entry('load', 3, 1)])) })
     }))
 
-  test('an equal value is no news', () =>
+  test('an equal value is not pushed', () =>
     inVirtualTime((time) => {
       const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
       const received = time.hot('n------------', { n: known })
@@ -62,7 +62,7 @@ describe('news', () => {
       time.expectObservable(sends$).toBe(sends, { p: { ...toB(ofC), to: 'c:9000' }, q: toB(ofC) })
     }))
 
-  test('anti-entropy is no news', () =>
+  test('deltas from anti-entropy are not pushed', () =>
     inVirtualTime((time) => {
       const received = time.hot('nc-------', { n: known, c: heard(deltasFrom('b', delta('c', 1, [load]))) })
       const sends = '            ---------'
@@ -70,7 +70,7 @@ describe('news', () => {
       time.expectObservable(sends$).toBe(sends)
     }))
 
-  test('a gap is filled at once: who sent the news is asked for what is missing, and nobody else meanwhile', () =>
+  test('a gap causes one immediate request to the sender', () =>
     inVirtualTime((time) => {
       const beyond = (name: string, version: number) =>
         heard(newsFrom(name, delta('c', 2, [entry('load', version, 1)], { fromVersion: version - 1 })))

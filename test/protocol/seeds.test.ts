@@ -27,7 +27,7 @@ const playRefused = (time: VirtualTime, sources: Sources, untilMs = Infinity) =>
 }
 
 describe('a seed that does not answer', () => {
-  test('is asked after twice the time each time, up to the cap', () =>
+  test('is retried with exponential backoff', () =>
     inVirtualTime((time) => {
       const contacts = 'c 249ms c 499ms c 999ms c 1999ms c 3999ms c 3999ms c'
       const unsub = '   12s !'
@@ -54,7 +54,7 @@ describe('a seed that does not answer', () => {
       time.expectObservable(contacts$, '1200ms !').toBe(contacts, contact)
     }))
 
-  test('without a word counts as unreachable once its reply is overdue', () =>
+  test('counts as unreachable once its reply is overdue', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler).pipe(take(24))
       const node = nodeA({ ...pace, seeds: ['s:9000'], evaluationIntervalMs: 500, exchangeTimeoutMs: 1500 })
@@ -71,7 +71,7 @@ describe('a seed of another cluster', () => {
   const ofAnother = { cluster: 'other', expected: 'other', received: 'test' }
   const node = () => nodeA({ ...pace, seeds: ['service:9000'], probeTimeoutMs: 250, exchangeTimeoutMs: 1500 })
 
-  test('refuses, and is not said not to answer as well', () =>
+  test('is reported as refusing, not as unreachable', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler).pipe(take(4))
       const refusal = (exchange: number) => heard(refusalFrom('x', { ...ofAnother, exchange }))
@@ -88,7 +88,7 @@ describe('a seed of another cluster', () => {
       time.expectObservable(diagnostics$, '20s !').toBe(reported, { d: refused })
     }))
 
-  test('that refuses what nobody asked changes nothing', () =>
+  test('cannot change anything with an unsolicited refusal', () =>
     inVirtualTime((time) => {
       const stray = heard(refusalFrom('x', { ...ofAnother, exchange: 77 }))
       const { sends$ } = play(time, node(), { rounds: eachSecond(time, 2), received: time.hot('-d', { d: stray }) })
@@ -120,7 +120,7 @@ describe('a node that knows nobody', () => {
 })
 
 describe('seeds', () => {
-  test('behind which this node finds itself are asked again, as they may stand for several, and that is said', () =>
+  test('that lead to this node are reported and retried', () =>
     inVirtualTime((time) => {
       const echo = (exchange: number) => heard(digestFrom('a', { to: 'service:9000', exchange, rows: [row('a', 1)] }))
       const rounds = eachSecond(time, 4)

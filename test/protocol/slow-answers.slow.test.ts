@@ -32,7 +32,7 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
     expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
   })
 
-  it('sees no storm of questions where they take longer than exchangeTimeoutMs, too', () => {
+  it('sees no flood of probes even beyond exchangeTimeoutMs', () => {
     expect(messagesWithin(atRest({ latencyMs: 1500 }), minuteMs) / near).toBeLessThan(2.5)
   })
 

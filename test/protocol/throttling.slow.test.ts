@@ -39,7 +39,7 @@ test('over the limit the latest write of each key waits, is read at once, and go
   expect(pressures.at(-1)?.waitingKeys).toBe(0)
 })
 
-test('who leaves publishes what waits', () => {
+test('leave publishes waiting writes', () => {
   const busy: SimulatedCluster = cluster()
   const [a, b] = busy.startMany(['a', 'b'])
   busy.advanceBy(5000)
@@ -69,7 +69,7 @@ test('a value whose time runs out while it waits leaves a tombstone of the one b
   expect(b.value('a:7000', 'lease')).toBeUndefined()
 })
 
-test('a load that messages cannot carry costs nobody anything an hour later', () => {
+test('limits have recovered an hour after an overload', () => {
   const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, newsFanout: 0 })
   const nodes = loaded.startMany(['a', 'b', 'c', 'd'])
   loaded.advanceBy(10_000)
@@ -84,7 +84,7 @@ test('a load that messages cannot carry costs nobody anything an hour later', ()
   expect(limits()).toEqual([1000, 1000, 1000, 1000])
 })
 
-test('congestion halves the limits of all who see it, and calm lets the writers have theirs again', () => {
+test('congestion halves the limits, and they recover afterwards', () => {
   const congested: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, newsFanout: 0 })
   const names = Array.from({ length: 8 }, (_, i) => `n${i}`)
   const nodes = congested.startMany(names)

@@ -37,6 +37,6 @@ const falseFailuresInStar = (): number => {
 }
 
 // News carries heartbeats. When there is none for a while everybody seems silent at once, and only one can tell of all.
-test('nodes that reach each other through one of them alone call nobody failed when writing pauses', () => {
+test('nodes that are connected through a single node see no failure when writes pause', () => {
   expect(falseFailuresInStar()).toBe(0)
 })

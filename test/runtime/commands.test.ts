@@ -24,7 +24,7 @@ describe('commandInputs', () => {
       expectSubscriptions(written.subscriptions).toBe(subs)
     }))
 
-  test('leave is the last word: what is written after it goes nowhere', () =>
+  test('completes after leave', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const written = hot('-s-l-s-d', commands)
       const subs = '       ^--!    '

@@ -25,28 +25,28 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('never for Infinity, which also takes back what was to come', () =>
+  test('Infinity cancels the timer', () =>
     inVirtualTime((time) => {
       const times = time.hot('a--n------', { a: 6, n: Infinity })
       const expected = '      ----------'
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('the same time told again does not start the wait anew', () =>
+  test('a repeated deadline does not restart the timer', () =>
     inVirtualTime((time) => {
       const times = time.hot('a-a-a-----', { a: 6 })
       const expected = '      ------w---'
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('what is overdue wakes at once', () =>
+  test('a past deadline fires at once', () =>
     inVirtualTime((time) => {
       const times = time.hot('----a---', { a: 2 })
       const expected = '      ----w---'
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('so does what was due always', () =>
+  test('-Infinity fires at once', () =>
     inVirtualTime((time) => {
       const times = time.hot('-----a---', { a: -Infinity })
       const expected = '      -----w---'
@@ -61,7 +61,7 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('what is put off comes then, what is brought forward comes sooner', () =>
+  test('a deadline can move in both directions', () =>
     inVirtualTime((time) => {
       //                       put off  brought forward
       const times = time.hot('a-b------c-d-----', { a: 3, b: 5, c: 20, d: 13 })
@@ -69,7 +69,7 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('never too early: a part of a millisecond is waited for as a whole one', () =>
+  test('rounds fractions of a millisecond up', () =>
     inVirtualTime((time) => {
       const times = time.hot('a-------', { a: 4.2 })
       const expected = '      -----w--'
@@ -99,7 +99,7 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('completes after the last one also where it is named, with the end, by whoever is told of the one before', () =>
+  test('waits for a last deadline that the subscriber sets', () =>
     inVirtualTime((time) => {
       const times = new Subject<number>()
       const wakes = wakesOf(time, times).pipe(
@@ -114,7 +114,7 @@ describe.each([
       time.expectObservable(wakes).toBe(expected, { w })
     }))
 
-  test('an error of the source goes through, and takes back the timer', () =>
+  test('an error of the source cancels the timer', () =>
     inVirtualTime((time) => {
       const times = time.hot('a--#----', { a: 5 })
       const expected = '      ---#----'
@@ -129,7 +129,7 @@ describe.each([
       time.expectObservable(wakesOf(time, times, () => time.scheduler.now() / 2)).toBe(expected, { w })
     }))
 
-  test('unsubscribing takes back the timer', () =>
+  test('unsubscribing cancels the timer', () =>
     inVirtualTime((time) => {
       const times = time.hot('a-------', { a: 5 })
       const subs = '          ^--!    '

@@ -48,7 +48,7 @@ const toldToTwo = (operator = inOrder<number>()) => {
   return { written, told, tell }
 }
 
-describe('inOrder, written to while it tells', () => {
+describe('inOrder with re-entrant writes', () => {
   test('two subscribers, the first of which writes: both see 1 before 2', () => {
     const { written, told, tell } = toldToTwo()
     tell('first', (value) => value === 1 && written.next(2))
@@ -65,7 +65,7 @@ describe('inOrder, written to while it tells', () => {
     expect(told).toEqual(['first 1', 'first 2', 'second 2', 'second 1'])
   })
 
-  test('several writes wait in their order, also those written while these are told', () => {
+  test('nested writes keep their order', () => {
     const { written, told, tell } = toldToTwo()
     tell('first', (value) => {
       if (value === 1) for (const next of [2, 3]) written.next(next)
@@ -100,7 +100,7 @@ describe('inOrder, written to while it tells', () => {
     expect(told.slice(1)).toEqual(['second 1', 'first 2', 'second 2', 'first Error: broken', 'second Error: broken'])
   })
 
-  test('whoever has had enough is told no more', () => {
+  test('delivers nothing after unsubscription', () => {
     const written = new Subject<number>()
     const told: number[] = []
     written.pipe(inOrder(), take(2)).subscribe((value) => {
@@ -113,7 +113,7 @@ describe('inOrder, written to while it tells', () => {
     expect(written.observed).toBe(false)
   })
 
-  test('stops a source that brings its values while it is subscribed to', () => {
+  test('stops a synchronous source', () => {
     let brought = 0
     const source$ = new Observable<number>((subscriber) => {
       while (!subscriber.closed && brought < 10) subscriber.next(brought++)
@@ -123,7 +123,7 @@ describe('inOrder, written to while it tells', () => {
     expect([told, brought]).toEqual([[0, 1], 2])
   })
 
-  test('any value may be told, undefined too', () => {
+  test('delivers undefined', () => {
     const written = new Subject<number | undefined>()
     const told: unknown[] = []
     written.pipe(inOrder()).subscribe((value) => told.push(value))

@@ -50,7 +50,7 @@ describe('timers', () => {
     expect(log).toEqual([150, 300, 450, 500])
   })
 
-  it('take the latest appointment, as those of rxjs do', () => {
+  it('are replaced by rescheduling, as in RxJS', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const action = time.schedule((state?: string) => void log.push(`${scheduler.now()} ${state}`), 10, 'first')
@@ -125,7 +125,7 @@ describe('a pause', () => {
   })
 })
 
-describe('on a core that has much to do', () => {
+describe('on a busy core', () => {
   const makeOnCore = () => {
     const scheduler = new VirtualScheduler()
     const core = new SimulatedCore(scheduler, 30)
@@ -146,7 +146,7 @@ describe('on a core that has much to do', () => {
     expect(log).toEqual([150, 250])
   })
 
-  it('what waits for its turn may still be cancelled, or appointed anew', () => {
+  it('queued work can be cancelled or rescheduled', () => {
     const { scheduler, core, time } = makeOnCore()
     const log: string[] = []
     const cancelled = time.schedule(() => void log.push('cancelled'), 10)
@@ -159,7 +159,7 @@ describe('on a core that has much to do', () => {
     expect(log).toEqual(['220 second'])
   })
 
-  it('a process that stands still takes nothing of it', () => {
+  it('a paused process uses no CPU time', () => {
     const { scheduler, core, time } = makeOnCore()
     const log: string[] = []
     time.pause()

@@ -112,18 +112,15 @@ describe('starting', () => {
 })
 
 describe('what happens to a node', () => {
-  it.each(['stop', 'leave'] as const)(
-    'by its own %s it has ended: it runs no more, and can be started again',
-    (end) => {
-      const { cluster, nodes } = settled()
-      void nodes[0][end]()
-      expect(cluster.names).toEqual(['b', 'c', 'd'])
-      const again = cluster.start('a')
-      expect(cluster.runUntil(() => again.peers.size === 3, 60_000)).toBeDefined()
-      void nodes[0].stop() // a former run says nothing of the next
-      expect(cluster.names).toEqual(['b', 'c', 'd', 'a'])
-    },
-  )
+  it.each(['stop', 'leave'] as const)('after its own %s it can be started again', (end) => {
+    const { cluster, nodes } = settled()
+    void nodes[0][end]()
+    expect(cluster.names).toEqual(['b', 'c', 'd'])
+    const again = cluster.start('a')
+    expect(cluster.runUntil(() => again.peers.size === 3, 60_000)).toBeDefined()
+    void nodes[0].stop() // a former run says nothing of the next
+    expect(cluster.names).toEqual(['b', 'c', 'd', 'a'])
+  })
 
   it('one that is stopped before it runs does not start', () => {
     const cluster = new SimulatedCluster()
@@ -177,7 +174,7 @@ describe('what happens to a node', () => {
     expect(cluster.names).toEqual(['a', 'b', 'c'])
   })
 
-  it('pause and resume: the others call it failed and see it recover; it accuses nobody', () => {
+  it('pause and resume: it fails and recovers, and declares no peer failed', () => {
     const { cluster, nodes } = settled()
     const [ofA, ofC] = [eventsOf(nodes[0]), eventsOf(nodes[2])]
     cluster.pause('c')
@@ -320,7 +317,7 @@ describe('the same seed', () => {
   })
 })
 
-test('a process that has ended is let go of, however many come and go under new names', async () => {
+test('stopped processes are released', async () => {
   const { cluster } = settled()
   const gone = Array.from({ length: 10 }, (_, i) => {
     const name = `passer-by-${i}`

@@ -32,7 +32,7 @@ describe('a core', () => {
     expect(log.at(-1)).toBe('100 d')
   })
 
-  it('may become slower: what has come by then takes what it took', () => {
+  it('applies a new cost only to later work', () => {
     const { scheduler, core, work, log } = make(10)
     work('a')
     work('b')

@@ -142,7 +142,7 @@ describe('a link', () => {
 })
 
 describe('a cut', () => {
-  it('stops one direction; who sends is told after a while that nobody is reached', () => {
+  it('blocks one direction, and the sender gets a timeout', () => {
     const { scheduler, network, told, problems, send } = make()
     network.cut('a', 'b')
     send('a', 'b')
@@ -221,7 +221,7 @@ describe('a partition', () => {
     for (const host of hosts) expect(network.connects(host, host)).toBe(true)
   })
 
-  it('takes the place of the one before, and ends by healing; cuts are beside it', () => {
+  it('replaces the previous one, and is independent of cuts', () => {
     const { network } = make({}, hosts)
     network.partition(['a'], ['b'])
     network.partition(['a', 'b'])
@@ -233,7 +233,7 @@ describe('a partition', () => {
   })
 })
 
-describe('an end', () => {
+describe('an address', () => {
   it('that nobody listens at refuses', () => {
     const { scheduler, problems, send, ends } = make()
     send('a', 'nobody')
@@ -246,7 +246,7 @@ describe('an end', () => {
     ])
   })
 
-  it('that came back is given what was under way', () => {
+  it('of a restarted process receives messages in transit', () => {
     const { scheduler, told, send, ends, open } = make({ latencyMs: 10 })
     send('a', 'b')
     ends.get('b')!.crash()
@@ -255,7 +255,7 @@ describe('an end', () => {
     expect(told).toEqual(['10 a>b 1'])
   })
 
-  it('of a paused process is given everything when it goes on', () => {
+  it('of a paused process receives everything when it resumes', () => {
     const { scheduler, told, send, open } = make()
     const time = new NodeTime(scheduler)
     open('paused', time)
@@ -268,7 +268,7 @@ describe('an end', () => {
     expect(told).toEqual(['50 a>paused 1', '50 b>paused 2'])
   })
 
-  it('answers the way the message came; an answer to somebody gone is lost without a word', () => {
+  it('gets replies, which are lost silently after it has closed', () => {
     const { scheduler, told, problems, send, ends } = make()
     ends.get('b')!.received$.subscribe(({ reply }) => {
       reply(message(9))

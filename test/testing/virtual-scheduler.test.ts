@@ -56,7 +56,7 @@ test('what is scheduled with delay 0 runs in the same advance, after what waits 
   expect(log).toEqual(['a', 'b', 'c'])
 })
 
-test('work appoints itself anew, with its next state', () => {
+test('work can reschedule itself with a new state', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const subscription = scheduler.schedule(
@@ -72,7 +72,7 @@ test('work appoints itself anew, with its next state', () => {
   expect(subscription.closed).toBe(true)
 })
 
-test('of several appointments of the same work the latest counts, as with rxjs, and is gone once unsubscribed', () => {
+test('rescheduling replaces the timer, and unsubscribing cancels it', () => {
   const runs = (scheduler: SchedulerLike, advance: () => void): number[] => {
     const log: number[] = []
     const appoint = (first: number, second: number): SchedulerAction<number> => {
@@ -133,7 +133,7 @@ test('operators of rxjs run on it', () => {
   ])
 })
 
-test('what is cancelled is let go of before its time, however far away that was', async () => {
+test('cancelled work is released before its time', async () => {
   const scheduler = new VirtualScheduler()
   const ran: string[] = []
   const monthMs = 30 * 24 * 60 * 60_000
@@ -150,7 +150,7 @@ test('what is cancelled is let go of before its time, however far away that was'
   expect(ran).toEqual(Array.from({ length: 10 }, (_, i) => `${1000 * i}`))
 })
 
-test('an error of the work comes out of advancing, and the rest stays appointed', () => {
+test('an error propagates to the caller, and other work stays scheduled', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   scheduler.schedule(() => {

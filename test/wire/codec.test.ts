@@ -184,13 +184,13 @@ describe('a fault', () => {
     [[0, 'b', 0, 0, 1], '', 'nothing but a name to be asked for, got an array of 5'],
     [[0, 'b', 0, 0, 0, 1], '', 'nothing but a name to be asked for, got an array of 6'],
     [[0, 'b', 0, 0, 0, 0, 2], '', 'nothing but a name to be asked for, got an array of 7'],
-  ])('of a row is told with its place: %j', (row, place, what) => {
+  ])('of a row includes its path: %j', (row, place, what) => {
     const rows = [[0, 'ab', 1, 5], row]
     expect(detailOf({ ...digest, rows })).toBe(`rows[1]${place}: expected ${what}`)
     expect(isRead({ ...digest, rows: rows.slice(0, 1) })).toBe(true)
   })
 
-  it('of a row that needs a base where there is none is told with its place', () => {
+  it('of a row without a base includes its path', () => {
     const { g: _, ...withoutBase } = digest
     const detail = 'rows[0][2]: expected an offset of 0, as there is no base, got 4'
     expect(detailOf({ ...withoutBase, rows: [[0, 'b', 4]] })).toBe(detail)
@@ -210,13 +210,13 @@ describe('a fault', () => {
     [{ received: 'a\u2028b' }, 'received: expected a few words without control characters, got "a\\u2028b"'],
     [{ expected: long }, `expected: expected a few words of at most ${long.length - 1} bytes, got `],
     [{ received: long }, `received: expected a few words of at most ${long.length - 1} bytes, got `],
-  ])('of a refusal is told with its place: %j', (part, detail) => {
+  ])('of a refusal includes its path: %j', (part, detail) => {
     expect(isRead(refusal)).toBe(true)
     expect(isRead({ ...refusal, v: 77 })).toBe(true) // a refusal keeps its shape in every version
     expect(detailOf({ ...refusal, ...part })?.slice(0, detail.length)).toBe(detail)
   })
 
-  it('of a refusal is not that it quotes the names of two clusters, however long they may be', () => {
+  it('does not occur if a refusal quotes two long cluster names', () => {
     expect(isRead({ ...refusal, expected: long.slice(1), received: long.slice(1) })).toBe(true)
   })
 })
@@ -242,7 +242,7 @@ describe('encoding', () => {
     expect(written(r)).toContain(rows)
   })
 
-  it('keeps the order of rows, each told from the one before', () => {
+  it('keeps the order of rows, each relative to the previous one', () => {
     const rows = [
       row({ name: '10.0.0.1:9001', generation: 1024 }),
       row({ name: '10.0.0.1:90', generation: 0 }),

@@ -3,7 +3,7 @@ import { joinDigits, splitDigits } from '../../src/wire/codecs/digits.js'
 
 const digits = fc.stringMatching(/^[!#-[\]-~]*$/)
 
-test('digits are parted as they were joined', () => {
+test('splitDigits reverses joinDigits', () => {
   fc.assert(
     fc.property(digits, fc.option(digits, { nil: undefined }), (lower, upper) => {
       expect(splitDigits(joinDigits(lower, upper))).toEqual({ lower, upper })

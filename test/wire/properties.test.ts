@@ -12,20 +12,20 @@ const point = (input: Parsed): Read<{ x: number; y: number }> => {
   return properties.make({ x, y })
 }
 
-test('what is made of properties that all fit is what was read; others are ignored', () => {
+test('reads valid properties, and ignores unknown ones', () => {
   expect(point({ x: 1, y: 2, z: 'none of ours' })).toEqual(E.right({ x: 1, y: 2 }))
 })
 
-test('the first that does not fit is told, by its name', () => {
+test('names the first invalid property', () => {
   const read = point({ x: -1, y: 'north' })
   expect(read).toEqual(E.left({ kind: 'out-of-bounds', path: ['x'], detail: 'expected a place, got -1' }))
 })
 
-test('one that is missing does not fit', () => {
+test('a missing property is invalid', () => {
   expect(point({ x: 1 })).toEqual(E.left({ kind: 'wrong-shape', path: ['y'], detail: 'expected a place, got nothing' }))
 })
 
-test('after one that does not fit no other is read: a reader may rely on what was taken before', () => {
+test('stops reading after an invalid property', () => {
   const properties = new Properties()
   const length = properties.take('length', 'long', place)
   const read = jest.fn((input: unknown): Read<string> => E.right((input as string).padEnd(length)))

@@ -56,7 +56,7 @@ describe('the vectors of version 1', () => {
     expect(codec.decode(text)).toEqual(E.left(error))
   })
 
-  it('has a name of its own for each', () => {
+  it('have unique names', () => {
     const names = [...vectors.accepted, ...vectors.tolerated, ...vectors.refused].map(({ name }) => name)
     expect(new Set(names).size).toBe(names.length)
   })

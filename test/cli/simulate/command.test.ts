@@ -75,7 +75,7 @@ test('a plot', async () => {
   }
 }, 60_000)
 
-test('help, and what makes no sense', async () => {
+test('help and invalid flags', async () => {
   expect(await run('simulate --help')).toMatchObject({ status: 0, out: expect.stringContaining('--loss P') as string })
   expect(await run('--help')).toMatchObject({ status: 0, out: expect.stringContaining('simulate') as string })
   expect(await run('-h')).toEqual(await run('--help'))

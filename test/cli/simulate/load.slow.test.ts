@@ -22,7 +22,7 @@ test('the same setup gives the same run', async () => {
   expect(await run(small)).toEqual(await light)
 })
 
-test('what is too much makes copies stale, or waits at the writers where writes are throttled', async () => {
+test('overload makes replicas stale, or makes throttled writes wait', async () => {
   const heavy = { ...small, nodes: 12, keys: 32, writesPerSecond: 30, maxMessageBytes: 4096 }
   const free = await run(heavy)
   const held = await run(heavy, throttled)

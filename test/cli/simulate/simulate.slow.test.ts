@@ -53,7 +53,7 @@ test('the same setup gives the same measures, another seed others; repeats are r
   expect(both.restBytes).toBe(first.restBytes + second.restBytes)
 })
 
-test('nodes may share a core, of which is measured what they take', async () => {
+test('measures the utilization of a shared core', async () => {
   expect((await simulate(small)).restBusyMs).toBe(0)
   const measures = await simulate({ ...small, inputCostMs: 2 })
   // two timers and two messages a node-second, and a probe now and then
@@ -63,7 +63,7 @@ test('nodes may share a core, of which is measured what they take', async () => 
   expect(measures.falseFailures).toBe(0)
 })
 
-test('the CPU time of the rest stands beside the measures', async () => {
+test('reports idle CPU time separately', async () => {
   const cpuAtRest = new CpuCost()
   expect(cpuAtRest.msPerNodeSecond).toBeUndefined()
   const measures = await simulate(small, { cpuAtRest })
@@ -71,7 +71,7 @@ test('the CPU time of the rest stands beside the measures', async () => {
   expect(await simulate(small)).toEqual(measures)
 })
 
-test('what does not happen in time has no time', async () => {
+test('a timeout gives no sample', async () => {
   const deaf = await simulate({ ...small, link: { loss: 1 }, withinMs: 2000, restMs: 1000 })
   expect(deaf.allKnowAllMs).toEqual([undefined])
   expect(deaf.writeAllMs).toEqual([undefined, undefined, undefined])
@@ -106,7 +106,7 @@ test('it can be interrupted while nodes that know each other are introduced', as
   await expect(settled).rejects.toThrow(Interrupted)
 })
 
-test('quantiles: those that never came are the greatest', () => {
+test('quantiles count timeouts as the largest samples', () => {
   expect(quantile([3, 1, 2, 4], 0)).toBe(1)
   expect(median([3, 1, 2])).toBe(2)
   expect(quantile([3, undefined, 2], 0.5)).toBe(3)
@@ -114,7 +114,7 @@ test('quantiles: those that never came are the greatest', () => {
   expect(median([])).toBeUndefined()
 })
 
-test('a split is seen by the pairs that it parts and is no false failure; when it has healed all see each other again', async () => {
+test('a split is detected, is not counted as a false failure, and heals', async () => {
   const measures = await simulate({ ...small, splitMs: 40_000, victims: 1 })
   const [half, all] = [measures.splitHalfMs[0]!, measures.splitAllMs[0]!]
   expect(half).toBeGreaterThan(2000)
@@ -133,7 +133,7 @@ test.each([0, 0.2, 1])('of a split at least one node is on either side (%d)', as
   expect(measures.falseFailures).toBe(0)
 })
 
-test('without a split there are no times of one; one that is over before anybody sees it has none', async () => {
+test('there are no split times without a split, or if no node detects it', async () => {
   const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = await simulate(small)
   expect([splitHalfMs, splitAllMs, healHalfMs, healAllMs]).toEqual([[], [], [], []])
   const short = await simulate({ ...small, splitMs: 1000 })
@@ -143,7 +143,7 @@ test('without a split there are no times of one; one that is over before anybody
   expect(short.falseFailures).toBe(0)
 })
 
-test('what was simulated is told in a line, a split only where there was one', () => {
+test('describes the setup in one line', () => {
   expect(words({ ...small, splitMs: 40_000 })).toBe(
     '12 nodes, 2 ms latency, 2 ms jitter, 0 % loss, seed 1, split for 40 s',
   )

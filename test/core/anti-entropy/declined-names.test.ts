@@ -13,20 +13,20 @@ const parts = (): Parts => {
 const bytesOf = (some: readonly string[]): number =>
   some.reduce((bytes, name) => bytes + jsonSizes.name(name), jsonSizes.names)
 
-describe('the names of those whose maps are unwanted', () => {
+describe('the names of declined peers', () => {
   it('are left out where there are none', () => {
     const { context, peers } = new Parts()
     expect(declinedNames(context, peers, 1000)).toEqual({ names: undefined, bytes: 0 })
   })
 
-  it('are all told where they fit', () => {
+  it('are all sent if they fit', () => {
     const { context, peers } = parts()
     const { names: told, bytes } = declinedNames(context, peers, 1000)
     expect([...told!].sort()).toEqual(names)
     expect(bytes).toBe(bytesOf(names))
   })
 
-  it('are told in turn where they do not, within the budget', () => {
+  it('take turns if they exceed the budget', () => {
     const { context, peers } = parts()
     const seen = new Set<string>()
     for (let i = 0; i < 30; i++) {

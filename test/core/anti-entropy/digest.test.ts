@@ -29,7 +29,7 @@ describe('a digest', () => {
     expect(makeDigest(context, peers, needed - 1)).toMatchObject({ complete: false })
   })
 
-  it('leaves out who has been gone for half the grace', () => {
+  it('leaves out peers that have been gone for half of the grace time', () => {
     const parts = withPeers(1)
     parts.meet('gone', { status: 'failed', ageMs: 29_999 })
     parts.meet('left', { status: 'left', ageMs: 30_000 })
@@ -40,10 +40,10 @@ describe('a digest', () => {
   })
 })
 
-describe('a digest that does not hold all', () => {
+describe('a partial digest', () => {
   const budget = 600
 
-  it('has the own row, though that be most of what fits', () => {
+  it('includes this node even if that row takes most of the budget', () => {
     const { context, peers } = withPeers(10)
     const ownBytes = bytes(partialDigest(context, peers, 10_000).rows.slice(0, 1))
     expect(partialDigest(context, peers, ownBytes).rows.map(({ name }) => name)).toEqual(['me'])
@@ -66,7 +66,7 @@ describe('a digest that does not hold all', () => {
     }
   })
 
-  it('asks for the names that were met and are unknown, before all else, once', () => {
+  it('requests unknown peers first, and once', () => {
     const { context, peers } = withPeers(100)
     peers.request('stranger')
     expect(makeDigest(context, peers, budget).rows[1]).toEqual(requestRow('stranger'))

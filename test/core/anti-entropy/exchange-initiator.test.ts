@@ -35,14 +35,14 @@ const asking = ({ isProbe = true } = {}) => {
   return { parts, context, b, answer }
 }
 
-describe('an answer to a question for a sign of life', () => {
-  it('ends the silence of whoever was asked, though its heartbeat has not risen', () => {
+describe('the ack of a probe', () => {
+  it('ends the silence even without a newer heartbeat', () => {
     const { b, answer } = asking()
     answer(5200)
     expect(b.lastArrivalMs).toBe(5200)
   })
 
-  it('moves nothing where a heartbeat came meanwhile: the next interval is measured from there', () => {
+  it('does not move the arrival time of a newer heartbeat', () => {
     const { parts, b, answer } = asking()
     parts.nowMs = 5100
     b.heartbeatArrived(5100)
@@ -62,7 +62,7 @@ describe('an answer to a question for a sign of life', () => {
     expect(b.lastArrivalMs).toBe(0)
   })
 
-  it('takes back a verdict that was reached meanwhile: it lived when it was asked', () => {
+  it('revives a peer that was declared failed meanwhile', () => {
     const { parts, b, answer } = asking()
     b.announced = true
     b.setStatus('failed', 5100, 5100)
@@ -74,7 +74,7 @@ describe('an answer to a question for a sign of life', () => {
     ])
   })
 
-  it('takes back no goodbye', () => {
+  it('does not revive a peer that left', () => {
     const { b, answer } = asking()
     b.setStatus('left', 5100, 5100)
     answer(5200)
@@ -82,7 +82,7 @@ describe('an answer to a question for a sign of life', () => {
   })
 })
 
-test('an answer to the digest of a round ends no silence: what it tells of heartbeats does', () => {
+test('the reply of a round ends a silence only through its heartbeats', () => {
   const { b, answer } = asking({ isProbe: false })
   answer(5200)
   expect(b.lastArrivalMs).toBe(0)

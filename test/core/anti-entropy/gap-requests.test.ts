@@ -3,13 +3,13 @@ import { GapRequests } from '../../../src/core/anti-entropy/gap-requests.js'
 const patienceMs = 250
 
 describe('gaps', () => {
-  it('are asked about once, while an answer may still come', () => {
+  it('are requested once while a reply is pending', () => {
     const gaps = new GapRequests()
     expect([0, 1, 249].map((nowMs) => gaps.request('a', 1, nowMs, patienceMs))).toEqual([true, false, false])
     expect([250, 251].map((nowMs) => gaps.request('a', 1, nowMs, patienceMs))).toEqual([true, false])
   })
 
-  it("are each peer's own", () => {
+  it('are tracked for each peer', () => {
     const gaps = new GapRequests()
     expect([
       gaps.request('a', 1, 0, patienceMs),
@@ -30,11 +30,11 @@ describe('gaps', () => {
   const asked = (gaps: GapRequests, version: number, fromMs: number, untilMs: number): number[] =>
     Array.from({ length: untilMs - fromMs }, (_, i) => fromMs + i).filter((ms) => gaps.request('a', version, ms, 10))
 
-  it('are asked about ever more rarely while that brings nothing', () => {
+  it('back off while requests have no effect', () => {
     expect(asked(new GapRequests(), 1, 0, 1300)).toEqual([0, 10, 30, 70, 150, 310, 630, 950, 1270])
   })
 
-  it('are asked about as soon as ever once it has brought something', () => {
+  it('reset the backoff after progress', () => {
     const gaps = new GapRequests()
     asked(gaps, 1, 0, 151)
     expect(asked(gaps, 2, 310, 360)).toEqual([310, 320, 340])

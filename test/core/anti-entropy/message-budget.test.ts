@@ -8,8 +8,8 @@ const roomOf = (settings: { readonly maxMessageBytes: number; readonly maxDigest
   return { room: new MessageBudget(context, own), envelope: jsonSizes.envelope('test', senderOf(own), longestAddress) }
 }
 
-describe('the room of a digest', () => {
-  it('is half a message with its envelope: the answer has to tell as much again, and deltas beside', () => {
+describe('the budget of a digest', () => {
+  it('is half of a message, so that the reply can add deltas', () => {
     const { room, envelope } = roomOf({ maxMessageBytes: 4000, maxDigestBytes: 1_000_000 })
     expect(room.bytes).toBeLessThanOrEqual(4000 - envelope)
     expect(room.digestBytes + (4000 - room.bytes)).toBe(2000)

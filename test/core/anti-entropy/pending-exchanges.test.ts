@@ -11,7 +11,7 @@ const make = () => {
 const times = (exchanges: readonly PendingExchange[]) => exchanges.map(({ sinceMs }) => sinceMs)
 
 describe('exchanges that wait for their reply', () => {
-  it('are late once, and given up once, each in its turn', () => {
+  it('become late once, then time out once', () => {
     const { pending } = make()
     expect(times(pending.mark('isLate', 0, 100))).toEqual([0, 100])
     expect(times(pending.mark('isLate', 0, 250))).toEqual([200])
@@ -19,7 +19,7 @@ describe('exchanges that wait for their reply', () => {
     expect(times(pending.mark('isGivenUp', 0, 100))).toEqual([])
   })
 
-  it('say when the next will be, as far as nobody answers', () => {
+  it('report their next deadline', () => {
     const { pending, numbers } = make()
     const next = () => [pending.nextMs('isLate', 250), pending.nextMs('isGivenUp', 2000)]
     expect(next()).toEqual([250, 2000])
@@ -41,7 +41,7 @@ describe('exchanges that wait for their reply', () => {
     expect(pending.settle(numbers[2])).toMatchObject({ to: 'a' })
   })
 
-  it('are so many at most, the eldest given up for the newest', () => {
+  it('are bounded, and drop the oldest', () => {
     const { pending, numbers } = make()
     const begun = Array.from({ length: 5000 }, (_, i) =>
       pending.begin({ to: 'c', peer: undefined, isProbe: false, sentDigest: undefined, sinceMs: 300 + i }),
@@ -50,7 +50,7 @@ describe('exchanges that wait for their reply', () => {
     expect(pending.settleAllTo('c').length).toBeLessThan(2000)
   })
 
-  it('are younger by the time for which this node stood still, none of them than now', () => {
+  it('do not age while this node is paused', () => {
     const { pending } = make()
     pending.shift(150, 220)
     expect(times(pending.mark('isLate', 0, 220))).toEqual([150, 220, 220])

@@ -17,14 +17,14 @@ const digestOf = (generation: number): DigestMessage => ({
   rows: [],
 })
 
-test('whoever is remembered under a later generation is told so, however it says what it holds', () => {
+test('a sender learns of a later generation under its name, with any kind of digest', () => {
   const { peers } = new Parts()
   peers.forgotten.remember(life(1000))
   const told = (ms: number) => rememberedRun(digestOf(generationAt(ms)), peers, wallStartMs)?.generation
   expect([999, 1000, 1001].map(told)).toEqual([generationAt(1000), generationAt(1000), undefined])
 })
 
-test('so is whoever is remembered with a later heartbeat than it says', () => {
+test('a sender learns of a higher heartbeat under its name', () => {
   const { peers } = new Parts()
   peers.forgotten.remember(life(1000))
   const told = (heartbeat: number) => {

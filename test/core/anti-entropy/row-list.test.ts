@@ -13,7 +13,7 @@ describe('rows of a message', () => {
     expect([list.rows.length, list.bytes]).toEqual([2, 2 * bytes])
   })
 
-  it('do not fit where there is no room, though they be none', () => {
+  it('do not fit into an exhausted budget, even if the list is empty', () => {
     const list = new RowList(jsonSizes)
     expect([0, -1].map((budget) => list.addWhole([], budget))).toEqual([true, false])
     list.add(row(), bytes)

@@ -24,7 +24,7 @@ describe('defect 3 (chitchat 170): the budget counts what stands beside the delt
     expect(Math.max(...sizes)).toBeGreaterThan(maxMessageBytes * 0.5)
   })
 
-  it('nor when a memory answers a node with a very long name in a full message', () => {
+  it('nor if a full reply includes a remembered run with a long name', () => {
     const lab = new Lab({ maxMessageBytes: 8192, failedGraceMs: 1000 })
     const a = lab.add('a')
     const long = '漢'.repeat(255)
@@ -115,7 +115,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     expect(a.statuses.b).toBe('alive')
   })
 
-  it.each(['failed', 'left'] as const)('that are %s make room for who lives, in places and in bytes', (status) => {
+  it.each(['failed', 'left'] as const)('that are %s are evicted for live peers, by count and by bytes', (status) => {
     const lab = new Lab({ maxPeers: 20, maxStateBytes: 5000 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
@@ -134,7 +134,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     expect(a.node.peers.bytes).toBeLessThanOrEqual(5000)
   })
 
-  it('that are gone are not forgotten for what would not fit even so, nor where they hold nothing', () => {
+  it('are not evicted if that would not free enough', () => {
     const lab = new Lab({ maxStateBytes: 1000 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
@@ -150,7 +150,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     expect(a.statuses).toEqual({ b: 'alive', empty: 'failed', large: 'alive', medium: 'alive' })
   })
 
-  it('that are gone make no room for others in a message by which they live themselves', () => {
+  it('are not evicted by a message that revives them', () => {
     const lab = new Lab({ maxStateBytes: 700 })
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     for (const node of [b, c]) lab.set(node, 'k', 'x'.repeat(250))
@@ -188,7 +188,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     expect(a.reported('state-full').length).toBeGreaterThan(0)
   })
 
-  it('are heard to delete, though there is no room for anything more', () => {
+  it('can delete keys while the state is full', () => {
     const lab = new Lab({ maxStateBytes: 1024 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     for (let i = 0; i < 3; i++) lab.set(b, `k${i}`, 'x'.repeat(290))

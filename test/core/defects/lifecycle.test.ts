@@ -118,7 +118,7 @@ describe('defect 19 (memberlist 157, cortex 2130, casskop 170): the same name at
   })
 })
 
-describe('defect 22 (scalecube 176): a word that is lost is told again', () => {
+describe('defect 22 (scalecube 176): a lost goodbye', () => {
   it('a goodbye that nobody heard ends in a failure, and the peer is not gossiped for ever', () => {
     const { lab, nodes } = cluster('a', 'b', 'c')
     const leaving = nodes[2]!

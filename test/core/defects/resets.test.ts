@@ -41,7 +41,7 @@ describe('defect 2 (chitchat 195): a state whose newest entry was collected', ()
     expect(third.updatesOf('owner')).toEqual(['set stays@1', 'set next@4'])
   })
 
-  it('starts again above nothing that was said before, when it is issued again', () => {
+  it('is reissued with versions from the start', () => {
     const lab = new Lab()
     const [owner, second] = [lab.add('owner'), lab.add('second')]
     lab.set(owner, 'goes', 1)
@@ -58,7 +58,7 @@ describe('defect 2 (chitchat 195): a state whose newest entry was collected', ()
 })
 
 describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', () => {
-  it.each(['failed', 'left'] as const)('a resync of one that has %s does not touch its life', (status) => {
+  it.each(['failed', 'left'] as const)('a resync of a peer that has %s does not change its status', (status) => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     const sender = { name: 'a', address: addressOf('a'), generation: a.node.own.generation }

@@ -3,8 +3,8 @@ import { set } from '../support/make.js'
 import { membershipOf, takeNews } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
-describe('a turn in the life of a run that is over', () => {
-  it('is told no more: the map of the run that came after it is news by itself', () => {
+describe('a status rumor about an earlier generation', () => {
+  it('is dropped when the peer restarts', () => {
     const parts = new Parts({ newsFanout: 3, newsRepeats: 2 })
     const { news } = membershipOf(parts)
     parts.meet('other')

@@ -20,15 +20,15 @@ const afterWrite = () => {
   return { lab, a, b, c, pushes }
 }
 
-describe('what an exchange brings', () => {
-  it('is news where it comes from its owner', () => {
+describe('a delta from an exchange', () => {
+  it('becomes a rumor if it comes from its owner', () => {
     const { lab, a, b, pushes } = afterWrite()
     lab.exchange(b, a)
     expect(a.map('b')).toEqual({ k: 1 })
     expect(pushes(a)).toBe(true)
   })
 
-  it('is none where somebody else tells of it, who has told it already', () => {
+  it('does not become a rumor if it was relayed', () => {
     const { lab, a, b, c, pushes } = afterWrite()
     lab.exchange(b, c)
     lab.exchange(c, a)

@@ -18,7 +18,7 @@ const leave = (lab: Lab, node: LabNode): void => {
   lab.deliverAll()
 }
 
-describe('the goodbye of a node that has other news to pass on', () => {
+describe('the goodbye of a node with pending rumors', () => {
   it.each([
     { maxMessageBytes: 1400, joins: 4 },
     { maxMessageBytes: 65_536, joins: 300 },
@@ -35,8 +35,8 @@ describe('the goodbye of a node that has other news to pass on', () => {
   })
 })
 
-describe('the goodbye of a node that heard another a moment before', () => {
-  it('passes that on, which nobody else may have heard', () => {
+describe('the goodbye of a node that just received another goodbye', () => {
+  it('forwards that one, too', () => {
     const { lab, nodes } = cluster({}, 'a', 'b', 'c')
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     lab.leave(b)
@@ -76,7 +76,7 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ x: 0, k: 1 })
   })
 
-  it('are in it where other news is not pushed', () => {
+  it('are in it even if rumors are off', () => {
     const { lab, nodes } = cluster({ newsFanout: 0 }, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'k', 1)
@@ -85,7 +85,7 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ k: 1 })
   })
 
-  it('are in it with all that waited until then, from the first that nobody was told of, as far as it fits', () => {
+  it('are in it from the first unsent write on, as far as they fit', () => {
     const { lab, nodes } = cluster({ newsFanout: 0, maxMessageBytes: 8192 }, 'a', 'b')
     const [a, b] = nodes
     for (let i = 0; i < 1010; i++) lab.set(a, `k${i % 500}`, `value ${i}`) // 1000 at once, the rest waits

@@ -14,8 +14,8 @@ const cluster = (live: number, seed = 1) => {
   return { parts, meet, push, pushes }
 }
 
-describe('the audience', () => {
-  it('is told in turn, so that the pushes of one piece of news go to as many different peers', () => {
+describe('gossip targets', () => {
+  it('take turns, so that repeated pushes reach different peers', () => {
     const { push, pushes } = cluster(100)
     const first = pushes(4)
     expect(new Set(first).size).toBe(12)
@@ -23,14 +23,14 @@ describe('the audience', () => {
     expect(push()).toHaveLength(3)
   })
 
-  it('is everybody in a small cluster', () => {
+  it('are all peers in a small cluster', () => {
     const { pushes } = cluster(7)
     expect(new Set(pushes(4))).toEqual(new Set(names(7)))
     expect(cluster(2).push()).toHaveLength(2)
     expect(cluster(0).push()).toEqual([])
   })
 
-  it('begins with different peers at different nodes, though all met them in the same order', () => {
+  it('differ between nodes that met their peers in the same order', () => {
     const first = new Set<string>()
     for (let seed = 1; seed <= 100; seed++) {
       const parts = new Parts({ newsFanout: 3 }, seed * 7919)
@@ -40,7 +40,7 @@ describe('the audience', () => {
     expect(first.size).toBe(12)
   })
 
-  it('gives everybody the same chance, whenever they came', () => {
+  it('include early and late peers with equal probability', () => {
     const chosen = new Map<string, number>()
     const runs = 3000
     for (let seed = 1; seed <= runs; seed++) {
@@ -54,7 +54,7 @@ describe('the audience', () => {
     for (const name of names(60)) expect(Math.abs((chosen.get(name) ?? 0) / runs - 12 / 60)).toBeLessThan(0.04)
   })
 
-  it('gives new peers their share when others leave between the same two pushes', () => {
+  it('include their share of new peers while others leave', () => {
     const runs = 600
     let fromNew = 0
     for (let seed = 1; seed <= runs; seed++) {
@@ -69,7 +69,7 @@ describe('the audience', () => {
     expect(Math.abs(fromNew / runs - 1 / 2)).toBeLessThan(0.04)
   })
 
-  it('changes little while the cluster grows', () => {
+  it('change little while the cluster grows', () => {
     const { meet, pushes } = cluster(50)
     const before = new Set(pushes(4))
     meet(names(25, 50))
@@ -78,7 +78,7 @@ describe('the audience', () => {
     expect(kept.length).toBeLessThan(12)
   })
 
-  it('loses who is no longer alive, and has somebody else instead', () => {
+  it('are replaced when they are no longer alive', () => {
     const { parts, pushes } = cluster(100)
     const [failed = '', gone = ''] = pushes(4)
     parts.peers.get(failed)?.setStatus('failed', 0, 0)
@@ -88,7 +88,7 @@ describe('the audience', () => {
     for (const name of [failed, gone]) expect(next).not.toContain(name)
   })
 
-  it.each([13, 16, 40])('is twelve of %i again when half of it is gone, each of them told once in turn', (live) => {
+  it.each([13, 16, 40])('are refilled to twelve of %i when half of them are gone', (live) => {
     for (let seed = 1; seed <= 20; seed++) {
       const { parts, pushes } = cluster(live, seed * 104_729)
       const gone = pushes(4).slice(0, Math.min(6, live - 12))
@@ -99,7 +99,7 @@ describe('the audience', () => {
     }
   })
 
-  it('is all who live where it has more places than there are, each of them told once in turn', () => {
+  it('are all live peers if there are too few', () => {
     const { parts, pushes } = cluster(14)
     const gone = pushes(4).slice(0, 5)
     for (const name of gone) parts.peers.get(name)?.setStatus('failed', 0, 0)
@@ -109,7 +109,7 @@ describe('the audience', () => {
     expect(pushes(3)).toEqual(told)
   })
 
-  it('is each of them once though one fails and is back between two pushes while somebody comes', () => {
+  it('have no duplicate if a peer fails and recovers between two pushes', () => {
     const { parts, meet, push, pushes } = cluster(7)
     push()
     parts.peers.get('p2')?.setStatus('failed', 0, 0)
@@ -121,7 +121,7 @@ describe('the audience', () => {
     for (const name of new Set(told)) expect(told.filter((other) => other === name)).toHaveLength(3)
   })
 
-  it('changes by one in eight rounds, so that in the long run it is everybody', () => {
+  it('rotate by one peer every eight rounds', () => {
     const { parts, pushes } = cluster(40)
     const { roundIntervalMs } = parts.context.settings
     let before = new Set(pushes(4))
@@ -136,7 +136,7 @@ describe('the audience', () => {
     expect(ever.size).toBe(40)
   })
 
-  it('changes by whoever is gone alone where that is due and somebody is gone', () => {
+  it('skip the rotation if a target is gone anyway', () => {
     const { parts, pushes } = cluster(1000)
     const before = pushes(4)
     parts.peers.remove(before[5]!)

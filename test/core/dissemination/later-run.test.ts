@@ -3,7 +3,7 @@ import type { LabNode } from '../support/lab-node.js'
 import { delta, set } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
-test('news of a later run starts at its beginning, whatever was known of the former run a moment ago', () => {
+test('a rumor about a new generation starts at version 0', () => {
   const lab = new Lab({ newsFanout: 3, newsOverlapMs: 5000 })
   const [a, b] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode]
   lab.run(10_000)

@@ -3,8 +3,8 @@ import { Lab } from '../support/lab.js'
 import type { LabNode } from '../support/lab-node.js'
 import { delta, set } from '../support/make.js'
 
-describe('news of somebody who lives that does not fit', () => {
-  it('is not pushed in part, nor as nothing but a heartbeat: the next exchange brings it', () => {
+describe('a rumor about a live peer that does not fit', () => {
+  it('is left to the next exchange', () => {
     const lab = new Lab({ newsFanout: 3, maxMessageBytes: 4096 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
@@ -18,7 +18,7 @@ describe('news of somebody who lives that does not fit', () => {
   })
 })
 
-describe('news of several that does not fit into one push', () => {
+describe('rumors that do not fit into one push', () => {
   /** What `a` pushes when it hears of three peers at once, each with a value of so many characters. */
   const pushed = (length: number, cluster = 'test') => {
     const lab = new Lab({ newsFanout: 3, maxMessageBytes: 4096, cluster })
@@ -30,7 +30,7 @@ describe('news of several that does not fit into one push', () => {
     return lab.wire.flatMap(({ to, message }) => (to === b && message.type === 'news' ? [message] : []))
   }
 
-  it('is told in several, none of which takes more than half a message', () => {
+  it('are split into pushes of at most half a message', () => {
     const news = pushed(1200)
     expect(new Set(news.flatMap(({ deltas }) => deltas.map(({ name }) => name)))).toEqual(new Set(['p', 'q', 'r']))
     for (const message of news) {
@@ -39,7 +39,7 @@ describe('news of several that does not fit into one push', () => {
     }
   })
 
-  it('goes by what is left beside the envelope', () => {
+  it('leave room for the envelope', () => {
     const cluster = 'c'.repeat(250)
     const news = Array.from({ length: 30 }, (_, i) => pushed(1300 + 20 * i, cluster)).flat()
     const most = Math.max(...news.map(messageBytes))

@@ -20,7 +20,7 @@ const suspecting = (count: number, nameLength: number) => {
 }
 
 describe('suspicions that are pushed', () => {
-  it('are told in several messages where they do not fit into one, each once', () => {
+  it('are split over several messages if necessary', () => {
     const { names, news, pushes } = suspecting(30, 100)
     const told: string[] = []
     for (let i = 0; i < 10 && news.nextPushMs < Infinity; i++) {
@@ -34,7 +34,7 @@ describe('suspicions that are pushed', () => {
     expect(news.nextPushMs).toBe(Infinity)
   })
 
-  it('leave half of the room to what else is news', () => {
+  it('leave half of the budget to other rumors', () => {
     const { parts, news, pushes } = suspecting(30, 100)
     parts.meet('other', { entries: [set(1, 'k', 'x'.repeat(700))] })
     news.spread('other', 0)
@@ -43,7 +43,7 @@ describe('suspicions that are pushed', () => {
     expect(message?.suspicions?.length).toBeGreaterThan(3)
   })
 
-  it('are given up where one alone has no room', () => {
+  it('are dropped if a single one does not fit', () => {
     const { news, pushes } = suspecting(1, 1500)
     expect(pushes()).toEqual([])
     expect(news.nextPushMs).toBe(Infinity)

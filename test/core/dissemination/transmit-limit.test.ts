@@ -2,7 +2,7 @@ import { transmitLimit } from '../../../src/core/dissemination/dissemination.js'
 
 const settings = { newsRepeats: 3, newsFanout: 3 }
 
-describe('repeats of news', () => {
+describe('the transmit limit', () => {
   it.each([
     [2, 0, 3],
     [100, 0.02, 3],
@@ -17,7 +17,7 @@ describe('repeats of news', () => {
     expect(transmitLimit(settings, nodes, failureRate)).toBe(repeats)
   })
 
-  it('scale what is asked for, and never fall below it', () => {
+  it('scales with newsRepeats, and is never lower', () => {
     expect(transmitLimit({ newsRepeats: 1, newsFanout: 8 }, 3, 0.1)).toBe(1)
     expect(transmitLimit({ newsRepeats: 2, newsFanout: 8 }, 3, 0.75)).toBe(4)
   })

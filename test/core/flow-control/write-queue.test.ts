@@ -35,7 +35,7 @@ describe('the queue of writes', () => {
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'late', 'new', 'lasting'])
   })
 
-  it('lets each have its turn, though others are renewed all the while', () => {
+  it('does not starve keys while others are renewed', () => {
     const queue = new WriteQueue()
     for (let i = 0; i < 3; i++) queue.put(write(`lasting ${i}`, i), undefined, true)
     const taken: string[] = []
@@ -47,7 +47,7 @@ describe('the queue of writes', () => {
     expect(taken.slice(0, 3)).not.toContain('lasting 0') // what is about to expire goes before
   })
 
-  it('forgets a key of which there is nothing left to say', () => {
+  it('removes a dropped key', () => {
     const queue = new WriteQueue()
     queue.put(write('a', 1), 5000, false)
     queue.drop('a')
@@ -67,7 +67,7 @@ describe('the queue of writes', () => {
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'between', 'late'])
   })
 
-  it('gives out what was put in last under each key, each once, whatever happens in between', () => {
+  it('returns the latest write of each key once, for any sequence of operations', () => {
     const step = fc.record({
       key: fc.constantFrom('a', 'b', 'c', 'd'),
       until: fc.constantFrom(undefined, 10, 20),
@@ -97,8 +97,8 @@ describe('the queue of writes', () => {
   })
 })
 
-describe('the allowance', () => {
-  it('lets a second of the limit go at once, then as many as the limit says', () => {
+describe('the token bucket', () => {
+  it('allows a burst of one second, then the limit', () => {
     const allowance = new TokenBucket(0)
     const taken = (perSecond: number, nowMs: number): number => {
       let count = 0

@@ -1,8 +1,8 @@
 import { WriteRates } from '../../../src/core/flow-control/write-rates.js'
 import { initialWritesPerSecond } from '../../../src/core/flow-control/tuning.js'
 
-describe('what a node wants to write', () => {
-  it('is nothing in the end, though its average never gets there', () => {
+describe('the wanted write rate', () => {
+  it('reaches 0 although the average never does', () => {
     const pacing = new WriteRates(1, 1000, 0)
     pacing.countWrite(0)
     const wanted = Array.from({ length: 60 }, (_, seconds) => pacing.wantedPerSecond(1000 * seconds))
@@ -12,7 +12,7 @@ describe('what a node wants to write', () => {
     expect(Math.min(...written)).toBeGreaterThanOrEqual(0.0005)
   })
 
-  it('is nothing where partners are told that it is, and not before', () => {
+  it('is 0 exactly when it is advertised as 0', () => {
     const pacing = new WriteRates(0.01, 1000, 0)
     pacing.congested() // else there is nothing to tell
     pacing.countWrite(0)
@@ -23,7 +23,7 @@ describe('what a node wants to write', () => {
   })
 })
 
-test('a limit is changed by what a partner has levelled', () => {
+test('a reply adjusts the write limit', () => {
   const pacing = new WriteRates(1, 1000, 0)
   pacing.adjust(-200_000) // in a thousand seconds
   expect(pacing.limitPerSecond).toBe(initialWritesPerSecond - 200)

@@ -43,7 +43,7 @@ describe('the keys that a node has or is about to have', () => {
   })
 })
 
-test('observers are told at once that a write waits, and that none does any more, and of nothing between', () => {
+test('pressure is emitted at once when writes begin and cease to wait', () => {
   const { parts, flow, offer } = make()
   const toldBy = (happens: () => void): (number | undefined)[] => {
     parts.effects.length = 0

@@ -4,7 +4,7 @@ import { Victim } from './victim.js'
 const lives = Number(process.env.LIARS ?? 100)
 
 test(
-  'whatever a node is told, it keeps its bounds and its books, says what can be read, and tells of lives and values in order',
+  'false messages break no limit, internal count, encoding or order of events',
   () => {
     const seeds = fc.noShrink(fc.nat())
     fc.assert(

@@ -36,7 +36,7 @@ describe('an address', () => {
     ['a path', 'host/x:80'],
     ['a host that is too long', `${'x'.repeat(254)}:80`],
     ['a very long text', 'x'.repeat(100_000)],
-  ])('with %s is none', (_, text) => {
+  ])('with %s is invalid', (_, text) => {
     expect(parseAddress(text)).toBeUndefined()
   })
 
@@ -76,6 +76,6 @@ test('a text that was read before is the same address, however many were read si
   }
 })
 
-test('what is no address is none the second time either', () => {
+test('an invalid address stays invalid when it is parsed again', () => {
   for (let turn = 0; turn < 2; turn++) expect(parseAddress('10.0.0.1:99999')).toBeUndefined()
 })

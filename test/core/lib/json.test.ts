@@ -15,7 +15,7 @@ describe('jsonFault', () => {
     ['objects of another realm', runInNewContext('({ a: [{ b: 1 }] })')],
     ['a key called __proto__', JSON.parse('{"__proto__":1}')],
     ['the same part twice', [cycle.none ?? [], []]],
-  ])('has nothing against %s', (_, value) => {
+  ])('accepts %s', (_, value) => {
     expect(jsonFault(value, 5)).toBeUndefined()
   })
 

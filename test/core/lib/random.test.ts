@@ -12,7 +12,7 @@ describe('randomBelow', () => {
 })
 
 describe('pickOne', () => {
-  it('has nothing to pick from nothing', () => {
+  it('returns undefined for an empty list', () => {
     expect(pickOne<string>(() => 0, [])).toBeUndefined()
     expect(pickOne(() => 0.99, ['a', 'b'])).toBe('b')
   })

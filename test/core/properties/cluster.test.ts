@@ -55,7 +55,7 @@ describe('a busy cluster on a lossy network', () => {
     )
   })
 
-  it('never outbids, restarts or yields for anything that a network can do', () => {
+  it('never sees a name conflict or restart because of network faults', () => {
     fc.assert(
       fc.property(faults, (plan) => {
         const { nodes } = busyCluster(plan)

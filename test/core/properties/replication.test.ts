@@ -26,7 +26,7 @@ const seed = fc.nat(1000)
 const steps = (one: fc.Arbitrary<Step>) => fc.array(one, { minLength: 40, maxLength: 120, size: 'max' })
 
 describe('under any interleaving of writes, expiry, collection, cuts, loss, repetition and reordering', () => {
-  it('(generation, goal while staging else max, max) never goes back', () => {
+  it('generations and versions never decrease', () => {
     fc.assert(
       fc.property(seed, steps(stepOrRestart), (seed, all) => {
         const story = new Story(seed)
@@ -122,7 +122,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     )
   })
 
-  it('the stories contain what they are about', () => {
+  it('the generated scenarios cover all of these faults', () => {
     const seen = { resync: 0, cut: 0, deleted: 0, expired: 0, collected: 0, restarted: 0 }
     fc.assert(
       fc.property(seed, steps(stepOrRestart), (seed, all) => {

@@ -22,7 +22,7 @@ describe('a peer whose clock is more than a year ahead', () => {
     expect(nodes[0]!.reported('own-clock')).toEqual([])
   })
 
-  it('is refused, however many others came and went before it whose clocks were as wrong', () => {
+  it('is refused even after many departed peers had wrong clocks', () => {
     const lab = new Lab({ failedGraceMs: 20_000 })
     const nodes = lab.cluster('a', 'b', 'c')
     lab.run(5000)
@@ -39,7 +39,7 @@ describe('a peer whose clock is more than a year ahead', () => {
     expect(nodes[0]!.reported('far-future-generation')).toHaveLength(4)
   })
 
-  it('is believed when all that are held look so since the own clock was stepped back', () => {
+  it('is accepted if all peers look ahead because the local clock went back', () => {
     const lab = new Lab()
     const nodes = lab.cluster('a', 'b', 'c', 'd')
     lab.run(5000)
@@ -53,7 +53,7 @@ describe('a peer whose clock is more than a year ahead', () => {
     expect(a.reported('own-clock').length).toBeGreaterThan(0)
   })
 
-  it('is believed when most are: then it is the own clock that is wrong', () => {
+  it('is accepted if most peers are ahead', () => {
     const lab = new Lab()
     const names = ['a', 'b', 'c']
     for (const name of names) lab.add(name, { ...farAhead, seeds: ['a'] })
@@ -94,7 +94,7 @@ describe('a peer whose clock was more than a year ahead, and which was believed'
 })
 
 describe('most peers whose clocks were more than a year ahead', () => {
-  it('and one of them is forgotten: an old word of that run does not bring it back', () => {
+  it('and one of them is forgotten: old gossip does not bring it back', () => {
     const lab = new Lab({ failedGraceMs: 20_000 })
     const [gone, stays] = ['gone', 'stays'].map((name) => lab.add(name, { ...farAhead, seeds: ['a'] })) as [
       LabNode,
@@ -188,7 +188,7 @@ describe('a wall clock that steps on a running node', () => {
   })
 })
 
-describe('one forged word about a node itself', () => {
+describe('a forged message about the node itself', () => {
   const forge = (): { lab: Lab; a: LabNode; b: LabNode; c: LabNode } => {
     const lab = new Lab()
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
@@ -200,7 +200,7 @@ describe('one forged word about a node itself', () => {
   it.each([
     ['a year ahead', far],
     ['at the end of all numbers', Number.MAX_SAFE_INTEGER],
-  ])('does not carry its generation to where nobody believes it: %s', (_, generation) => {
+  ])('does not push its generation into the far future: %s', (_, generation) => {
     const { lab, a, b, c } = forge()
     const forged = delta({ name: 'b', generation, heartbeat: 5, entries: [set(1, 'k')] })
     lab.tell(c, b, forged)
@@ -210,7 +210,7 @@ describe('one forged word about a node itself', () => {
     expect(a.map('b')).toEqual({ k: 'honest' })
   })
 
-  it('is outlived in its own generation: a heartbeat that it will never reach', () => {
+  it('with an unreachable heartbeat does no lasting harm', () => {
     const { lab, a, b, c } = forge()
     const forged = row({ name: 'b', generation: b.node.own.generation, heartbeat: Number.MAX_SAFE_INTEGER })
     for (const to of [a, c]) {

@@ -17,7 +17,7 @@ const offers = ({ sent }: Lab, of: LabNode): number =>
     .length
 
 describe('a map for which there is no room', () => {
-  it('is not offered by its owner to whoever asks it for a sign of life', () => {
+  it('is not sent with the ack of a probe', () => {
     const lab = full()
     const [a, b] = lab.cluster('a', 'b', 'c', 'd', 'e') as [LabNode, LabNode]
     publish(lab, b)
@@ -35,7 +35,7 @@ describe('a map for which there is no room', () => {
     expect(offers(lab, b)).toBeLessThan(2)
   })
 
-  it('is not asked for in each exchange of two whose rosters differ', () => {
+  it('is not requested in each exchange while membership lists differ', () => {
     const lab = full({ maxDigestBytes: 2048, fanout: 64 })
     const [a, b] = [lab.add('a'), lab.add('b')]
     const tell = (teller: LabNode, at: LabNode, deltas: readonly Delta[]): void => {

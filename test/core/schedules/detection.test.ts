@@ -14,7 +14,7 @@ const cluster = (names: readonly string[], newsFanout = 0, settings: Partial<Set
 const failures = ({ events }: LabNode): string[] => events.flatMap((e) => (e.kind === 'failed' ? [e.peer] : []))
 
 describe('a peer that stops', () => {
-  it('is failed within some seconds, by a verdict that explains itself, and recovers with a newer heartbeat', () => {
+  it('fails within seconds, with evidence, and recovers with a newer heartbeat', () => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
     const [a, , c] = nodes as [LabNode, LabNode, LabNode]
     const stoppedMs = lab.nowMs
@@ -33,7 +33,7 @@ describe('a peer that stops', () => {
   })
 })
 
-describe('a node that was itself stopped', () => {
+describe('a node that was paused', () => {
   it.each([5_000, 60_000])('convicts nobody for that time: %i ms', (pauseMs) => {
     const { lab, nodes } = cluster(['a', 'b', 'c', 'd'])
     const stopped = nodes[3]!
@@ -47,7 +47,7 @@ describe('a node that was itself stopped', () => {
     for (const node of nodes.slice(0, 3)) expect(node.statuses.d).toBe('alive')
   })
 
-  it('still convicts a peer that died meanwhile', () => {
+  it('still detects a peer that crashed meanwhile', () => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
     nodes[2]!.paused = true
     nodes[1]!.stop()
@@ -93,7 +93,7 @@ describe('a newcomer', () => {
     return { b, say }
   }
 
-  it('believes that a peer has failed, says nothing of it, and greets it at its first newer heartbeat', () => {
+  it('hides a peer that is introduced as failed until its heartbeat rises', () => {
     const { b, say } = introduced('failed')
     expect([b.statuses, b.events]).toEqual([{ c: 'failed' }, []])
     say(10, 'alive')
@@ -103,7 +103,7 @@ describe('a newcomer', () => {
     expect([b.statuses, b.eventsOf('c')]).toEqual([{ c: 'alive' }, ['joined']])
   })
 
-  it('names as a witness whoever told it of a later run that has failed', () => {
+  it('counts the node that reported a failed restart as a witness', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.tell(a, b, delta({ name: 'c', generation: generationAt(0) }))
@@ -129,7 +129,7 @@ describe('a newcomer', () => {
 })
 
 describe('a peer that leaves', () => {
-  it.each([0, 3])('has left at once for those it tells, soon for all, and has not failed: news to %i', (newsFanout) => {
+  it.each([0, 3])('is seen as left by all, never as failed: fanout %i', (newsFanout) => {
     const { lab, nodes } = cluster(['a', 'b', 'c', 'd', 'e', 'f', 'g'], newsFanout, { goodbyeFanout: 4 })
     const leaving = nodes[6]!
     lab.leave(leaving)
@@ -143,7 +143,7 @@ describe('a peer that leaves', () => {
     for (const node of nodes.slice(0, 6)) expect(node.eventsOf('g')).toEqual(['joined', 'left', 'forgotten'])
   })
 
-  it('is brought back by nothing in its generation, and by its next run at once', () => {
+  it('returns only with a new generation', () => {
     const { lab, nodes } = cluster(['a', 'b', 'c'], 3)
     const before = [...lab.sent]
     const leaving = nodes[2]!
@@ -159,7 +159,7 @@ describe('a peer that leaves', () => {
   })
 })
 
-describe('a verdict', () => {
+describe('a failure', () => {
   /** A peer is called failed; then this node stands still, and reads the peer's last heartbeat, which it had not heard. */
   const afterPause = (pauseMs: number): string[] => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
@@ -185,12 +185,12 @@ describe('a verdict', () => {
     return a.eventsOf('c')
   }
 
-  it.each([100, 4000])('is not taken back for a heartbeat from before it, after a pause of %i ms either', (pauseMs) => {
+  it.each([100, 4000])('is not undone by an older heartbeat, even after a pause of %i ms', (pauseMs) => {
     expect(afterPause(pauseMs)).toEqual(['joined', 'failed'])
   })
 
   // It is isolated after 7 rounds. A suspicion that begins then expires after 6 s, as nobody can confirm it.
-  it('waits until a node that hears nobody is isolated, though it hears itself where a seed stands for it, too', () => {
+  it('waits for the isolation timeout, even if the node reaches itself through a seed', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const lab = new Lab({}, seed * 1000)
       const a = lab.add('a', { seeds: ['a', 'b'] })

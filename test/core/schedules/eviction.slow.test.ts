@@ -19,24 +19,21 @@ const afterMany = (settings: Partial<Settings>) => {
   return { lab, nodes }
 }
 
-describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])(
-  'who is gone and made room: %j',
-  (limit) => {
-    it('is not offered again and again by those who hold others of them', () => {
-      const { lab, nodes } = afterMany({ newsFanout: 3, ...limit })
-      lab.run(30_000)
-      const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
-      expect(deltas.map(({ name }) => name)).toEqual([])
-      for (const { node } of nodes) expect(node.peers.live.size).toBe(3)
-    })
+describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('an evicted peer: %j', (limit) => {
+  it('is not offered repeatedly by other nodes', () => {
+    const { lab, nodes } = afterMany({ newsFanout: 3, ...limit })
+    lab.run(30_000)
+    const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
+    expect(deltas.map(({ name }) => name)).toEqual([])
+    for (const { node } of nodes) expect(node.peers.live.size).toBe(3)
+  })
 
-    it('does not keep those from being met who come, without news either', () => {
-      const { lab, nodes } = afterMany(limit)
-      const newcomer = lab.add('newcomer', { seeds: ['b'] })
-      lab.set(newcomer, 'k', 1)
-      lab.run(6000)
-      for (const node of nodes) expect(node.map('newcomer')).toEqual({ k: 1 })
-      for (const { name } of nodes) expect(newcomer.statuses[name]).toBe('alive')
-    })
-  },
-)
+  it('does not block new peers, even without rumors', () => {
+    const { lab, nodes } = afterMany(limit)
+    const newcomer = lab.add('newcomer', { seeds: ['b'] })
+    lab.set(newcomer, 'k', 1)
+    lab.run(6000)
+    for (const node of nodes) expect(node.map('newcomer')).toEqual({ k: 1 })
+    for (const { name } of nodes) expect(newcomer.statuses[name]).toBe('alive')
+  })
+})

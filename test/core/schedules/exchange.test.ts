@@ -54,7 +54,7 @@ describe('an exchange', () => {
     ])
   })
 
-  it('takes an absent row for an unknown peer only against a complete digest', () => {
+  it('treats a missing row as an unknown peer only in a complete digest', () => {
     const lab = new Lab()
     const [a, b, c] = [lab.add('a'), lab.add('b'), lab.add('c')]
     lab.exchange(c, b)
@@ -94,7 +94,7 @@ describe('an exchange', () => {
     expect(a.node.peers.get('c')?.heartbeat).toBe(c.node.own.heartbeat)
   })
 
-  it('lists first the rows in which the one who answers is behind', () => {
+  it('lists requests first in the reply', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     const peers = ['p', 'q', 'r', 's'].map((name) => delta({ name, heartbeat: 9 }))
@@ -105,7 +105,7 @@ describe('an exchange', () => {
   })
 })
 
-test('where a peer is reached it knows best itself', () => {
+test('prefers the address that a peer sends itself', () => {
   const lab = new Lab()
   const [a, b] = [lab.add('a'), lab.add('b')]
   const { generation, address } = b.node.own
@@ -126,7 +126,7 @@ test('where a peer is reached it knows best itself', () => {
   expect(effects).toEqual([{ kind: 'peers' }])
 })
 
-test('a step that changes the membership in two ways tells once of it, at the end', () => {
+test('a step with two membership changes emits one `peers` effect, at the end', () => {
   const lab = new Lab()
   const [a, b] = [lab.add('a'), lab.add('b')]
   const { generation } = b.node.own

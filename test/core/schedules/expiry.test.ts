@@ -21,7 +21,7 @@ describe('a value that expires', () => {
     expect([a.map('a'), b.map('a')]).toEqual([{ 'for ever': 1 }, { 'for ever': 1 }])
   })
 
-  it('is shown with its end by the wall clock of whoever looks', () => {
+  it('shows its expiry on the wall clock of the reader', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b', { wallOffsetMs: day })]
     lab.set(a, 'k', 1, 10_000)
@@ -91,7 +91,7 @@ describe('a value that expires and waited while its reader stood still', () => {
     expect(c.updatesOf('a').filter((update) => update.startsWith('set'))).toEqual([])
   })
 
-  it.each([300, 500])('is read by one that stands still again and again, for all but %i ms', (awakeMs) => {
+  it.each([300, 500])('arrives at a node that is paused for all but %i ms at a time', (awakeMs) => {
     const lab = new Lab({ newsFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(10_000)
@@ -134,10 +134,10 @@ describe('a value that expires and waited while its reader stood still', () => {
   })
 })
 
-describe('what is left of large values that expired', () => {
+describe('the tombstone of a large expired value', () => {
   const large = 'x'.repeat(8000)
 
-  it('is nothing that a delta has to be cut for: no congestion', () => {
+  it('causes no congestion', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.set(a, 'first', 1)
@@ -150,7 +150,7 @@ describe('what is left of large values that expired', () => {
     expect(a.node.writes.pressure.limitPerSecond).toBe(limitPerSecond)
   })
 
-  it('is no more than the value was, however short that is', () => {
+  it('is never larger than the value', () => {
     const lab = new Lab()
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     for (const key of ['k', 'l', 'm']) lab.set(a, key, 7, 5000)

@@ -43,7 +43,7 @@ describe('a peer that was known before its clock was far ahead, and is forgotten
     expect(a.statuses).not.toHaveProperty('p')
   })
 
-  it('nor once the clock of who believed is set right, to which both looked far ahead', () => {
+  it('nor after the local clock is corrected', () => {
     const { a, tell } = forgotten({ a: -2 * year, before: 0, far: 2 * year })
     a.wallOffsetMs = 0
     tell(0)
@@ -75,7 +75,7 @@ describe('a peer that was known before its clock was far ahead, and is forgotten
     expect(returns(a, lab, 0).reported('outbid')).toEqual([])
   })
 
-  it('returns as a later run whose clock went back behind the run before: it is told whom to outbid', () => {
+  it('returns with a higher generation after its clock went back', () => {
     const { lab, a, before } = forgotten(right)
     const back = returns(a, lab, -3_600_000)
     expect(back.reported('outbid')).toHaveLength(1)

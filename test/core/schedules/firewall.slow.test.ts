@@ -18,7 +18,7 @@ const behindFirewall = (seed: number) => {
 }
 
 describe.each([1, 100, 200])('a node that nobody can reach, and that reaches others (%d)', (seed) => {
-  it('is suspected, hears of it in answers to its own questions, and is called failed by nobody', () => {
+  it('learns of suspicions through replies, and is never declared failed', () => {
     const { lab, nodes, accused } = behindFirewall(seed)
     lab.run(180_000)
     expect(accused()).toBeGreaterThan(0)

@@ -16,8 +16,8 @@ const nearlyFull = () => {
   return { a, tell }
 }
 
-describe('a delta that starts beyond what is held, and for which there would be no room', () => {
-  it('makes nobody go who is gone: it is not taken in', () => {
+describe('a delta that leaves a gap and would not fit', () => {
+  it('evicts no peer', () => {
     const { a, tell } = nearlyFull()
     tell(delta({ name: 'p', fromVersion: 5, entries: [set(6, 'k1', kilobytes(4))] }))
     expect(a.map('p')).toEqual({ k1: 1, k2: 2 })
@@ -25,7 +25,7 @@ describe('a delta that starts beyond what is held, and for which there would be 
     expect(a.map('gone')).toEqual({ k: kilobytes(5) })
   })
 
-  it('is not told of, nor is the peer held back for it', () => {
+  it('causes no diagnostic and no back-pressure', () => {
     const { a, tell } = nearlyFull()
     tell(delta({ name: 'p', fromVersion: 5, entries: [set(6, 'k1', kilobytes(7)), set(7, 'k3', kilobytes(7))] }))
     expect(a.reported('state-full')).toEqual([])

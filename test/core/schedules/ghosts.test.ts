@@ -39,7 +39,7 @@ describe('a dead peer', () => {
     expect(lab.dialled.get(c.address)).toBeGreaterThan(5)
   })
 
-  it('is announced to newcomers by nothing, and does not get a grace of their own from each of them', () => {
+  it('is hidden from new nodes, and they do not restart its grace time', () => {
     const { lab } = withOneDead()
     for (let i = 0; i < 6; i++) {
       const newcomer = lab.add(`newcomer${i}`, { seeds: [i === 0 ? 'a' : `newcomer${i - 1}`] })
@@ -52,7 +52,7 @@ describe('a dead peer', () => {
     for (const { statuses } of lab.nodes.filter(({ up }) => up)) expect(statuses).not.toHaveProperty('c')
   })
 
-  it('has the greatest age that anybody says of the same heartbeat', () => {
+  it('keeps the greatest reported age for the same heartbeat', () => {
     const { lab, a, b } = withOneDead()
     const { generation, heartbeat } = a.node.peers.get('c')!
     const ageAt = () => lab.nowMs - a.node.peers.get('c')!.statusSinceMs
@@ -79,7 +79,7 @@ describe('a dead peer', () => {
 })
 
 describe('a forgotten peer', () => {
-  it('is brought back by nothing that was said before', () => {
+  it('is not revived by old messages', () => {
     const { lab, a, b, c, early } = withOneDead()
     lab.run(failedGraceMs + 10_000)
     for (const { from, to, message } of early) if (to !== c && from !== to) lab.say(from, to, message)

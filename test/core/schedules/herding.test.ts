@@ -3,7 +3,7 @@ import { Lab } from '../support/lab.js'
 const size = 20
 const names = Array.from({ length: size }, (_, i) => `n${i}`)
 
-describe('a peer that falls silent among twenty, of which about three at a time may doubt it', () => {
+describe('a silent peer among twenty nodes, with three probers', () => {
   const lab = new Lab({ probers: 3 })
   const nodes = lab.cluster(...names)
   lab.run(20_000)
@@ -22,7 +22,7 @@ describe('a peer that falls silent among twenty, of which about three at a time 
     for (const node of living) expect(node.eventsOf(dead.name)).toEqual(['joined', 'failed'])
   })
 
-  it('does not draw a message from everybody in each round', () => {
+  it('is not probed by all nodes in each round', () => {
     expect(most).toBeGreaterThan(0)
     expect(most).toBeLessThan(size)
     expect((lab.dialled.get(dead.address) ?? 0) / 30).toBeLessThan(size / 4)
@@ -36,7 +36,7 @@ describe('a peer that falls silent among twenty, of which about three at a time 
     expect(tries).toBeLessThan(30)
   })
 
-  it('draws nothing onto the healthy ones', () => {
+  it('causes no extra messages to healthy peers', () => {
     for (const node of living) expect((lab.dialled.get(node.address) ?? 0) / 10).toBeLessThan(5)
     for (const node of living) expect(node.events.filter(({ kind }) => kind === 'failed')).toHaveLength(1)
   })

@@ -41,7 +41,7 @@ describe('a node that comes back in the second half of the grace of its former r
 })
 
 // A machine may be set back to a snapshot: then the very same run goes on where it was long ago.
-describe('a run that is set back behind what is remembered of it', () => {
+describe('a run whose state was rolled back', () => {
   test.each([
     [3, 40_000],
     [3, 90_000],
@@ -62,7 +62,7 @@ describe('a run that is set back behind what is remembered of it', () => {
 })
 
 // Who said goodbye while somebody could not hear it has been failed there for longer than it has been gone.
-test('rosters are the same again after one that was long failed is told of as having left just now', () => {
+test('membership lists converge after a long-failed peer is reported as left', () => {
   const lab = new Lab({ failedGraceMs, newsFanout: 3 })
   const nodes = lab.cluster(...Array.from({ length: 10 }, (_, i) => `n${i}`))
   const [first, last] = [nodes[0], nodes[9]] as [LabNode, LabNode]

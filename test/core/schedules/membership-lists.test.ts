@@ -19,7 +19,7 @@ const replies = ({ sent }: Lab): ReplyMessage[] =>
   sent.flatMap(({ message }) => (message.type === 'reply' ? [message] : []))
 
 describe('nodes that know the same runs', () => {
-  it('name nobody, and hear of every heartbeat all the same', () => {
+  it('exchange all heartbeats without names', () => {
     const { lab, nodes } = settled()
     lab.run(10_000)
     expect(digests(lab).length).toBeGreaterThan(100)
@@ -36,7 +36,7 @@ describe('nodes that know the same runs', () => {
     }
   })
 
-  it('tell by columns what others lack of a map, in both directions', () => {
+  it('find missing writes by position, in both directions', () => {
     const { lab, nodes } = settled({ newsFanout: 0 })
     lab.set(nodes[3]!, 'k', 'v')
     lab.run(8000)
@@ -50,7 +50,7 @@ describe('nodes that know the same runs', () => {
     }
   })
 
-  it('come to the same verdict of one that died, and of one that comes back', () => {
+  it('agree on a failure and on a recovery', () => {
     const { lab, nodes } = settled()
     const [dead, ...others] = [...nodes].reverse()
     dead!.paused = true
@@ -73,7 +73,7 @@ describe('nodes that know the same runs', () => {
 })
 
 describe('nodes that know different runs', () => {
-  it('are told so, and say the same again by name at once', () => {
+  it('repeat the digest with names at once', () => {
     const { lab, nodes } = settled({ partners: 0 })
     const [a, b] = [nodes[0]!, nodes[1]!]
     lab.say(a, b, {
@@ -99,7 +99,7 @@ describe('nodes that know different runs', () => {
     expect(a.statuses['stranger']).toBe('alive')
   })
 
-  it('speak by name for a round after somebody joined', () => {
+  it('use names for one round after a join', () => {
     const { lab, nodes } = settled()
     lab.add('newcomer', { seeds: ['n0'] })
     lab.run(1000)
@@ -114,8 +114,8 @@ describe('nodes that know different runs', () => {
   })
 })
 
-describe('an answer to columns', () => {
-  it('is not taken for one when it answers a former run, whose exchanges had the same numbers', () => {
+describe('a positional reply', () => {
+  it('is ignored if it answers an earlier run with the same exchange numbers', () => {
     const { lab, nodes } = settled()
     const [a] = nodes
     lab.step(a!, { kind: 'round' })

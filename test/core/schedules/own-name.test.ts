@@ -45,8 +45,8 @@ describe('echoes of what a node said itself', () => {
   })
 })
 
-describe('a message that speaks of a node twice, the second time of what it never said', () => {
-  it('is answered by what can be read: what was lacking of the run that it left is no map of the next', () => {
+describe('a message with two rows about the receiver, of which the second is too new', () => {
+  it('gets a valid reply although the receiver changes its generation', () => {
     const { lab, a, c } = cluster()
     for (let i = 0; i < 8; i++) lab.set(c, 'k', i)
     const { own } = c.node
@@ -115,7 +115,7 @@ describe('a machine without a battery, whose clock starts in 1970', () => {
 })
 
 describe('the same generation twice', () => {
-  it('is outbid: the others know more of it than was ever said in this run', () => {
+  it('is replaced, because peers know higher versions than this run wrote', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
     const again = lab.add('c', { seeds: ['a'], generation: c.node.own.generation })
@@ -127,7 +127,7 @@ describe('the same generation twice', () => {
 })
 
 describe('the own name at another address', () => {
-  it('is outbid when it is a corpse: a container came back with a new address and an older clock', () => {
+  it('is taken over from a dead run with a later clock', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
     const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c'), wallOffsetMs: -hour })
@@ -138,7 +138,7 @@ describe('the own name at another address', () => {
     expect(a.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
   })
 
-  it('is outbid when it is a corpse whose last heartbeats come late, from those who were cut off', () => {
+  it('is taken over from a dead run whose last heartbeats arrive late', () => {
     const { lab, a, b, c } = cluster({ phiThreshold: 100, evaluationIntervalMs: 500 }) // b is slow to convict
     lab.reaches = (from, to) => from !== a && to !== a
     lab.run(6000) // only b hears of the last of it
@@ -152,7 +152,7 @@ describe('the own name at another address', () => {
     expect(again.reported('name-conflict')).toEqual([])
   })
 
-  it('is yielded to when it lives, though it cannot be reached', () => {
+  it('is given up to a live process, even an unreachable one', () => {
     const { lab, a, c } = cluster()
     const double = lab.add('c', { seeds: ['a'], address: addressOf('other-c') })
     lab.reaches = (from, to) => ![c, double].includes(from) || ![c, double].includes(to)
@@ -235,7 +235,7 @@ describe('a process that comes back at a new address', () => {
 })
 
 describe('a process that was frozen while its replacement started', () => {
-  it('stops when it goes on', () => {
+  it('stops when it resumes', () => {
     const { lab, a, c } = cluster()
     c.up = false
     lab.run(20_000)

@@ -14,15 +14,15 @@ const taken = () => {
   return { a, tell }
 }
 
-describe('where all places are taken', () => {
-  it('one who is gone makes room for one who comes', () => {
+describe('at the limit of peers', () => {
+  it('a new peer evicts a departed one', () => {
     const { a, tell } = taken()
     tell(delta({ name: 'q' }))
     expect(a.statuses).toEqual({ p: 'alive', q: 'alive' })
     expect(a.eventsOf('gone')).toEqual(['joined', 'left', 'forgotten'])
   })
 
-  it('a later run of one who is held needs no room', () => {
+  it('a restarted peer evicts none', () => {
     const { a, tell } = taken()
     tell(delta({ name: 'p', generation: generationAt(1000) }))
     expect(a.statuses).toEqual({ gone: 'left', p: 'alive' })

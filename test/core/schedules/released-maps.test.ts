@@ -15,7 +15,7 @@ const held = () => {
 }
 
 // A deadline keeps its map in reach until its time has come, which may be in years.
-describe('a map in which something expires late holds nothing any more', () => {
+describe('a map with a pending expiry is cleared', () => {
   it('when its owner has started again', () => {
     const { lab, a, map } = held()
     expect(map.size).toBe(2)
@@ -32,7 +32,7 @@ describe('a map in which something expires late holds nothing any more', () => {
     expect(map.size).toBe(0)
   })
 
-  it('when its owner takes a later generation, neither its own', () => {
+  it('when this node takes a later generation', () => {
     const { lab, a, b, map } = held()
     const own = a.node.own.entries
     const generation = a.node.own.generation + 1
@@ -44,7 +44,7 @@ describe('a map in which something expires late holds nothing any more', () => {
     expect(b.map('a')).toEqual({ lasting: 1, lease: 2 })
   })
 
-  it('when it was copied anew', () => {
+  it('after a resync', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'lease', 1, day)] }))
     const { entries } = replica
     replica.apply(delta({ gcVersion: 2, entries: [set(3, 'a')] }), Infinity, 0)

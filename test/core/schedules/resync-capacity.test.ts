@@ -4,11 +4,11 @@ import { delta, set } from '../support/make.js'
 
 const large = 'x'.repeat(3000)
 
-describe('a map that is copied anew where what was copied first is collected meanwhile', () => {
+describe('a resync whose first entries are collected meanwhile', () => {
   it.each([
     ['keys', { maxKeysPerPeer: 2 }],
     ['bytes', { maxStateBytes: 6500 }],
-  ])('is copied to its end, though there were too many %s for all that it ever was', (_, caps) => {
+  ])('completes although the total of %s exceeded the limit', (_, caps) => {
     const lab = new Lab(caps)
     const [a, teller] = [lab.add('a'), lab.add('teller')]
     const { own } = teller.node
@@ -31,8 +31,8 @@ describe('a map that is copied anew where what was copied first is collected mea
   })
 })
 
-describe('a map that is copied anew where it has more keys than are taken in', () => {
-  it('is cut at the cap on keys within the room there is, also where what it takes the place of has few keys', () => {
+describe('a resync of a map with too many keys', () => {
+  it('stops at the limit of keys, even if the old copy is small', () => {
     const lab = new Lab({ maxKeysPerPeer: 5, maxStateBytes: 5000 })
     const [a, teller] = [lab.add('a'), lab.add('teller')]
     const tell = (...deltas: readonly Delta[]) => lab.tell(teller, a, ...deltas)

@@ -52,7 +52,7 @@ describe('a resync', () => {
     expect(behind.updates).toHaveLength(keys)
   })
 
-  it('makes that peer known meanwhile to whoever does not know it, and sends nothing of its map', () => {
+  it('introduces the peer to others meanwhile, without entries', () => {
     const { lab, owner, behind } = withOneBehind()
     oneExchange(lab, behind, owner)
     const newcomer = lab.add('newcomer')
@@ -62,7 +62,7 @@ describe('a resync', () => {
     expect(newcomer.map('owner')).toEqual({})
   })
 
-  it('goes on with another holder of the goal where it stands', () => {
+  it('continues with another node that has reached the goal', () => {
     const { lab, owner, behind } = withOneBehind()
     const other = lab.add('other')
     while (other.map('owner')?.k4 !== 'new') lab.exchange(other, owner)
@@ -146,7 +146,7 @@ describe('a newcomer', () => {
   })
 })
 
-test('pieces that come unasked by the hundred lead to one question', () => {
+test('hundreds of unrequested parts cause one request', () => {
   const { lab, owner, behind } = withOneBehind()
   const sender = { name: 'owner', address: owner.node.own.address, generation: owner.node.own.generation }
   const life = { ...sender, heartbeat: owner.node.own.heartbeat, gcVersion: 1000, senderMaxVersion: 9000 }

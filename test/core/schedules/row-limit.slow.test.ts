@@ -29,7 +29,7 @@ describe('a cluster above the row limit', () => {
   })
 })
 
-test('where digests have room for hardly anybody phi is a number, and who stops is called failed', () => {
+test('with tiny digests, phi stays finite and a crash is detected', () => {
   const lab = new Lab({ maxDigestBytes: 128, newsFanout: 3 })
   const nodes = lab.cluster(...Array.from({ length: 30 }, (_, i) => `n${i}`))
   lab.run(30_000)

@@ -42,7 +42,7 @@ const repliesIn = ({ sent }: Lab): ReplyMessage[] =>
 const namesOf = ({ statuses }: LabNode): string[] => Object.keys(statuses).filter((name) => name.startsWith('p'))
 
 describe('nodes whose rosters differ in a few of many', () => {
-  it('tell each other of all of them in one exchange, and name but their sections', () => {
+  it('reconcile in one exchange, and name only the differing sections', () => {
     const { lab, a, b } = differing(['p7', 'p150'], ['p99', 'p222'])
     roundOf(lab, a, b)
     expect(new Set(namesOf(a))).toEqual(new Set(peers))
@@ -73,7 +73,7 @@ describe('nodes whose rosters differ in a few of many', () => {
     for (const name of peers.slice(150, 250)) expect(a.node.peers.get(name)!.heartbeat).toBe(20)
   })
 
-  it('speak of the whole roster once it is the same', () => {
+  it('stop using sections once the lists are equal', () => {
     const { lab, a, b } = differing(['p7'], ['p8'])
     roundOf(lab, a, b)
     lab.advance(2000)
@@ -99,7 +99,7 @@ describe('nodes whose rosters differ in a few of many', () => {
 })
 
 describe('an answer that names sections', () => {
-  it('is not taken for one to columns of another roster', () => {
+  it('is ignored if it refers to another membership list', () => {
     const { lab, a, b } = differing([], ['p7'])
     const effects = lab.step(b, { kind: 'round' })
     const sent = effects.flatMap((effect) => (effect.kind === 'send' ? [effect.message] : []))
@@ -118,8 +118,8 @@ describe('an answer that names sections', () => {
   })
 })
 
-describe('a node that has no place for more', () => {
-  it('does not say whom it knows in which section: it would be told of the rest', () => {
+describe('a node at its limit of peers', () => {
+  it('does not name sections, because it cannot accept more peers', () => {
     const { lab, a, b } = differing(['p0', 'p1'], ['p99'], { maxPeers: peers.length })
     roundOf(lab, a, b)
     const [reply] = repliesIn(lab)

@@ -18,8 +18,8 @@ const collected = (settings: Partial<Settings>, value: string) => {
   return { lab, a, b }
 }
 
-describe('the room of tombstones that are gone', () => {
-  it('is there for a key of the same delta that says so', () => {
+describe('the capacity of collected tombstones', () => {
+  it('is available to a key of the same delta', () => {
     const { lab, a, b } = collected({ maxKeysPerPeer: 3 }, 'v')
     lab.set(a, 'w', 'v')
     lab.advance(30)
@@ -38,7 +38,7 @@ describe('the room of tombstones that are gone', () => {
     expect(b.map('a')).toEqual({ x: value, y: value, w: value })
   })
 
-  it('is there even if what comes along has none', () => {
+  it('is freed even if the delta does not fit', () => {
     const { lab, a, b } = collected({ maxStateBytes: 1300 }, 'x'.repeat(290))
     lab.set(a, 'w', 'x'.repeat(900))
     lab.advance(30)

@@ -82,8 +82,8 @@ const liveOn = (nodes: readonly LabNode[], a: LabNode, b: LabNode, beats: number
   }
 }
 
-describe('heartbeats of one that lags', () => {
-  it.each([truncationWindow - 6, 60, 89, 91, 182, 500])('by %i are told to it in an exchange, or one more', (beats) => {
+describe('the heartbeats of a node that lags', () => {
+  it.each([truncationWindow - 6, 60, 89, 91, 182, 500])('by %i catch up within two exchanges', (beats) => {
     for (const isAsked of [false, true]) {
       const { lab, nodes, a, b } = settled()
       liveOn(nodes, a, b, beats)
@@ -99,7 +99,7 @@ describe('heartbeats of one that lags', () => {
     }
   })
 
-  it('are never read as others by anybody, while everybody comes to know them', () => {
+  it('are never restored wrongly', () => {
     const { lab, nodes, a, b } = settled()
     liveOn(nodes, a, b, 70)
     for (let i = 0; i < 30; i++) {
@@ -109,7 +109,7 @@ describe('heartbeats of one that lags', () => {
     for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 
-  it('are told in sections, where the answer says less than all of it, in rows beside', () => {
+  it('catch up through rows if a digest has sections', () => {
     const { lab, a, b, many } = ofMany()
     for (const name of many) b.node.peers.get(name)!.heartbeat = 130
     for (const name of many.slice(0, 20)) b.node.peers.get(name)!.heartbeat = 1000
@@ -118,7 +118,7 @@ describe('heartbeats of one that lags', () => {
     expect(beatsOf(a)).toMatchObject(Object.fromEntries(many.map((name, i) => [name, i < 20 ? 1000 : 130])))
   })
 
-  it('are heard by a machine that was suspended, and of it, without a false word', () => {
+  it('stay correct in both directions after a suspend', () => {
     const { lab, nodes, a } = settled({ failedGraceMs: 600_000 })
     a.paused = true
     lab.run(100_000)
@@ -133,7 +133,7 @@ describe('heartbeats of one that lags', () => {
 })
 
 describe('versions', () => {
-  it('are said in one number while no map changes, and in full for two rounds after one did', () => {
+  it('travel as one fingerprint, except for two rounds after a write', () => {
     const { lab, nodes, a } = settled({ newsFanout: 3 })
     lab.run(3000)
     expect(roundsIn(lab)).toEqual(new Set(['sum', 'reply']))
@@ -194,7 +194,7 @@ describe('versions', () => {
     expect(b.map('n0')).toEqual({ k: 'v' })
   })
 
-  it('that differ for good are said in full most of the time, and rosters are taken to be the same', () => {
+  it('that always differ travel in full, and the membership lists still count as equal', () => {
     const { lab, nodes, a } = settled()
     for (const at of [1, 2]) lab.set(a, 'k', at)
     lab.run(10_000)
@@ -232,7 +232,7 @@ describe('versions', () => {
   })
 })
 
-describe('an answer that asks for the same again', () => {
+describe('a reply that asks for another digest', () => {
   const answerOf = (from: LabNode, { exchange }: DigestMessage, positional: ReplyMessage['positional']): Message => {
     const { name, address, generation } = from.node.own
     const sender = { name, address, generation }
@@ -242,7 +242,7 @@ describe('an answer that asks for the same again', () => {
   it.each([
     ['maps differ', ['versions']],
     ['nothing was read', ['names']],
-  ])('is heeded once: %s', (what, kinds) => {
+  ])('is followed once: %s', (what, kinds) => {
     const { lab, a, b } = settled()
     beginTo(lab, a, b)
     for (let i = 0; i < 5; i++) {
@@ -262,7 +262,7 @@ describe('an answer that asks for the same again', () => {
     expect(kindsIn(lab)).toEqual(kinds)
   })
 
-  it('is not heeded where it says that sections were not read', () => {
+  it('is not followed for a digest with sections', () => {
     const { lab, a, b } = ofMany()
     beginTo(lab, a, b)
     for (const kinds of [['sections'], []]) {
@@ -273,7 +273,7 @@ describe('an answer that asks for the same again', () => {
     }
   })
 
-  it('is not taken for one to columns of another roster', () => {
+  it('is ignored if it refers to another membership list', () => {
     const { lab, a, b } = settled()
     beginTo(lab, a, b)
     const digest = lab.wire.pop()!.message as DigestMessage
@@ -283,7 +283,7 @@ describe('an answer that asks for the same again', () => {
   })
 })
 
-test('an answer that leads beyond the greatest number there is makes no heartbeat that nobody could read', () => {
+test('an increment cannot overflow a heartbeat', () => {
   const { lab, a, b } = settled()
   lab.run(10_000)
   const { store } = a.node.peers

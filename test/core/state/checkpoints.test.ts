@@ -22,8 +22,8 @@ const oldAfter = (
   })
 }
 
-describe('milestones', () => {
-  it('count all that there was when the peer was met as old, also while it is not all here', () => {
+describe('checkpoints', () => {
+  it('count everything from before the introduction as old', () => {
     expect(oldAfter(50, [{ version: 10, senderMax: 50, atMs: 20, lookMs: 30 }])).toEqual([50])
     const copiedForLong = [
       { version: 30, senderMax: 50, atMs: 250, lookMs: 260 },
@@ -32,7 +32,7 @@ describe('milestones', () => {
     expect(oldAfter(50, copiedForLong)).toEqual([50, 50])
   })
 
-  it('count as old what somebody else tells within a span of the meeting, who knows more of what there was', () => {
+  it('count versions that another node reports in the first span as old', () => {
     const told = [
       { version: 5, senderMax: 50, atMs: 99, lookMs: 99 },
       { version: 8, senderMax: 70, atMs: 101, lookMs: 101 },
@@ -40,14 +40,14 @@ describe('milestones', () => {
     expect(oldAfter(5, told)).toEqual([50, 50])
   })
 
-  it.each([250, 500, 777, 1000])('tell what a map had reached between one and some two spans ago, at %i', (ms) => {
+  it.each([250, 500, 777, 1000])('return the version of one to two spans ago, at %i', (ms) => {
     const { milestones, version } = steady(ms)
     const reached = milestones.versionBefore(version, ms, spanMs)
     expect(reached).toBeLessThanOrEqual((ms - spanMs) / 10)
     expect(reached).toBeGreaterThanOrEqual((ms - 3 * spanMs) / 10)
   })
 
-  it('count all of a map as old that was not written for long, and then only what is new as new', () => {
+  it('count a long-unchanged map as old, and later writes as recent', () => {
     const { milestones, version } = steady(500)
     expect(milestones.versionBefore(version, 800, spanMs)).toBe(version)
     milestones.advance(version, version, 800, spanMs)

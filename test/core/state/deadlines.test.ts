@@ -77,7 +77,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1e9)).toEqual([30_000])
   })
 
-  it('agree with a list, however much waste is swept', () => {
+  it('match a plain list across cleanups', () => {
     const writes = fc.array(fc.tuple(fc.nat(9), fc.nat(1000)), { minLength: 2000, maxLength: 3000 })
     fc.assert(
       fc.property(writes, fc.nat(1000), (all, nowMs) => {

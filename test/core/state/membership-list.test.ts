@@ -12,7 +12,7 @@ const rosterOf = (own: Run, others: readonly Run[]): MembershipList => {
   return roster
 }
 
-describe('sums of numbers of runs', () => {
+describe('sums of hashes', () => {
   it('are exact, stay below 2^53, and are undone by differences', () => {
     const number = fc.maxSafeNat()
     fc.assert(
@@ -25,7 +25,7 @@ describe('sums of numbers of runs', () => {
 })
 
 describe('a roster', () => {
-  it('has this node and all that were added in the order of their numbers', () => {
+  it('orders this node and its peers by hash', () => {
     const others = [run('z'), run('a'), run('n'), run('é', 7)]
     const own = run('m')
     const roster = rosterOf(own, others)
@@ -38,7 +38,7 @@ describe('a roster', () => {
     expect(roster.changedMs).toBe(5)
   })
 
-  it('goes round from any place, and once at most', () => {
+  it('wraps around at most once', () => {
     const roster = rosterOf(
       run('m'),
       ['z', 'a', 'n', 'b'].map((name) => run(name)),
@@ -62,7 +62,7 @@ describe('a roster', () => {
     expect(roster.section(0, 1)).toEqual({ start: 0, size: 6, fingerprint: afterwards.fingerprint })
   })
 
-  it('is the same in those sections in which the same runs are', () => {
+  it('has equal sections for equal runs', () => {
     const names = fc.uniqueArray(fc.string({ minLength: 1 }), { minLength: 2, maxLength: 40 })
     fc.assert(
       fc.property(names, fc.constantFrom(1, 2, 8, 16), fc.nat(), ([own = '', ...all], count, seed) => {
@@ -101,7 +101,7 @@ describe('a roster', () => {
     )
   })
 
-  it('has a fingerprint that JSON carries, another one for other runs, and the former one when they are gone', () => {
+  it('has a fingerprint that is a safe integer and depends only on its runs', () => {
     const others = [run('b'), run('c', 1_791_504_000_000_123)]
     const roster = rosterOf(run('a'), others)
     const { fingerprint } = roster
@@ -121,7 +121,7 @@ describe('a roster', () => {
     expect(rosterOf(run('10.0.0.1:9000', 1_791_504_000_000_123), others).fingerprint).toBe(3296606982521573)
   })
 
-  it('has as many fingerprints as there are sets among a hundred thousand that hardly differ', () => {
+  it('has no collision among 100,000 similar sets', () => {
     const seen = new Set<number>()
     for (let i = 0; i < 100_000; i++)
       seen.add(rosterOf(run('a'), [run(`10.0.${i >> 8}.${i & 255}:9000`, 1)]).fingerprint)

@@ -31,7 +31,7 @@ describe('the own peer: writes', () => {
     expect(own.maxVersion).toBe(4)
   })
 
-  it('takes an equal value for no write, only if neither has an expiry', () => {
+  it('skips an equal value unless one of the two expires', () => {
     const { own, write } = make()
     write('a', { x: [1] })
     expect(write('a', { x: [1] })).toBeUndefined()
@@ -54,7 +54,7 @@ describe('the own peer: writes', () => {
     expect(own.maxVersion).toBe(2)
   })
 
-  it('writes again what was deleted, and buries only what lives', () => {
+  it('writes a deleted key again, and deletes only live keys', () => {
     const { own, write } = make()
     expect(own.delete('a', 5, 0)).toBeUndefined()
     write('a', 1)
@@ -78,7 +78,7 @@ describe('the own peer: writes', () => {
 })
 
 describe('the own peer: tombstones', () => {
-  it('take the room of their key, whatever the value was or was to be', () => {
+  it('have the size of their key alone', () => {
     const { own, expireUntil } = make()
     const bytes = jsonSizes.entry('a', null)
     for (const key of ['a', 'b']) own.set({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)

@@ -13,7 +13,7 @@ describe('recent changes', () => {
     expect(changes.since(0)).toEqual([1, 3, 2])
   })
 
-  it('do not speak of a peer that is gone', () => {
+  it('exclude a peer that is gone', () => {
     const changes = new RecentChanges()
     changes.changed(1, 10)
     changes.changed(2, 20)
@@ -21,21 +21,21 @@ describe('recent changes', () => {
     expect(changes.since(0)).toEqual([1])
   })
 
-  it('do not speak of one whom the table has removed', () => {
+  it('exclude a peer that the table has removed', () => {
     const parts = new Parts()
     for (const name of ['a', 'b']) parts.meet(name)
     parts.peers.remove('b')
     expect(parts.peers.gossipedSince(-1).map(({ name }) => name)).toEqual(['a'])
   })
 
-  it('stay known when there is need of more places', () => {
+  it('survive growth of the array', () => {
     const changes = new RecentChanges()
     changes.changed(1, 10)
     changes.changed(1000, 20)
     expect(changes.since(0)).toEqual([1000, 1])
   })
 
-  it('are forgotten once all are from before what anybody asks for, and begin anew', () => {
+  it('are freed when all are old', () => {
     const changes = new RecentChanges()
     changes.changed(1, 10)
     changes.changed(2, 20)
@@ -48,7 +48,7 @@ describe('recent changes', () => {
     expect([changes.since(0), changes.lastMs]).toEqual([[1], 30])
   })
 
-  it('are bounded: the newest thousand are told, however many there are', () => {
+  it('return at most the newest thousand', () => {
     const changes = new RecentChanges()
     for (let slot = 0; slot < 100_000; slot++) changes.changed(slot, slot)
     const kept = changes.since(0)

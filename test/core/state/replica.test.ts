@@ -7,7 +7,7 @@ import { deleted, delta, expired, liveMap, replicaOf, set } from '../support/mak
 const shown = (replica: Replica): unknown => [replica.maxVersion, replica.gcVersion, liveMap(replica.entries)]
 
 describe('a replica', () => {
-  it('takes what continues it', () => {
+  it('applies a delta that continues it', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const applied = replica.apply(delta({ fromVersion: 3, entries: [deleted(4, 'a'), set(5, 'c')] }), 10, 0)
     expect(applied.changes.map(({ kind, key, version, previous }) => [kind, key, version, previous])).toEqual([
@@ -45,14 +45,14 @@ describe('a replica', () => {
     expect(replica.maxVersion).toBe(2)
   })
 
-  it('drops tombstones up to the gc version of its owner, at that word alone', () => {
+  it('drops tombstones only when the gc version rises', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), deleted(2, 'b'), expired(3, 'c'), deleted(4, 'd')] }))
     expect(replica.entries.size).toBe(4)
     expect(replica.apply(delta({ fromVersion: 4, gcVersion: 3 }), 10, 0)).toMatchObject({ advanced: true, changes: [] })
     expect([...replica.entries].map(({ key }) => key)).toEqual(['a', 'd'])
   })
 
-  it('says nothing of a tombstone for what it never showed', () => {
+  it('emits nothing for the tombstone of an unknown key', () => {
     const replica = replicaOf(delta())
     expect(replica.apply(delta({ entries: [deleted(1, 'a'), expired(2, 'b')] }), 10, 0).changes).toEqual([])
   })
@@ -61,7 +61,7 @@ describe('a replica', () => {
 describe('a replica: expiry', () => {
   const expiring: DeltaEntry = set(2, 'k', 'v', 500)
 
-  it('measures the remaining time from the arrival, and buries at the same version', () => {
+  it('counts the remaining time from the arrival, and keeps the version in the tombstone', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a')] }))
     const { expiring: watched } = replica.apply(delta({ fromVersion: 1, entries: [expiring] }), 10, 1000)
     expect(watched.map(({ key, deadlineMs }) => [key, deadlineMs])).toEqual([['k', 1500]])
@@ -85,7 +85,7 @@ describe('a replica: expiry', () => {
   })
 })
 
-describe('a replica: limits and books', () => {
+describe('a replica: limits and counts', () => {
   it('takes no key beyond the cap, and still new values of those it has', () => {
     const replica = replicaOf(delta())
     const full = delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'a', 'new')] })
@@ -96,7 +96,7 @@ describe('a replica: limits and books', () => {
     expect(liveMap(replica.entries)).toEqual({ b: 'new' })
   })
 
-  it('takes in what has room once the tombstones are gone of which the same delta says so', () => {
+  it('drops collected tombstones before it checks the limit', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), deleted(3, 'c')] }))
     const applied = replica.apply(delta({ fromVersion: 3, gcVersion: 3, entries: [set(4, 'd')] }), 3, 0)
     expect([applied.overKeyLimit, replica.maxVersion, replica.gcVersion]).toEqual([false, 4, 3])
@@ -111,7 +111,7 @@ describe('a replica: limits and books', () => {
     expect(applied.overKeyLimit).toBe(true)
   })
 
-  it('counts each piece of a map that is copied anew as a change, of which others should hear before long', () => {
+  it('records each part of a resync as a recent change', () => {
     const parts = new Parts()
     const replica = parts.meet('p')
     const { recentChanges } = parts.peers.store

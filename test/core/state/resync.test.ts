@@ -9,7 +9,7 @@ const told = (changes: readonly { kind: string; key: string; version: number }[]
 const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
 
 describe('a resync', () => {
-  it('builds the map beside the visible one, and says in its row how far it is and where it goes', () => {
+  it('builds a second map, and shows progress and goal in its row', () => {
     const replica = behind()
     const applied = replica.apply(
       delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }),
@@ -64,7 +64,7 @@ describe('a resync', () => {
     expect([resync.maxVersion, resync.entries.size]).toEqual(isContinued ? [9, 2] : [3, 1])
   })
 
-  it('stops in front of the first key too many, and takes in what is written to those that are there', () => {
+  it('stops at the limit of keys, but updates existing keys', () => {
     const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 20 }), 0)
     const first = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 20 })
     expect([resync.apply(first, 2, 0), resync.overKeyLimit]).toEqual([true, false])
@@ -79,7 +79,7 @@ describe('a resync', () => {
     expect([resync.apply(rest, 2, 0), resync.maxVersion]).toEqual([false, 11])
   })
 
-  it('takes nothing in twice: a piece that comes late brings nothing back', () => {
+  it('ignores a late part', () => {
     const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }), 0)
     const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
     resync.apply(piece, 100, 0)
@@ -95,7 +95,7 @@ describe('a resync', () => {
     ])
   })
 
-  it('goes on where it was stopped with what is written to the keys that are there', () => {
+  it('continues after the limit with writes to existing keys', () => {
     const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }), 0)
     const piece = delta({
       gcVersion: 6,
@@ -109,7 +109,7 @@ describe('a resync', () => {
     expect([resync.maxVersion, resync.overKeyLimit, resync.isDone]).toEqual([12, false, true])
   })
 
-  it('lets go of what is collected meanwhile, and of what ran out: there may be no place for the rest before', () => {
+  it('drops collected and expired entries to make room', () => {
     const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }), 0)
     const begun = [set(3, 'a'), deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }]
     resync.apply(delta({ gcVersion: 2, toVersion: 5, senderMaxVersion: 9, entries: begun }), 3, 0)
@@ -193,18 +193,15 @@ describe('a swap', () => {
     expect(applied.expiring.map(({ key }) => key)).toEqual(['k'])
   })
 
-  it.each([100, 900])(
-    'keeps the value that was told of a version, where somebody tells another (for %i ms)',
-    (forMs) => {
-      const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
-      const another = set(1, 'k', 'another', forMs)
-      const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
-      expect(told(changes)).toEqual(['deleted d@6', 'set e@10'])
-      expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: Math.min(500, forMs) })
-    },
-  )
+  it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
+    const replica = replicaOf(delta({ entries: [set(1, 'k', 'told', 500), set(4, 'd')] }))
+    const another = set(1, 'k', 'another', forMs)
+    const { changes } = replica.apply(delta({ gcVersion: 6, entries: [another, set(10, 'e')] }), 100, 0)
+    expect(told(changes)).toEqual(['deleted d@6', 'set e@10'])
+    expect(replica.entries.get('k')).toMatchObject({ value: 'told', deadlineMs: Math.min(500, forMs) })
+  })
 
-  it('buries what ran out while it was staged', () => {
+  it('expires values whose time ran out during the resync', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
     const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)

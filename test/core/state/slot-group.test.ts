@@ -3,7 +3,7 @@ import { PeerRecords, SlotGroup } from '../../../src/core/state/peer-records.js'
 
 const members = (group: SlotGroup): number[] => Array.from({ length: group.size }, (_, place) => group.at(place))
 
-test('groups hold who was put into them and not taken out, whatever the order', () => {
+test('groups behave like sets', () => {
   const move = fc.record({ slot: fc.nat(40), to: fc.constantFrom(0, 1, undefined) })
   fc.assert(
     fc.property(fc.array(move, { maxLength: 200 }), (moves) => {
@@ -29,7 +29,7 @@ test('groups hold who was put into them and not taken out, whatever the order', 
   )
 })
 
-test('slots that came since the last look are behind all others, whoever left meanwhile', () => {
+test('new slots stay at the end while others are removed', () => {
   const move = fc.oneof(fc.nat(20), fc.constant('look' as const))
   fc.assert(
     fc.property(fc.array(move, { maxLength: 200 }), (moves) => {

@@ -22,8 +22,8 @@ const make = () => {
   return { entries, graves, bury }
 }
 
-describe('graves', () => {
-  it('tell up to which version all tombstones were there at a time', () => {
+describe('queued tombstones', () => {
+  it('give the collectable version for a time', () => {
     const { graves, bury } = make()
     bury(2, 'a', 10)
     bury(4, 'b', 20)
@@ -31,7 +31,7 @@ describe('graves', () => {
     expect([9, 10, 20, 29, 30].map((ms) => graves.collectableVersion(ms))).toEqual([0, 2, 4, 4, 6])
   })
 
-  it('of values that expired may be older than such of an earlier write', () => {
+  it('of expired values may be out of version order', () => {
     const { entries, graves, bury } = make()
     for (const version of [1, 2, 3]) entries.put({ ...tombstone(version, `k${version}`), kind: 'set' })
     bury(4, 'deleted', 10)
@@ -41,7 +41,7 @@ describe('graves', () => {
     expect([10, 20].map((ms) => graves.collectableVersion(ms))).toEqual([0, 4])
   })
 
-  it('of one key that comes and goes are few', () => {
+  it('stay few if one key is set and deleted repeatedly', () => {
     const { graves, bury } = make()
     for (let version = 1; version <= 10_000; version++) bury(version, 'k', version)
     expect(graves.size).toBeLessThan(20)

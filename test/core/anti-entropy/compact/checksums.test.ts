@@ -13,12 +13,12 @@ const versionsCheckOf = (versions: readonly (readonly [max: number, gc: number])
   return check.value
 }
 
-describe('the check of heartbeats', () => {
+describe('the heartbeat checksum', () => {
   it('is that of the wire format', () => {
     expect([checkOf([]), checkOf([1]), checkOf([7, 2 ** 40])]).toEqual([0x811c9dc5, 2_826_309_874, 829_630_743])
   })
 
-  it('tells any one heartbeat from another at its place', () => {
+  it('changes with any single heartbeat', () => {
     const heartbeats = fc.array(fc.nat(2 ** 31), { minLength: 1, maxLength: 50 })
     fc.assert(
       fc.property(heartbeats, fc.nat(), fc.integer({ min: 1, max: 2 ** 31 - 1 }), (said, at, by) => {
@@ -28,12 +28,12 @@ describe('the check of heartbeats', () => {
     )
   })
 
-  it('tells heartbeats beyond 32 bits, and their order', () => {
+  it('depends on the upper bits and on the order', () => {
     expect(new Set([checkOf([5]), checkOf([5 + 2 ** 32]), checkOf([5 + 2 ** 40])]).size).toBe(3)
     expect(checkOf([1, 2])).not.toBe(checkOf([2, 1]))
   })
 
-  it('is another when all heartbeats are off by the same, or some by as much as others the other way', () => {
+  it('changes if all heartbeats shift equally, or if shifts cancel out', () => {
     const said = Array.from({ length: 1000 }, (_, i) => 100_000 + ((i * 7919) % 50))
     const checks = new Set([checkOf(said)])
     for (let k = 1; k <= 200; k++) {
@@ -45,7 +45,7 @@ describe('the check of heartbeats', () => {
   })
 })
 
-describe('the check of versions', () => {
+describe('the versions checksum', () => {
   it('is that of the wire format', () => {
     expect([
       versionsCheckOf([]),
@@ -57,7 +57,7 @@ describe('the check of versions', () => {
     ]).toEqual([4_542_716_992_414_057, 7_681_364_434_065_699, 444_618_855_709_741])
   })
 
-  it('is a number that JSON carries, and another with any version', () => {
+  it('is a safe integer, and changes with any version', () => {
     const version = fc.oneof(fc.nat(3), fc.maxSafeNat())
     const versions = fc.array(fc.tuple(version, version), { maxLength: 8 })
     fc.assert(

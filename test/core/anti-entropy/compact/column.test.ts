@@ -9,7 +9,7 @@ describe('a column', () => {
     expect(column.numbers).toEqual([0, 7, 0, 0, 12])
   })
 
-  it('knows what it takes, and what it would take with one more', () => {
+  it('reports its size, also with one more number', () => {
     const numbers = fc.array(fc.oneof(fc.constant(0), fc.nat(), fc.maxSafeNat()))
     fc.assert(
       fc.property(numbers, (all) => {

@@ -18,7 +18,7 @@ const bytesOf = (...numbers: readonly number[]): number => numbers.reduce((sum, 
 const sectionBytes = bytesOf(12, hashEnd - 1)
 const peerBytes = bytesOf(1234, 567, 50)
 
-describe('the room of columns', () => {
+describe('the byte budget of digest columns', () => {
   it.each([
     ['a section', sectionBytes, [true, false, false]],
     ['a peer of it beside it', sectionBytes + peerBytes, [true, true, false]],

@@ -36,7 +36,7 @@ const naming = (count: number, differentSections: readonly number[], peerCount =
   return { within, rowsOf, needed, bytes }
 }
 
-describe('sections that are others there', () => {
+describe('sections that differ', () => {
   it('are named as far as they fit, with the answer and the number of each', () => {
     const others = Array.from({ length: 16 }, (_, i) => i)
     const { within, bytes } = naming(16, others)
@@ -57,7 +57,7 @@ describe('sections that are others there', () => {
     expect(within(needed(11) - 1).named).toEqual([])
   })
 
-  it('are told of by some of their rows where not even the first fits, so that others know whom to ask for', () => {
+  it('send some rows if no whole section fits', () => {
     const { within, rowsOf, bytes } = naming(1, [0])
     const few = 5 * jsonSizes.row(rowsOf(0)[0]!)
     const told = new Set<string>()
@@ -71,7 +71,7 @@ describe('sections that are others there', () => {
     expect(told.size).toBeGreaterThan(90) // not always the same
   })
 
-  it('are told of by no more rows where one of them was named', () => {
+  it('send no further rows if a whole section fits', () => {
     const { within, rowsOf } = naming(2, [0, 1])
     for (let budget = 0; budget < 6000; budget += 50) {
       const { rows, named } = within(budget)

@@ -8,8 +8,8 @@ const places = (maxDigestPeers: number, size: number, budget: number, isAtRest =
 
 const budgetOf = (digits: number): number => jsonSizes.positional + digits * jsonSizes.digit
 
-describe('heartbeats by place', () => {
-  it('fit, whatever the digest has room for', () => {
+describe('the heartbeats of a positional digest', () => {
+  it('fit into any budget', () => {
     const sizes = fc.nat(20_000)
     const budgets = fc.nat(10_000)
     fc.assert(
@@ -28,12 +28,12 @@ describe('heartbeats by place', () => {
     )
   })
 
-  it('are of as many as there is room for, at rest of no more than is set', () => {
+  it('fill the budget, up to maxDigestPeers when idle', () => {
     expect(places(128, 300, budgetOf(250))).toEqual({ maxPeers: 128, isWide: false })
     expect(places(128, 300, budgetOf(250), false)).toEqual({ maxPeers: 250, isWide: false })
   })
 
-  it('have two digits where fewer than a quarter are told at rest, also in digests that are not', () => {
+  it('have two digits if idle digests cover less than a quarter of the peers', () => {
     expect(places(100, 400, budgetOf(1000)).isWide).toBe(false)
     expect(places(100, 401, budgetOf(1000)).isWide).toBe(true)
     expect(places(100, 401, budgetOf(1001), false)).toEqual({ maxPeers: 500, isWide: true })
@@ -44,7 +44,7 @@ describe('heartbeats by place', () => {
     expect(places(2000, 401, budgetOf(100))).toEqual({ maxPeers: 50, isWide: true })
   })
 
-  it('are of nobody where there is no room for columns', () => {
+  it('are left out if the budget is too small', () => {
     expect(places(128, 300, jsonSizes.positional - 1).maxPeers).toBe(0)
   })
 })

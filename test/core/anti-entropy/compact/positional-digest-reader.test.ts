@@ -45,7 +45,7 @@ const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) 
   return { parts, read, peer, placeOf }
 }
 
-describe('the answer to columns', () => {
+describe('the reply to a positional digest', () => {
   it('ends with the last heartbeat that is ahead, and is empty where none is', () => {
     const { parts, read, peer, placeOf } = holding()
     const { positional } = parts.context.sizes
@@ -65,7 +65,7 @@ describe('the answer to columns', () => {
     }
   })
 
-  it('says nothing of a heartbeat that is ahead of one who is not alive here: a row says so', () => {
+  it('uses a row for a peer that is not alive', () => {
     const { read, peer } = holding()
     peer('b').heartbeat = 13
     peer('b').setStatus('failed', 0, 0)
@@ -74,7 +74,7 @@ describe('the answer to columns', () => {
     expect(comparison.newer).toMatchObject([{ name: 'b', status: 'failed', heartbeat: 13 }])
   })
 
-  it('goes on in rows where a map is ahead, and where nothing but what is collected is', () => {
+  it('uses rows for newer max and gc versions', () => {
     const { read, peer } = holding()
     expect(read().comparison).toMatchObject({ requests: [], newer: [], missing: [] })
     peer('b').apply(delta({ name: 'b', fromVersion: 2, entries: [set(3, 'm')] }), Infinity, 0)
@@ -85,7 +85,7 @@ describe('the answer to columns', () => {
   })
 })
 
-describe('the answer to columns, of a heartbeat that is far ahead', () => {
+describe('the reply about a heartbeat that is far ahead', () => {
   /** What is said of b, whose heartbeat is so far ahead here: by place, and in rows. */
   const saidOfB = (lead: number, columnar: PositionalForm, maxDigestPeers = 128) => {
     const { read, peer, placeOf } = holding(columnar, maxDigestPeers)
@@ -97,12 +97,12 @@ describe('the answer to columns, of a heartbeat that is far ahead', () => {
     ]
   }
 
-  it('goes on in rows where one digit is too few, and says as much as that can', () => {
+  it('caps the increment and adds a row', () => {
     expect(saidOfB(90, inSections(1))).toEqual([90, []])
     expect(saidOfB(91, inSections(1))).toEqual([90, [['b', 101]]])
   })
 
-  it('says it by place where the columns had two digits each', () => {
+  it('uses two digits if the digest did', () => {
     expect(saidOfB(91, withVersions, 0)).toEqual([91, []])
     expect(saidOfB(4000, withVersions, 0)).toEqual([4000, []])
   })
@@ -115,8 +115,8 @@ describe('the answer to columns, of a heartbeat that is far ahead', () => {
   })
 })
 
-describe('columns', () => {
-  it('bring nobody back who left: whatever heartbeat they say, a row says that it is gone', () => {
+describe('positional digests', () => {
+  it('do not revive a peer that left', () => {
     const { parts, read, peer } = holding()
     peer('b').heartbeat = 5
     peer('b').setStatus('left', 0, 0)
@@ -126,7 +126,7 @@ describe('columns', () => {
     expect(comparison.newer).toMatchObject([{ name: 'b', status: 'left' }])
   })
 
-  it('bring back who is failed by a heartbeat that is newer', () => {
+  it('revive a failed peer with a newer heartbeat', () => {
     const { parts, read, peer } = holding()
     peer('b').heartbeat = 5
     peer('b').setStatus('failed', 0, 0)

@@ -47,7 +47,7 @@ const withPeers = (count: number): Parts => {
 }
 
 describe('a digest in sections', () => {
-  it('says in how many runs each is, and by what number to know them', () => {
+  it('has the size and the fingerprint of each section', () => {
     const { context, peers } = withPeers(99)
     const digest = makePositionalDigest(context, peers, 10_000, inSections(8))
     expect(digest).toMatchObject({ complete: false, rows: [], peers: 100 })
@@ -79,7 +79,7 @@ describe('a digest in sections', () => {
   })
 })
 
-describe('a peer of which somebody told that it never had a heartbeat', () => {
+describe('a peer with heartbeat 0', () => {
   it.each([0, 1, 2])('leaves the digest in sections readable, among %i others', (count) => {
     const parts = withPeers(count)
     for (let i = 0; i < 64; i++) parts.meet(`none${i}`, { heartbeat: 0, entries: [set(1, 'k')] })
@@ -89,8 +89,8 @@ describe('a peer of which somebody told that it never had a heartbeat', () => {
   })
 })
 
-describe('a digest by place', () => {
-  it('says of everybody, in the order of the roster, how far they are', () => {
+describe('a positional digest', () => {
+  it('lists all peers in the order of the membership list', () => {
     const parts = withPeers(2)
     parts.meet('a', { heartbeat: 7, entries: [set(1, 'k'), set(2, 'l')], gcVersion: 1 })
     const digest = makePositionalDigest(parts.context, parts.peers, 10_000, withVersions)
@@ -105,7 +105,7 @@ describe('a digest by place', () => {
     })
   })
 
-  it('says nothing in columns of those who are failed or left: of them there are rows', () => {
+  it('uses rows for peers that failed or left', () => {
     const parts = withPeers(2)
     parts.meet('gone', { status: 'failed', ageMs: 29_999 })
     const { rows, positional } = makePositionalDigest(parts.context, parts.peers, 10_000, withVersions)
@@ -114,7 +114,7 @@ describe('a digest by place', () => {
     expect(saidOf(parts, positional!)['p001']).toEqual([1001, 0, 0])
   })
 
-  it('claims of a peer that is being copied anew how far the copy is, and its goal', () => {
+  it('shows the progress and the goal of a resync', () => {
     const parts = withPeers(1)
     const replica = parts.meet('a')
     const cut = { fromVersion: 0, gcVersion: 4, toVersion: 6, senderMaxVersion: 9, entries: [set(6, 'k')] }
@@ -141,21 +141,18 @@ describe('a digest by place', () => {
     expect(byPlace.peers).toBe(heartbeats.length)
   })
 
-  it.each([withVersions, withVersionsFingerprint(7)])(
-    'begins anywhere when it cannot hold all, so that everybody stands in one before long',
-    (gather) => {
-      const parts = withPeers(300)
-      parts.nowMs = 60_000
-      const { context, peers } = parts
-      const told = new Set<number>()
-      for (let i = 0; i < 100; i++) {
-        const { digest, heartbeats } = saidIn(makePositionalDigest(context, peers, 200, gather))
-        expect(heartbeats.length).toBeGreaterThan(50)
-        heartbeats.forEach((_, at) => told.add((digest.firstPosition + at) % 301))
-      }
-      expect(told.size).toBe(301)
-    },
-  )
+  it.each([withVersions, withVersionsFingerprint(7)])('starts at a random position if not all peers fit', (gather) => {
+    const parts = withPeers(300)
+    parts.nowMs = 60_000
+    const { context, peers } = parts
+    const told = new Set<number>()
+    for (let i = 0; i < 100; i++) {
+      const { digest, heartbeats } = saidIn(makePositionalDigest(context, peers, 200, gather))
+      expect(heartbeats.length).toBeGreaterThan(50)
+      heartbeats.forEach((_, at) => told.add((digest.firstPosition + at) % 301))
+    }
+    expect(told.size).toBe(301)
+  })
 
   it('holds no more than `maxDigestPeers` at rest, from any place on', () => {
     const parts = new Parts({ maxDigestPeers: 40 })
@@ -215,7 +212,7 @@ describe('a digest by place', () => {
     expect(makePositionalDigest(parts.context, parts.peers, 200, withVersionsFingerprint(7)).rows).toEqual([])
   })
 
-  it('has rows of those who are gone in half of its room at most, of other ones each time', () => {
+  it('spends at most half of its budget on a random choice of departed peers', () => {
     const parts = withPeers(20)
     for (let i = 0; i < 100; i++) parts.meet(`gone${i}`, { status: i % 2 === 0 ? 'failed' : 'left', ageMs: 5000 })
     const budget = 1200
@@ -247,7 +244,7 @@ describe('a digest by place', () => {
     }
   })
 
-  it('asks for the names that were met and are unknown', () => {
+  it('requests unknown peers', () => {
     const { context, peers } = withPeers(3)
     peers.request('stranger')
     expect(makePositionalDigest(context, peers, 10_000, withVersions).rows).toMatchObject([

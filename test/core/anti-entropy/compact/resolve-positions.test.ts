@@ -36,18 +36,18 @@ const columnsOf = ({ peers }: Parts, { roster, sizes, fingerprints = (own) => ow
   }
 }
 
-describe('columns in sections', () => {
+describe('digests with sections', () => {
   it('are read by place where the whole roster is the same', () => {
     const { reading, slots } = read({})
     expect(reading).toMatchObject({ slots, differentSections: undefined })
   })
 
-  it('are not read where they begin behind the last, or say more than there are', () => {
+  it('are refused if they exceed the list', () => {
     expect(read({ start: 21 }).reading).toBeUndefined()
     expect(read({ spare: 1 }).reading).toBeUndefined()
   })
 
-  it('are read but for a section of as many others, which is named', () => {
+  it('are read except for a section of equal size with other peers', () => {
     const { reading, slots } = read({ roster: 1, fingerprints: ([first = 0, second = 0]) => [first, second + 1] })
     expect(reading?.differentSections).toEqual([1])
     const known = reading!.slots.filter((slot) => slot !== unknownSlot)

@@ -17,8 +17,8 @@ import { Parts } from '../../support/context.js'
 const heartbeat = fc.oneof(fc.integer({ min: 1, max: 1000 }), fc.integer({ min: 1, max: 2 ** 52 }))
 const nearby = fc.integer({ min: -truncationWindow, max: truncationWindow })
 
-describe('the residue of a heartbeat', () => {
-  it('tells it to whoever holds one nearby', () => {
+describe('a truncated heartbeat', () => {
+  it('is restored from a nearby heartbeat', () => {
     fc.assert(
       fc.property(heartbeat, nearby, (held, by) => {
         expect(restore(truncate(Math.max(0, held + by)), held)).toBe(Math.max(0, held + by))
@@ -26,7 +26,7 @@ describe('the residue of a heartbeat', () => {
     )
   })
 
-  it('tells a wrong one to whoever does not', () => {
+  it('is restored wrongly from a distant one', () => {
     fc.assert(
       fc.property(heartbeat, fc.integer({ min: truncationWindow + 1, max: 10_000 }), (held, by) => {
         expect(restore(truncate(held + by), held)).not.toBe(held + by)
@@ -35,8 +35,8 @@ describe('the residue of a heartbeat', () => {
   })
 })
 
-describe('the residue of two digits', () => {
-  it('tells a heartbeat to whoever holds one that is 91 times as far away', () => {
+describe('a heartbeat truncated to two digits', () => {
+  it('has a window 91 times as large', () => {
     expect(wideWindow).toBe(4140)
     const far = fc.integer({ min: -wideWindow, max: wideWindow })
     fc.assert(
@@ -46,7 +46,7 @@ describe('the residue of two digits', () => {
     )
   })
 
-  it('is said and read, as is that of nobody', () => {
+  it('round-trips, as does a gap', () => {
     const held = [5000, 7, 2 ** 40, 12]
     const said = [5000 - wideWindow, 4000, 0, 12]
     const columns = truncateHeartbeats(said, true)
@@ -74,7 +74,7 @@ const reader = (held: readonly number[]) => {
   return { inOrder, read, parts }
 }
 
-describe('residues of what is no heartbeat', () => {
+describe('invalid truncated heartbeats', () => {
   const checkOf = (heartbeat: number): number => {
     const check = new HeartbeatChecksum()
     check.add(heartbeat)
@@ -96,10 +96,10 @@ describe('residues of what is no heartbeat', () => {
   })
 })
 
-describe('columns of residues', () => {
+describe('lists of truncated heartbeats', () => {
   const differences = fc.array(fc.oneof(nearby, fc.integer({ min: -300, max: 300 })), { minLength: 5, maxLength: 5 })
 
-  it('are read as they were meant, or not at all', () => {
+  it('are restored correctly or not at all', () => {
     const { inOrder, read } = reader([1000, 2000, 3000, 2 ** 40])
     fc.assert(
       fc.property(differences, fc.array(fc.boolean(), { minLength: 5, maxLength: 5 }), (by, isSaid) => {

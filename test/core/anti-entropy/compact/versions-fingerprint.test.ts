@@ -69,8 +69,8 @@ const perform = (parts: Parts, each: typeof act extends fc.Arbitrary<infer A> ? 
   }
 }
 
-describe('the fingerprint of maps', () => {
-  it('is the same as if it were made anew, whatever has happened', () => {
+describe('the versions fingerprint', () => {
+  it('always equals a freshly computed one', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(act, fc.boolean()), { maxLength: 40 }), (acts) => {
         const parts = new Parts()
@@ -86,7 +86,7 @@ describe('the fingerprint of maps', () => {
     )
   })
 
-  it('is another with any version of anybody, and the same whatever their heartbeats', () => {
+  it('depends on every version and on no heartbeat', () => {
     const parts = new Parts()
     for (const name of names) parts.meet(name, { entries: [set(3, 'k')] })
     const maps = mapsOf(parts)
@@ -100,7 +100,7 @@ describe('the fingerprint of maps', () => {
     expect(new Set([before, after, maps.value]).size).toBe(3)
   })
 
-  it('is another where somebody came back of whom nothing is held yet', () => {
+  it('changes when a peer returns with an empty replica', () => {
     const parts = new Parts()
     const maps = mapsOf(parts)
     parts.meet('a', { entries: [set(5, 'k')] })
