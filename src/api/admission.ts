@@ -58,10 +58,10 @@ export const admissionFault = (
 
 const longestWords = 200
 
-/** An application that throws has not admitted the sender. */
+/** Only `true` admits. An `async` function returns a promise, which would count as true for every sender. */
 const admits = (admit: Admit, sender: Applicant): boolean => {
   try {
-    return admit(sender)
+    return (admit(sender) as unknown) === true
   } catch {
     return false
   }

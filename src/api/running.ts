@@ -36,7 +36,7 @@ export class Running implements Stepper {
     const name = config.name ?? formatAddress(address)
     const seeds = otherSeeds(config, address)
     const generation = makeGeneration(now.wallMs, random)
-    // See `OwnQuestions`. More digits would make each message longer, and runs rarely have a number in common as it is.
+    // See `OwnExchanges`. More digits would make each message longer, and runs rarely have a number in common as it is.
     const firstExchange = config.keys === undefined ? 1 : 1 + randomBelow(random, 2 ** 27)
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)

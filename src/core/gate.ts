@@ -119,7 +119,7 @@ export class Gate {
       this.#answer({ reason: 'protocol-version', expected, received: detail }, channel)
     }
     // The source address may be forged, so this node sends it at most one refusal a minute.
-    if (refusal !== undefined && this.#refusals.tryAcquire(hostOf(channel.from), monotonicMs)) {
+    if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) {
       this.#answer(refusal, channel)
     }
   }

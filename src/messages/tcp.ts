@@ -31,7 +31,7 @@ const listen = (at: Address, accept: Accept, tls: Tls | undefined): Promise<List
   }
   const tlsServer = tls?.serve(
     handshakeTimeoutMs,
-    (socket) => serve(socket, readCertificate(socket, Date.now())),
+    (socket) => serve(socket, readCertificate(socket)),
     (_error, socket) => socket.destroy(),
   )
   const sockets = new Set<Socket>()

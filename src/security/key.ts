@@ -28,8 +28,10 @@ export class ClusterKey {
    * Derives the secret that encrypts the messages of one run of one node (HKDF, RFC 5869). As no two runs share a secret, a
    * counter is a safe nonce: random nonces under one key would repeat in a large cluster within days.
    */
-  secretOf(runId: Uint8Array): KeyObject {
-    return createSecretKey(Buffer.from(hkdfSync('sha256', this.#secret, runId, 'grapevine-rx messages', keyBytes)))
+  secretOf(runId: string): KeyObject {
+    return createSecretKey(
+      Buffer.from(hkdfSync('sha256', this.#secret, Buffer.from(runId, 'hex'), 'grapevine-rx messages', keyBytes)),
+    )
   }
 }
 

@@ -1,8 +1,8 @@
-import { type KeyObject, randomBytes } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import type { ClusterKey } from './key.js'
 import { idOf, plain } from './key-list.js'
 import type { Keyring } from './keyring.js'
-import { openBytes, readFrame, runIdBytes, seal, sealedMark } from './sealed-frame.js'
+import { newRunId, open, readFrame, seal, sealedMark } from './sealed-frame.js'
 
 /**
  * Encrypts one direction of one connection as a sequence of records.
@@ -11,7 +11,7 @@ import { openBytes, readFrame, runIdBytes, seal, sealedMark } from './sealed-fra
  * another connection.
  */
 export class RecordSealer {
-  readonly #id = randomBytes(runIdBytes)
+  readonly #id = newRunId()
   #counter = 0
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
 
@@ -51,10 +51,9 @@ export class RecordOpener {
       )
     }
     if (this.#known?.key !== key) this.#known = { key, secret: key.secretOf(frame.runId) }
-    const id = frame.runId.toString('latin1')
-    this.#id ??= id
-    const bytes = openBytes(this.#known.secret, record)
-    if (bytes === undefined || id !== this.#id || frame.counter !== this.#counter) {
+    this.#id ??= frame.runId
+    const bytes = open(this.#known.secret, record)
+    if (bytes === undefined || frame.runId !== this.#id || frame.counter !== this.#counter) {
       throw new Error('it was changed or recorded on the way')
     }
     return bytes

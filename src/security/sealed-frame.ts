@@ -1,4 +1,4 @@
-import { createCipheriv, createDecipheriv, type KeyObject } from 'node:crypto'
+import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
 import { type KeyId, keyIdBytes } from './key.js'
 
 /**
@@ -10,7 +10,7 @@ import { type KeyId, keyIdBytes } from './key.js'
  * | 4 | id of the key |
  * | 8 | id of the sender's run, random |
  * | 7 | number of the message in that run, big-endian |
- * | n | the JSON text, encrypted with AES-256-GCM |
+ * | n | the content, encrypted with AES-256-GCM |
  * | 16 | authentication tag |
  *
  * The header needs no authentication of its own: the secret depends on key and run, and the nonce is the message's number, so a
@@ -18,23 +18,22 @@ import { type KeyId, keyIdBytes } from './key.js'
  */
 export interface SealedFrame {
   readonly keyId: KeyId
-  readonly runId: Buffer
+  /** In hexadecimal digits. */
+  readonly runId: string
   readonly counter: number
-  /** Encrypted text and tag. */
-  readonly sealed: Buffer
 }
 
 /** The first byte of an encrypted message. */
 export const sealedMark = 0xe1
 
-export const runIdBytes = 8
+const runIdBytes = 8
 const counterBytes = 7
 const tagBytes = 16
 const runIdStart = 1 + keyIdBytes
 const counterStart = runIdStart + runIdBytes
 const headerBytes = counterStart + counterBytes
 
-/** What encryption adds to the size of a message. */
+/** The size of header and tag. */
 export const sealBytes = headerBytes + tagBytes
 
 const algorithm = 'aes-256-gcm'
@@ -42,42 +41,40 @@ const nonceBytes = 12
 const lowBytes = 6
 const lowRange = 2 ** (8 * lowBytes)
 
+export const newRunId = (): string => randomBytes(runIdBytes).toString('hex')
+
 /** Encrypts text or bytes under the secret of a run. The same secret and counter must never be used again. */
 export const seal = (
   secret: KeyObject,
   keyId: KeyId,
-  runId: Buffer,
+  runId: string,
   counter: number,
   content: string | Buffer,
 ): Buffer => {
-  const header = Buffer.allocUnsafe(headerBytes)
-  header[0] = sealedMark
-  header.write(keyId, 1, 'hex')
-  runId.copy(header, runIdStart)
-  header[counterStart] = Math.floor(counter / lowRange)
-  header.writeUIntBE(counter % lowRange, counterStart + 1, lowBytes)
-  const cipher = createCipheriv(algorithm, secret, nonceIn(header))
-  const encrypted = typeof content === 'string' ? cipher.update(content, 'utf8') : cipher.update(content)
+  const frame = Buffer.allocUnsafe(sealBytes + Buffer.byteLength(content))
+  frame[0] = sealedMark
+  frame.write(keyId + runId, 1, 'hex')
+  frame[counterStart] = Math.floor(counter / lowRange)
+  frame.writeUIntBE(counter % lowRange, counterStart + 1, lowBytes)
+  const cipher = createCipheriv(algorithm, secret, nonceIn(frame))
+  frame.set(cipher.update(content), headerBytes)
   cipher.final()
-  return Buffer.concat([header, encrypted, cipher.getAuthTag()], sealBytes + encrypted.length)
+  frame.set(cipher.getAuthTag(), frame.length - tagBytes)
+  return frame
 }
 
-/** Reads the parts of an encrypted message; `undefined` where it is too short to be one. */
+/** Reads the header of an encrypted message; `undefined` if it is too short to be one. */
 export const readFrame = (frame: Buffer): SealedFrame | undefined =>
   frame.length < sealBytes
     ? undefined
     : {
         keyId: frame.toString('hex', 1, runIdStart),
-        runId: frame.subarray(runIdStart, counterStart),
+        runId: frame.toString('hex', runIdStart, counterStart),
         counter: (frame[counterStart] as number) * lowRange + frame.readUIntBE(counterStart + 1, lowBytes),
-        sealed: frame.subarray(headerBytes),
       }
 
-/** Decrypts a message; `undefined` where it was changed, or encrypted under another secret. */
-export const open = (secret: KeyObject, frame: Buffer): string | undefined => openBytes(secret, frame)?.toString()
-
-/** The same for a message that is not text. */
-export const openBytes = (secret: KeyObject, frame: Buffer): Buffer | undefined => {
+/** Decrypts a message; `undefined` if it was changed, or encrypted under another secret. */
+export const open = (secret: KeyObject, frame: Buffer): Buffer | undefined => {
   const end = frame.length - tagBytes
   const decipher = createDecipheriv(algorithm, secret, nonceIn(frame), { authTagLength: tagBytes })
   decipher.setAuthTag(frame.subarray(end))
@@ -90,9 +87,11 @@ export const openBytes = (secret: KeyObject, frame: Buffer): Buffer | undefined 
   }
 }
 
-/** The message's number, with zeros before it. */
+/** A cipher copies its nonce, so all share one buffer. */
+const nonce = Buffer.alloc(nonceBytes)
+
+/** The number of the message, with zeros before it. */
 const nonceIn = (frame: Buffer): Buffer => {
-  const nonce = Buffer.alloc(nonceBytes)
-  frame.copy(nonce, nonceBytes - counterBytes, counterStart, headerBytes)
+  for (let i = 1; i <= counterBytes; i++) nonce[nonceBytes - i] = frame[headerBytes - i] as number
   return nonce
 }

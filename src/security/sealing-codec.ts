@@ -1,16 +1,17 @@
 import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
-import { type KeyObject, randomBytes } from 'node:crypto'
+import type { KeyObject } from 'node:crypto'
 import type { Codec, Encoded, TextCodec, WireError } from '../core/messages/codec.js'
 import type { Message } from '../core/messages/message.js'
+import { protocolVersion } from '../core/messages/protocol-version.js'
 import type { ClusterKey } from './key.js'
 import { idOf, plain } from './key-list.js'
 import { refusalMark, writeKeyRefusal } from './key-refusal.js'
 import type { Keyring } from './keyring.js'
 import { KnownRuns } from './known-runs.js'
 import { MessageCounter } from './message-counter.js'
-import { OwnQuestions } from './own-questions.js'
+import { OwnExchanges } from './own-exchanges.js'
 import { binary, otherKey, refusedKey } from './plain-codec.js'
-import { open, readFrame, runIdBytes, seal } from './sealed-frame.js'
+import { newRunId, open, readFrame, seal } from './sealed-frame.js'
 
 type Decoded = Either<WireError, Message>
 
@@ -27,9 +28,9 @@ type Decoded = Either<WireError, Message>
  */
 export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
-  readonly #runId = randomBytes(runIdBytes)
+  readonly #runId = newRunId()
   readonly #counter = new MessageCounter()
-  readonly #questions = new OwnQuestions()
+  readonly #exchanges = new OwnExchanges()
   readonly #runs: KnownRuns
   /** What this run encrypts with, under the key that it used last. */
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
@@ -47,12 +48,12 @@ export class SealingCodec implements Codec {
   // Arrow functions, as with every codec: transports may hand them around.
   readonly encode = (message: Message): Encoded => {
     if (message.type === 'refusal' && message.reason === 'key') return writeKeyRefusal(message)
-    this.#questions.sent(message)
+    this.#exchanges.sent(message)
     const text = this.json.encode(message)
     const key = this.keyring.sending
     if (key === plain) return text
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#runId) }
-    return seal(this.#own.secret, key.id, this.#runId, this.#counter.next(this.wallMs()), text)
+    return seal(this.#own.secret, key.id, this.#runId, this.#counter.next(this.wallMs()), withoutPrefix(text))
   }
 
   readonly decode = (data: Encoded): Decoded => {
@@ -73,33 +74,37 @@ export class SealingCodec implements Codec {
     const frame = readFrame(bytes)
     if (frame === undefined)
       return left({ kind: 'wrong-shape', detail: `an encrypted message of ${bytes.length} bytes` })
-    const { keyId, counter } = frame
+    const { keyId, runId, counter } = frame
     const key = this.keyring.find(keyId)
     if (key === undefined || key === plain) {
       const expected = idOf(this.keyring.sending)
       const detail = `a message that is encrypted with the key ${keyId}, and this node uses ${expected}`
       return left(otherKey(detail, expected, keyId))
     }
-    const runId = frame.runId.toString('latin1')
     const run = this.#runs.get(runId)
-    const secret = run?.key === key ? run.secret : key.secretOf(frame.runId)
-    const text = open(secret, bytes)
+    const secret = run?.key === key ? run.secret : key.secretOf(runId)
+    const text = open(secret, bytes)?.toString()
     if (text === undefined) return left(forged)
     if (run !== undefined) {
-      Object.assign(run, { key, secret })
       if (!run.window.tryAccept(counter)) return left(repeated)
+      run.key = key
+      run.secret = secret
     }
-    const message = this.json.decode(text)
+    const message = this.json.decode(withPrefix(text))
     if (isLeft(message)) return message
-    const isAnswer = this.#questions.isAnsweredBy(message.right)
-    // An answer to another node or to an earlier run: somebody has recorded it.
-    if (message.right.type === 'reply' && !isAnswer) return left(repeated)
+    if (this.#exchanges.isForeignReply(message.right)) return left(repeated)
     if (run !== undefined) return message
-    if (!isAnswer && !this.#runs.isFresh(counter)) return left({ ...stale, sender: message.right.sender.address })
+    const isFresh = this.#runs.isFresh(counter) || this.#exchanges.isRecentReply(message.right)
+    if (!isFresh) return left({ ...stale, sender: message.right.sender.address })
     this.#runs.add(runId, key, secret, counter)
     return message
   }
 }
+
+/** All messages of this protocol version start with the same text. Leaving it out saves a third of the bytes that encryption adds. */
+const prefix = `{"v":${protocolVersion},"c":`
+const withoutPrefix = (text: string): string => (text.startsWith(prefix) ? text.slice(prefix.length) : text)
+const withPrefix = (text: string): string => (text.startsWith('"') ? prefix + text : text)
 
 const forged: WireError = {
   kind: 'forged',

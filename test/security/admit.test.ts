@@ -9,6 +9,7 @@ afterEach(() => cluster.stop())
 
 test.each<[string, Admit]>([
   ['refuses it', ({ name }) => name !== 'b'],
+  ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
 ])('a node that "admit" %s stays outside, and both sides say why', async (_, admit) => {
   const a = await cluster.start('a', { admit })

@@ -4,7 +4,8 @@ import { ConfigError } from '../../src/lib/errors.js'
 import { transportConformance } from '../../src/testing/index.js'
 import { readCertificate } from '../../src/transport/tcp/tls/certificate.js'
 import { isNamed } from '../../src/api/certificate-names.js'
-import { cleanUp, closeAll, next } from '../transport/sockets.js'
+import { message } from '../transport/messages.js'
+import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
 
 type Tls = Parameters<typeof nssocketTransport>[0]
@@ -16,6 +17,7 @@ beforeAll(async () => {
   ;[a, b] = await Promise.all([authority.issue('a'), authority.issue('b')])
 })
 afterEach(closeAll)
+afterEach(() => jest.restoreAllMocks())
 
 const node = (name: string, tls: NonNullable<Tls>['tls'], seed?: Gossip): Gossip => {
   const seeds = seed === undefined ? [] : [`127.0.0.1:${seed.address.port}`]
@@ -59,6 +61,28 @@ describe('is refused, and both sides say why:', () => {
   })
 })
 
+test('a seed with an expired certificate is refused, and both sides say why', async () => {
+  const seed = node('a', await authority.issue('a', -2))
+  await seed.start()
+  const newcomer = node('b', b, seed)
+  const reports = [seed, newcomer].map(({ diagnostics$ }) =>
+    next(diagnostics$, ({ message }) => message.includes('expired at')),
+  )
+  await newcomer.start()
+  expect(await Promise.all(reports)).toMatchObject([{ kind: 'transport' }, { kind: 'not-admitted' }])
+})
+
+test('a certificate also expires on a connection that is open', async () => {
+  const [client, server] = [await listening({ tls: a } as object), await listening({ tls: b } as object)]
+  const send = async () => {
+    client.transport.send(server.address, message(1))
+    return (await next(server.transport.received$)).content
+  }
+  expect(await send()).toHaveProperty('right')
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 2 * 86_400_000)
+  expect(await send()).toMatchObject({ left: { kind: 'not-admitted' } })
+})
+
 test('a certificate is renewed at run time: connections from before end, and new ones use it', async () => {
   const credentials = new BehaviorSubject(a!)
   const first = node('a', credentials)
@@ -86,6 +110,7 @@ test('a certificate is renewed at run time: connections from before end, and new
 test.each<[string, () => object, string]>([
   ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
   ['the private key of another one', () => ({ ...a!, key: b!.key }), 'is not the private key of "cert"'],
+  ['a file name as the authority', () => ({ ...a!, ca: 'ca.pem' }), '"ca" is not a certificate in PEM'],
   ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a certificate in PEM'],
 ])('%s is refused at once', (_, credentials, message) => {
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
@@ -104,17 +129,20 @@ test('a certificate names a peer by its name, its host, or a wildcard for one la
   expect(isNamed('10.0.0.1:9000', ['10.0.0.1'])).toBe(true)
   expect(isNamed('a.example.org', ['*.example.org'])).toBe(true)
   expect(isNamed('a.b.example.org', ['*.example.org'])).toBe(false)
+  expect(isNamed('[2001:db8::1]:9000', ['2001:DB8:0:0:0:0:0:1'])).toBe(true)
+  expect(isNamed('spiffe://a.example.org', ['*.example.org'])).toBe(false)
+  expect(isNamed('a', ['*'])).toBe(false)
   expect(isNamed('example.org', ['*.example.org'])).toBe(false)
 })
 
 test('names with special characters are read as one name', () => {
   const certificate = {
     subjectAltName: 'DNS:a, DNS:"b, DNS:c", IP Address:10.0.0.1',
-    validFrom: '2026',
-    validTo: '2027',
+    validFrom: '2000',
+    validTo: '2200',
   }
   const socket = { authorized: true, getPeerX509Certificate: () => certificate } as never
-  expect(readCertificate(socket, Date.parse('2026-06-01'))).toEqual({
+  expect(readCertificate(socket)).toEqual({
     names: ['a', 'b, DNS:c', '10.0.0.1'],
     fault: undefined,
   })

@@ -9,7 +9,7 @@ import { counterAt, MessageCounter } from '../../src/security/message-counter.js
 import { plainCodec } from '../../src/security/plain-codec.js'
 import { ReplayWindow } from '../../src/security/replay-window.js'
 import { SealingCodec } from '../../src/security/sealing-codec.js'
-import { readFrame, sealBytes } from '../../src/security/sealed-frame.js'
+import { readFrame } from '../../src/security/sealed-frame.js'
 import { jsonCodec } from '../../src/wire/codec.js'
 import { message as anyMessage, wideBounds } from '../wire/arbitraries.js'
 
@@ -42,14 +42,14 @@ const answerTo = (asked: Either<WireError, Message>): Message => {
 }
 
 describe('encrypted messages', () => {
-  test('arrive as they were sent, and are 36 bytes longer', () => {
+  test('arrive as they were sent, and are 25 bytes longer', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         fc.pre(message.type !== 'reply') // it would answer nothing that the other side has asked
         const sealed = run().encode(message)
         const text = json.encode(message)
         expect(run().decode(sealed)).toEqual(json.decode(text))
-        expect(sealed.length - Buffer.byteLength(text)).toBe(sealBytes)
+        expect(sealed.length - Buffer.byteLength(text)).toBe(25)
       }),
       { numRuns: 50 },
     )
@@ -75,6 +75,11 @@ describe('encrypted messages', () => {
     )
   })
 
+  test('of another protocol version are recognized as such', () => {
+    const future = new SealingCodec({ ...json, encode: () => '{"v":2,"c":"test"}' }, new Keyring([key]), () => nowMs)
+    expect(faultOf(run().decode(future.encode(question(1))))).toBe('unknown-version')
+  })
+
   test('count once', () => {
     const receiver = run()
     const sealed = run().encode(question(1))
@@ -96,6 +101,14 @@ describe('a recording', () => {
     const asked = run([key], nowMs).decode(restarted.encode(question(1)))
     expect(faultOf(restarted.decode(recorder.encode(answerTo(asked))))).toBe('accepted')
     expect(faultOf(restarted.decode(recorded))).toBe('repeated')
+  })
+
+  test('of an answer has no effect although the node has used its exchange number long ago', () => {
+    const answer = recorder.encode(answerTo(run().decode(run().encode(question(7)))))
+    const longRunning = run([key], nowMs + 1000)
+    for (let exchange = 1; exchange < 100; exchange++) longRunning.encode(question(exchange))
+    expect(faultOf(longRunning.decode(answer))).toBe('stale')
+    expect(faultOf(longRunning.decode(recorder.encode(question(2))))).toBe('stale')
   })
 
   test('of an answer does not answer a later run', () => {
@@ -143,7 +156,7 @@ describe('a message under another key', () => {
 })
 
 describe('numbers of messages', () => {
-  test('never repeat under one secret: over a million messages, changes of the key and steps of the clock', () => {
+  test('rise over a million messages and steps of the clock', () => {
     let wallMs = nowMs
     const counter = new MessageCounter()
     let last = -1
@@ -175,7 +188,7 @@ describe('numbers of messages', () => {
           else {
             for (let i = 0; i < happened.messages; i++, sent++) {
               const { keyId, runId, counter } = readFrame(bytesOf(codec.encode(question(1))))!
-              used.add(`${keyId} ${runId.toString('hex')} ${counter}`)
+              used.add(`${keyId} ${runId} ${counter}`)
             }
           }
         }

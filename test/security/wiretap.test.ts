@@ -94,6 +94,17 @@ describe.each<[string, () => Transport]>([
   ['UDP', () => udpTransport()],
 ])('over %s', (_, transport) => {
   const [oneKey, otherKey] = [generateKey(), generateKey()]
+  test('each process that a host starts with a wrong key learns the reason', async () => {
+    const seed = await startNode({ keys: [oneKey], maxMessageBytes: 60_000 }, transport())
+    const options = { keys: [otherKey], seeds: [`${host}:${seed.address.port}`], maxMessageBytes: 60_000 }
+    for (let i = 0; i < 2; i++) {
+      const newcomer = createGossip({ cluster: clusterName, ...options }, { transport: transport() })
+      cleanUp(() => newcomer.stop())
+      const [told] = await Promise.all([next(newcomer.diagnostics$), newcomer.start()])
+      expect(told).toMatchObject({ kind: 'refused-by-peer' })
+    }
+  })
+
   test.each([
     ['other keys', [oneKey], [otherKey]],
     ['a key on one side only', [oneKey], undefined],

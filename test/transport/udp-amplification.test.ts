@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { filter } from 'rxjs'
 import { heardBy, listeningUdp, rawUdp } from './datagrams.js'
 import { message } from './messages.js'
-import { closeAll, next } from './sockets.js'
+import { closeAll, next, several } from './sockets.js'
 import type { DigestMessage, Message } from '../../src/core/messages/message.js'
 
 afterEach(closeAll)
@@ -72,4 +72,25 @@ test('a new route is another source port, over which the answer comes, too', asy
   }
   expect(ports.size).toBe(3)
   expect(ports).not.toContain(`127.0.0.1:${a.address.port}`)
+})
+
+test.each(['?', question])('several answers and the challenge together stay within the limit', async (sent) => {
+  const node = await listeningUdp({ refusalWaitMs: 0 })
+  const { socket, address } = await rawUdp()
+  let bytes = 0
+  const last = JSON.stringify(message(2))
+  heardBy(socket).subscribe((text) => (bytes += text === last ? 0 : text.length))
+  socket.send(sent, node.address.port, node.address.host)
+  const { reply } = await next(node.transport.received$)
+  for (let i = 0; i < 5; i++) reply(message(1))
+  node.transport.send(address, message(2))
+  await next(heardBy(socket), (text) => text === last)
+  expect(bytes).toBeLessThanOrEqual(3 * sent.length)
+})
+
+test('two answers that wait for the same proof both arrive', async () => {
+  const [a, b] = [await listeningUdp(), await listeningUdp()]
+  b.transport.received$.subscribe(({ reply }) => reply(longAnswer()))
+  for (const exchange of [1, 2]) a.transport.send(b.address, message(exchange))
+  expect(await several(a.transport.received$, 2)).toHaveLength(2)
 })

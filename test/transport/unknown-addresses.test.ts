@@ -1,7 +1,7 @@
 import { filter, take, toArray } from 'rxjs'
 import { listeningUdp } from './datagrams.js'
 import { message } from './messages.js'
-import { closeAll, listening, next, type Node } from './sockets.js'
+import { closeAll, listening, next, type Node, several } from './sockets.js'
 
 afterEach(closeAll)
 
@@ -28,3 +28,12 @@ test.each(transports)('a node does not flood a host at which somebody invents pe
   node.transport.send(peer.address, message(3))
   await again
 })
+
+test.each(transports)(
+  'the limit counts addresses, so a peer that only listens to rumors gets all: over %s',
+  async (_, create) => {
+    const [node, peer] = [await create(), await create()]
+    for (let i = 0; i < 100; i++) node.transport.send(peer.address, message(i))
+    expect(await several(peer.transport.received$, 100)).toHaveLength(100)
+  },
+)

@@ -26,7 +26,7 @@ export class Acceptor {
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket))
     this.#tls = context.tls?.serve(
       context.options.connectTimeoutMs,
-      (socket) => new Inbound(socket, remoteOf(socket), context, readCertificate(socket, Date.now())),
+      (socket) => new Inbound(socket, remoteOf(socket), context, readCertificate(socket)),
       (error, socket) => {
         this.#report(remoteOf(socket), 'socket-error', `${error.message}; does that node use certificates?`)
         socket.destroy()
@@ -90,6 +90,9 @@ export class Acceptor {
       socket.once('close', () => this.#left(host))
       if (this.#tls === undefined) new Inbound(socket, from, this.#context)
       else this.#tls.accept(socket)
+      // A client that refuses this node's certificate only closes the connection.
+      const ownFault = this.#context.tls?.ownFault
+      if (ownFault !== undefined) this.#report(from, 'credentials', `on this node ${ownFault}`)
     }
   }
 

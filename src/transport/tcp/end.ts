@@ -1,7 +1,8 @@
-import type { Either } from 'fp-ts/lib/Either.js'
+import { type Either, left } from 'fp-ts/lib/Either.js'
+import type { Socket } from 'node:net'
 import type { Message } from '../../core/messages/message.js'
-import type { TransportProblem, WireError } from '../port.js'
-import type { Connection, ConnectionEvents } from './connection.js'
+import type { Codec, TransportProblem, WireError } from '../port.js'
+import { Connection, type ConnectionEvents } from './connection.js'
 import type { Context } from './context.js'
 import type { OpenEnd } from './open-ends.js'
 import type { PeerCertificate } from './tls/certificate.js'
@@ -53,9 +54,27 @@ export abstract class End implements ConnectionEvents, OpenEnd {
     })
   }
 
+  /** Starts to use a connected socket. */
+  protected attach(socket: Socket, isInbound: boolean): Connection {
+    const { context, certificate } = this
+    const guarded = certificate === undefined ? context : { ...context, codec: whileValid(certificate, context.codec) }
+    return (this.connection = new Connection(socket, isInbound, guarded, this))
+  }
+
   #reply(message: Message): void {
     const out = outgoing(this.context.codec, message)
     if ('problem' in out) this.problem('oversized', out.problem)
     else this.connection?.send(out.encoded)
   }
 }
+
+/** Decodes messages only while the sender's certificate is valid. Otherwise the sender gets the reason. */
+const whileValid = (certificate: PeerCertificate, codec: Codec): Codec => ({
+  ...codec,
+  decode: (data) => {
+    const { fault } = certificate
+    if (fault === undefined) return codec.decode(data)
+    const refusal = { reason: 'certificate', expected: 'a valid one', received: fault } as const
+    return left({ kind: 'not-admitted', detail: fault, refusal })
+  },
+})

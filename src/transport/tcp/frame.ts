@@ -19,10 +19,11 @@ export const binaryHeaderBytes = 5
 /** What travels over a connection for an encoded message: a line, or bytes behind their length. */
 export const framed = (message: Encoded): string | Buffer => {
   if (typeof message === 'string') return `${frame(message)}\n`
-  const header = Buffer.allocUnsafe(binaryHeaderBytes)
-  header[0] = binaryMark
-  header.writeUInt32BE(message.length, 1)
-  return Buffer.concat([header, message], binaryHeaderBytes + message.length)
+  const bytes = Buffer.allocUnsafe(binaryHeaderBytes + message.length)
+  bytes[0] = binaryMark
+  bytes.writeUInt32BE(message.length, 1)
+  bytes.set(message, binaryHeaderBytes)
+  return bytes
 }
 
 /** Puts encoded text into a frame as it is; nssocket's own way would encode it a second time, as a string. */

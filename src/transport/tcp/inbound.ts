@@ -1,7 +1,5 @@
-import { left } from 'fp-ts/lib/Either.js'
 import type { Socket } from 'node:net'
-import type { Codec, TransportProblem } from '../port.js'
-import { Connection } from './connection.js'
+import type { TransportProblem } from '../port.js'
 import type { Context } from './context.js'
 import { End } from './end.js'
 import type { PeerCertificate } from './tls/certificate.js'
@@ -16,8 +14,7 @@ export class Inbound extends End {
   ) {
     super(context)
     this.certificate = certificate
-    const codec = certificate?.fault === undefined ? context.codec : refusing(context.codec, certificate.fault)
-    this.connection = new Connection(socket, true, { ...context, codec }, this)
+    this.attach(socket, true)
   }
 
   problem(kind: TransportProblem['kind'], detail: string): void {
@@ -31,10 +28,4 @@ export class Inbound extends End {
   isKept(): boolean {
     return false
   }
-}
-
-/** Reads no message, as the sender's certificate is not accepted, and lets the sender know why. */
-const refusing = (codec: Codec, detail: string): Codec => {
-  const refusal = { reason: 'certificate', expected: 'a valid one', received: detail } as const
-  return { ...codec, decode: () => left({ kind: 'not-admitted', detail, refusal }) }
 }

@@ -1,12 +1,12 @@
-import { type Either, isLeft } from 'fp-ts/lib/Either.js'
+import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { Message } from '../../core/messages/message.js'
 import { withoutMapping } from '../ip.js'
 import type { Encoded, Route, TransportProblem, WireError } from '../port.js'
-import { Connection } from './connection.js'
 import type { Context } from './context.js'
 import { dial, type Dialled, type DialFailure, ignoreError } from './dial.js'
 import { End } from './end.js'
+import { CertificateError } from './tls/tls-client.js'
 import type { Tls } from './tls/tls.js'
 
 /** A connection we dial: takes messages from the start and sends them when connected. */
@@ -101,7 +101,9 @@ export class Outbound extends End {
   async #secure(tls: Tls, { socket, host }: Dialled, to: Address, signal: AbortSignal): Promise<void> {
     const result = await tls.client.secure(socket, this.context.options.connectTimeoutMs, signal)
     if (isLeft(result)) {
-      this.#failed({ refused: false, isOwn: false, detail: result.left.message }, signal.aborted)
+      const detail = result.left.message
+      if (result.left instanceof CertificateError) this.received(left({ kind: 'not-admitted', detail }))
+      this.#failed({ refused: false, isOwn: false, detail }, signal.aborted)
       return
     }
     this.certificate = result.right.certificate
@@ -110,9 +112,8 @@ export class Outbound extends End {
 
   #connected({ socket, host }: Dialled, to: Address, givenUp: boolean): void {
     const waiting = this.#waiting
-    const connection = new Connection(socket, false, this.context, this)
+    const connection = this.attach(socket, false)
     socket.off('error', ignoreError)
-    this.connection = connection
     if (host !== to.host) this.from = formatAddress({ host: withoutMapping(host), port: to.port })
     this.#dialling = undefined
     this.owner.connected(this)

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
 
 /** An address that has not proved that it receives datagrams gets at most this many times the bytes it sent. */
 const maxAmplification = 3
@@ -6,19 +7,22 @@ const maxAmplification = 3
 /** How long a proof counts: the address may belong to another machine later. */
 const validForMs = 10 * 60_000
 
-/** How many addresses are remembered as valid. */
-const maxValid = 4096
+const maxValidAddresses = 4096
+const maxChallenges = 64
+const maxAnswersPerChallenge = 4
 
-/** How many answers wait for a proof at once. */
-const maxWaiting = 64
-
-/** No message begins with a line break, so these are told apart from messages by their first byte. */
+/** No message begins with a line break, so the first byte distinguishes these from messages. */
 const challengePrefix = '\n?'
 const proofPrefix = '\n!'
+const tokenBytes = 8
+const challengeBytes = challengePrefix.length + 2 * tokenBytes
 
-interface Waiting {
+type Send = (datagram: Uint8Array) => void
+
+interface Challenge {
   readonly token: string
-  readonly send: () => void
+  /** Each sends one answer that waits for the proof. */
+  readonly answers: (() => void)[]
 }
 
 /**
@@ -27,44 +31,43 @@ interface Waiting {
  * (QUIC does the same: RFC 9000, section 8.1.)
  */
 export class AddressValidation {
-  /** Until when each address counts as valid, the earliest first. */
-  readonly #validUntilMs = new Map<string, number>()
-  /** The answers that wait for a proof, by address, the oldest first. */
-  readonly #waiting = new Map<string, Waiting>()
+  readonly #validUntilMs = new BoundedMap<string, number>(maxValidAddresses)
+  readonly #challenges = new BoundedMap<string, Challenge>(maxChallenges)
 
-  /** Calls `send` now if an answer of that size may go to `address`; else returns a challenge to send instead. */
-  answer(address: string, questionBytes: number, answerBytes: number, send: () => void): Buffer | undefined {
-    if (answerBytes <= maxAmplification * questionBytes || this.#isValid(address)) {
-      send()
-      return undefined
+  /** Returns the function that answers one received datagram. All its answers and its challenge share one budget. */
+  limit(address: string, receivedBytes: number, send: Send): Send {
+    let budgetBytes = maxAmplification * receivedBytes
+    return (answer) => {
+      if (answer.length + challengeBytes <= budgetBytes || this.#isValid(address)) {
+        budgetBytes -= answer.length
+        return send(answer)
+      }
+      const token = this.#hold(address, () => send(answer))
+      if (challengeBytes <= budgetBytes) send(Buffer.from(challengePrefix + token))
+      budgetBytes = 0
     }
-    const token = randomBytes(8).toString('hex')
-    this.#waiting.delete(address)
-    this.#waiting.set(address, { token, send })
-    dropFirst(this.#waiting, maxWaiting)
-    return Buffer.from(challengePrefix + token)
   }
 
-  /** Takes a datagram that may belong to a validation. Returns the proof to send back if it is a challenge. */
-  take(datagram: Buffer, address: string): Buffer | undefined {
+  /** Answers a challenge of another node, or checks the proof for a challenge of this one. */
+  receive(datagram: Buffer, address: string, send: Send): void {
+    if (datagram.length !== challengeBytes) return
     const text = datagram.toString('latin1')
-    if (text.startsWith(challengePrefix)) return Buffer.from(proofPrefix + text.slice(challengePrefix.length), 'latin1')
-    const waiting = this.#waiting.get(address)
-    if (waiting === undefined || text !== proofPrefix + waiting.token) return undefined
-    this.#waiting.delete(address)
-    this.#validUntilMs.delete(address)
+    if (text.startsWith(challengePrefix)) return send(Buffer.from(text.replace(challengePrefix, proofPrefix), 'latin1'))
+    const challenge = this.#challenges.get(address)
+    if (challenge === undefined || text !== proofPrefix + challenge.token) return
+    this.#challenges.delete(address)
     this.#validUntilMs.set(address, performance.now() + validForMs)
-    dropFirst(this.#validUntilMs, maxValid)
-    waiting.send()
-    return undefined
+    for (const answer of challenge.answers) answer()
+  }
+
+  /** Keeps an answer until the address returns the token. */
+  #hold(address: string, answer: () => void): string {
+    const { token = randomBytes(tokenBytes).toString('hex'), answers = [] } = this.#challenges.get(address) ?? {}
+    this.#challenges.set(address, { token, answers: [...answers, answer].slice(-maxAnswersPerChallenge) })
+    return token
   }
 
   #isValid(address: string): boolean {
     return performance.now() < (this.#validUntilMs.get(address) ?? -Infinity)
   }
-}
-
-const dropFirst = (map: Map<string, unknown>, max: number): void => {
-  const [first] = map.keys()
-  if (first !== undefined && map.size > max) map.delete(first)
 }

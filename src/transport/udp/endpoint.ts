@@ -25,7 +25,7 @@ interface Outgoing {
   readonly port: number
   /** The address as the caller wrote it, for reports. */
   readonly address: string
-  readonly datagram: Buffer
+  readonly datagram: Uint8Array
 }
 
 const lineBreak = 0x0a
@@ -109,35 +109,33 @@ export class Endpoint {
     if (!this.#isOpen || isKnock(datagram)) return
     const host = withoutMapping(ip)
     const from = formatAddress({ host, port })
-    const answer = (bytes: Buffer): void => {
+    const answer = (bytes: Uint8Array): void => {
       this.#underWay.begin()
       this.#sendTo({ socket, ip: host, port, address: from, datagram: bytes })
     }
-    if (datagram[0] === lineBreak) {
-      const proof = this.#validation.take(datagram, from)
-      if (proof !== undefined) answer(proof)
-      return
-    }
-    this.#unknown.reached(from)
+    if (datagram[0] === lineBreak) return this.#validation.receive(datagram, from, answer)
     const content = decodeReceived(this.codec, right(datagram))
-    if (isRight(content) && content.right.type === 'reply') this.#knocks.answered(host, port)
+    if (isRight(content)) {
+      this.#unknown.reached(from)
+      if (content.right.type === 'reply') this.#knocks.answered(host, port)
+    }
+    const answerWithinLimit = this.#validation.limit(from, datagram.length, answer)
     const reply = (message: Message): void => {
       const encoded = this.#isOpen ? this.#encode(from, message) : undefined
-      if (encoded === undefined) return
-      const challenge = this.#validation.answer(from, datagram.length, encoded.length, () => answer(encoded))
-      if (challenge !== undefined) answer(challenge)
+      if (encoded !== undefined) answerWithinLimit(encoded)
     }
     this.outlets.receive({ from, content, reply })
   }
 
   /** Returns the message as a datagram, or `undefined` if it cannot be sent. */
-  #encode(address: string, message: Message): Buffer | undefined {
+  #encode(address: string, message: Message): Uint8Array | undefined {
     const { maxDatagramBytes, maxUnderWay } = this.options
     if (this.#underWay.count >= maxUnderWay) {
       this.#report(address, 'not-sent', `${maxUnderWay} messages are under way already; this one is lost`)
       return undefined
     }
-    const datagram = Buffer.from(this.codec.encode(message))
+    const encoded = this.codec.encode(message)
+    const datagram = typeof encoded === 'string' ? Buffer.from(encoded) : encoded
     const allowed = Math.min(maxDatagramBytes, this.codec.maxMessageBytes)
     if (datagram.length <= allowed) return datagram
     this.#report(address, 'oversized', `a message of ${datagram.length} bytes is not sent; ${allowed} are allowed`)

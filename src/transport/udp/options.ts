@@ -66,7 +66,7 @@ export const udpDefaults: UdpTransportOptions = {
   random: () => randomInt(sixBytes) / sixBytes,
 }
 
-const mayBeZero = ['receiveBufferBytes', 'lookupCacheMs', 'maxCachedNames', 'refusalWaitMs', 'flushMs']
+const mayBeZero = ['receiveBufferBytes', 'lookupCacheMs', 'refusalWaitMs', 'flushMs']
 
 /** {@link udpDefaults} with `given` over them; throws a `ConfigError` on what makes no sense. */
 export const completeUdpOptions = (given: Overrides<UdpTransportOptions>): UdpTransportOptions =>

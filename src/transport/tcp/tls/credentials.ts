@@ -21,7 +21,7 @@ export interface TlsCredentials {
 export const secureOptions = (credentials: TlsCredentials): SecureContextOptions => {
   const { ca, cert, key } = checked(credentials)
   const options: SecureContextOptions = {
-    ca: Array.isArray(ca) ? (ca as readonly Pem[]).map(textOf) : textOf(ca as Pem),
+    ca: [ca].flat().map(textOf),
     cert: textOf(cert),
     key: textOf(key),
     minVersion: 'TLSv1.3',
@@ -35,9 +35,12 @@ const checked = (credentials: TlsCredentials): TlsCredentials => {
     throw new ConfigError('option "tls" must be an object with "ca", "cert" and "key", each PEM text')
   }
   for (const part of ['ca', 'cert', 'key'] as const) {
-    if ((credentials[part] as unknown) === undefined || credentials[part].length === 0) {
+    if (((credentials[part] as Pem | null | undefined) ?? '').length === 0) {
       throw new ConfigError(`option "tls" needs "${part}": PEM text, as in readFileSync('${part}.pem')`)
     }
+  }
+  for (const ca of [credentials.ca].flat()) {
+    attempt('"ca" is not a certificate in PEM', () => new X509Certificate(textOf(ca)))
   }
   const certificate = attempt('"cert" is not a certificate in PEM', () => new X509Certificate(textOf(credentials.cert)))
   const privateKey = attempt('"key" is not a private key in PEM without a passphrase', () =>

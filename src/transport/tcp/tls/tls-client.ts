@@ -10,6 +10,9 @@ export interface Secured {
   readonly certificate: PeerCertificate
 }
 
+/** The certificate of the server is not accepted. */
+export class CertificateError extends Error {}
+
 /** Makes the client's side of TLS connections out of connected sockets. */
 export class TlsClient {
   // Made once: it takes longer than the rest of a connection.
@@ -47,9 +50,9 @@ export class TlsClient {
         fail(new Error('the other side ended the TLS handshake; does that node use certificates?')),
       )
       secured.once('secureConnect', () => {
-        const certificate = readCertificate(secured, Date.now())
+        const certificate = readCertificate(secured)
         if (certificate.fault === undefined) settle(right({ socket: secured, certificate }))
-        else fail(new Error(certificate.fault))
+        else fail(new CertificateError(certificate.fault))
       })
       if (signal.aborted) abort()
     })

@@ -1,6 +1,8 @@
 import { isObservable, type Observable, of, type Subscription } from 'rxjs'
+import { X509Certificate } from 'node:crypto'
 import type { SecureContextOptions, TLSSocket } from 'node:tls'
 import { ConfigError } from '../../../lib/errors.js'
+import { dateCheckOf } from './certificate.js'
 import { secureOptions, type TlsCredentials } from './credentials.js'
 import { TlsClient } from './tls-client.js'
 import { TlsServer } from './tls-server.js'
@@ -18,6 +20,7 @@ export class Tls {
   #client: TlsClient | undefined
   readonly #servers: TlsServer[] = []
   #options: SecureContextOptions | undefined
+  #checkDates: (() => string | undefined) | undefined
   #subscription: Subscription | undefined
 
   constructor(private readonly credentials: TlsCredentials | Observable<TlsCredentials>) {
@@ -29,6 +32,11 @@ export class Tls {
     if (this.#client === undefined)
       throw new ConfigError('option "tls" is a stream that has not emitted credentials yet')
     return this.#client
+  }
+
+  /** Why this node's own certificate is not valid now. */
+  get ownFault(): string | undefined {
+    return this.#checkDates?.()
   }
 
   /** Resolves with the first credentials, and follows later ones. Rejects with a `ConfigError` if the first are not valid. */
@@ -76,6 +84,7 @@ export class Tls {
   #use(options: SecureContextOptions): boolean {
     const isRenewal = this.#client !== undefined
     this.#options = options
+    this.#checkDates = dateCheckOf(new X509Certificate(options.cert as string))
     if (this.#client === undefined) this.#client = new TlsClient(options)
     else this.#client.renew(options)
     for (const server of this.#servers) server.renew(options)
