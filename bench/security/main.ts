@@ -1,57 +1,62 @@
-// What encryption costs a cluster at rest: npx tsx bench/security/main.ts [--nodes 60] [--warm-up 30] [--seconds 60]
+// What encryption costs a cluster at rest. After `npm run build`:
 //
-// All clusters run at the same time, each in a process of its own. So whatever else the machine does affects all of them.
-import { execFile } from 'node:child_process'
-import { fileURLToPath } from 'node:url'
-import { parseArgs, promisify } from 'node:util'
+//   npx tsx bench/security/main.ts [--nodes 5] [--processes 5] [--warm-up 60] [--seconds 120]
+//
+// All clusters run at the same time, so whatever else the machine does affects all of them.
+import { type ChildProcess, fork } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
 import { generateKey } from '../../src/security/key.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { makeAuthority } from '../../test/security/certificates.js'
 
+type Usage = Record<'cpuMs' | 'messages' | 'bytes' | 'peers', number>
+
+const flag = (value: number) => ({ type: 'string', default: String(value) }) as const
 const { values } = parseArgs({
-  options: {
-    nodes: { type: 'string', default: '60' },
-    'warm-up': { type: 'string', default: '30' },
-    seconds: { type: 'string', default: '60' },
-  },
+  options: { nodes: flag(5), processes: flag(5), 'warm-up': flag(60), seconds: flag(120) },
 })
-const { nodes, 'warm-up': warmUpS, seconds } = values
-const key = generateKey()
-const script = fileURLToPath(new URL('cluster.ts', import.meta.url))
+const [nodes, processes, seconds] = [Number(values.nodes), Number(values.processes), Number(values.seconds)]
 
-const cpuOf = async (transport: string, ...keys: readonly string[]): Promise<number> => {
-  const args = ['--import', 'tsx', script, transport, nodes, warmUpS, seconds, ...keys]
-  return Number((await promisify(execFile)(process.execPath, args)).stdout)
+const variants = [
+  ...['UDP', 'TCP'].flatMap((protocol) => [
+    { protocol, name: 'plain' },
+    { protocol, name: 'cipher calls only', isCipherOnly: true },
+    { protocol, name: 'with a key', keys: [generateKey()] },
+  ]),
+  { protocol: 'TCP', name: 'with certificates', tls: await (await makeAuthority()).issue('node') },
+]
+
+const measure = async (variant: (typeof variants)[number], port: number) => {
+  const allHosts = Array.from({ length: nodes }, (_, i) => `127.0.3.${i + 1}`)
+  const children = Array.from({ length: processes }, (_, index) => {
+    const hosts = allHosts.filter((_host, i) => i % processes === index)
+    const setup = JSON.stringify({ ...variant, hosts, port, seeds: [`127.0.3.1:${port}`] })
+    return fork(new URL('nodes.mjs', import.meta.url), [setup], { execArgv: [] })
+  })
+  await delay(Number(values['warm-up']) * 1000)
+  const before = await Promise.all(children.map(usageOf))
+  if (before.some(({ peers }) => peers < nodes - 1)) throw new Error('the nodes have not met yet: raise --warm-up')
+  await delay(seconds * 1000)
+  const after = await Promise.all(children.map(usageOf))
+  for (const child of children) child.disconnect()
+  const used = (what: keyof Usage): number => after.reduce((sum, usage, i) => sum + usage[what] - before[i]![what], 0)
+  return { ...variant, cpuMs: used('cpuMs') / nodes / seconds, bytes: used('bytes') / used('messages') }
 }
-const percent = (ratio: number): string => `${ratio < 1 ? '' : '+'}${((ratio - 1) * 100).toFixed(0)} %`
 
-const [tcp, tcpKey, udp, udpKey, tls] = await Promise.all([
-  cpuOf('TCP'),
-  cpuOf('TCP', key),
-  cpuOf('UDP'),
-  cpuOf('UDP', key),
-  cpuOf('TLS'),
-])
-const row = (name: string, ms: number, plainMs: number) =>
-  console.log(`${name.padEnd(24)} ${ms.toFixed(3)} ms of CPU per node-second  ${percent(ms / plainMs)}`)
-row('TCP', tcp, tcp)
-row('TCP with a key', tcpKey, tcp)
-row('TCP with certificates', tls, tcp)
-row('UDP', udp, udp)
-row('UDP with a key', udpKey, udp)
-
-/** Messages and bytes of a minute at rest, in virtual time: the same exchanges with and without a key. */
-const trafficOf = (keys?: readonly string[]) => {
-  const cluster = new SimulatedCluster({ encode: true, options: { keys } })
-  cluster.startMany(Array.from({ length: Number(nodes) }, (_, i) => `10.0.0.${i}`))
-  cluster.advanceBy(60_000)
-  const before = { ...cluster.network.traffic }
-  cluster.advanceBy(60_000)
-  const { messages, bytes } = cluster.network.traffic
-  return { messages: messages - before.messages, bytes: bytes - before.bytes }
+const usageOf = async (child: ChildProcess): Promise<Usage> => {
+  child.send('usage')
+  return (await once(child, 'message'))[0] as Usage
 }
-const [plain, sealed] = [trafficOf(), trafficOf([key])]
-/** What a frame adds to a message over TCP: `["grapevine",` and `]` with a line break, or a mark and the length. */
-const [textFrame, binaryFrame] = [15, 5]
-const perMessage = ({ bytes, messages }: typeof plain, frameBytes = 0): number => bytes / messages + frameBytes
-console.log(`bytes over UDP ${percent(perMessage(sealed) / perMessage(plain))}`)
-console.log(`bytes over TCP ${percent(perMessage(sealed, binaryFrame) / perMessage(plain, textFrame))}`)
+
+const change = (value: number, plain: number): string =>
+  `${value < plain ? '' : '+'}${((value / plain - 1) * 100).toFixed(0)} %`
+
+const results = await Promise.all(variants.map((variant, i) => measure(variant, 7300 + i)))
+for (const result of results) {
+  const { protocol, name, cpuMs, bytes } = result
+  const plain = results.find((other) => other.protocol === protocol)!
+  const cpu = `${cpuMs.toFixed(3)} ms of CPU per node-second (${change(cpuMs, plain.cpuMs)})`
+  const size = 'tls' in result ? '' : `, ${bytes.toFixed(0)} bytes per message (${change(bytes, plain.bytes)})`
+  console.log(`${protocol} ${name.padEnd(18)} ${cpu}${size}`)
+}

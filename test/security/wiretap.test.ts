@@ -1,12 +1,11 @@
-import { createSocket, type Socket } from 'node:dgram'
-import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
+import { BehaviorSubject } from 'rxjs'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Gossip } from '../../src/api/types.js'
 import { generateKey, readKey } from '../../src/security/key.js'
 import type { Transport } from '../../src/transport/port.js'
 import { nssocketTransport } from '../../src/transport/tcp/index.js'
 import { udpTransport } from '../../src/transport/udp/index.js'
+import { type Proxy, tcpProxy, udpProxy } from '../transport/proxies.js'
 import { cleanUp, closeAll, next } from '../transport/sockets.js'
 
 afterEach(closeAll)
@@ -14,49 +13,6 @@ afterEach(closeAll)
 const secrets = ['the-cluster-name', 'the-value', 'the-key', 'the-peer-name']
 const [clusterName, value, key, name] = secrets as [string, string, string, string]
 const host = '127.0.0.1'
-
-/** Listens on the network, passes everything on to a port, and keeps a copy of all that travels either way. */
-type Wiretap = (port: number) => Promise<{ readonly port: number; readonly heard: () => string }>
-
-const tcpProxy: Wiretap = async (port) => {
-  const chunks: Buffer[] = []
-  const server = createServer((from) => {
-    const to = connect(port, host)
-    cleanUp(() => [from, to].map((socket) => socket.destroy()))
-    for (const [a, b] of [
-      [from, to],
-      [to, from],
-    ] as const) {
-      a.on('error', () => undefined).on('data', (chunk: Buffer) => chunks.push(chunk))
-      a.pipe(b)
-    }
-  })
-  await once(server.listen(0, host), 'listening')
-  cleanUp(() => server.close())
-  return { port: (server.address() as AddressInfo).port, heard: () => Buffer.concat(chunks).toString('latin1') }
-}
-
-const udpRelay: Wiretap = async (port) => {
-  const chunks: Buffer[] = []
-  const outside = createSocket('udp4')
-  const inside = createSocket('udp4')
-  let asker: AddressInfo | undefined
-  const relay = (from: Socket, pass: (datagram: Buffer) => void): void => {
-    from.on('message', (datagram, sender) => {
-      chunks.push(datagram)
-      if (from === outside) asker = sender
-      pass(datagram)
-    })
-    cleanUp(() => from.close())
-  }
-  relay(outside, (datagram) => inside.send(datagram, port, host))
-  relay(inside, (datagram) => asker && outside.send(datagram, asker.port, host))
-  for (const socket of [outside, inside]) {
-    socket.bind(0, host)
-    await once(socket, 'listening')
-  }
-  return { port: outside.address().port, heard: () => Buffer.concat(chunks).toString('latin1') }
-}
 
 const startNode = async (options: object, transport: Transport): Promise<Gossip<Record<string, string>>> => {
   const gossip = createGossip(
@@ -68,9 +24,9 @@ const startNode = async (options: object, transport: Transport): Promise<Gossip<
   return gossip as unknown as Gossip<Record<string, string>>
 }
 
-describe.each<[string, Wiretap, () => Transport]>([
+describe.each<[string, Proxy, () => Transport]>([
   ['TCP', tcpProxy, () => nssocketTransport()],
-  ['UDP', udpRelay, () => udpTransport({ refusalWaitMs: 0 })],
+  ['UDP', udpProxy, () => udpTransport({ refusalWaitMs: 0 })],
 ])('somebody who listens to the network over %s', (_, tap, transport) => {
   test.each([
     ['reads everything without keys: the control', undefined],
@@ -79,13 +35,35 @@ describe.each<[string, Wiretap, () => Transport]>([
     const options = { keys, maxMessageBytes: 60_000 }
     const first = await startNode({ ...options, name }, transport())
     first.set(key, value) // before the other node comes: so it travels in the answer to its first question
-    const wire = await tap(first.address.port)
-    const second = await startNode({ ...options, seeds: [`${host}:${wire.port}`] }, transport())
+    const wire = await tap(() => first.address)
+    const second = await startNode({ ...options, seeds: [wire.address] }, transport())
     await next(second.values$(key), ({ size }) => size > 0)
     await next(second.rounds$)
     const found = secrets.filter((secret) => wire.heard().includes(secret))
     expect(wire.heard().length).toBeGreaterThan(100)
     expect(found).toEqual(keys === undefined ? secrets : [])
+  })
+
+  test('finds no value on the open connections after the nodes have switched to a key', async () => {
+    const newKey = generateKey()
+    const keys = new BehaviorSubject(['plain'])
+    const startTapped = async (seeds: readonly string[]) => {
+      const inner = transport()
+      let bound = { host, port: 1 }
+      const listen: Transport['listen'] = async (codec, bind) => (bound = await inner.listen(codec, bind))
+      const wire = await tap(() => bound)
+      return { wire, node: await startNode({ keys, seeds, advertise: wire.address }, { ...inner, listen }) }
+    }
+    const first = await startTapped([])
+    const second = await startTapped([first.wire.address])
+    const isOverheard = async (text: string): Promise<boolean> => {
+      first.node.set(key, text)
+      await next(second.node.values$(key), (values) => values.get(first.node.name) === text)
+      return [first, second].some(({ wire }) => wire.heard().includes(text))
+    }
+    expect(await isOverheard('before the key')).toBe(true)
+    keys.next([newKey, 'plain'])
+    expect(await isOverheard('under the key')).toBe(false)
   })
 })
 

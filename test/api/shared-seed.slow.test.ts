@@ -1,0 +1,58 @@
+// Real sockets. `STARTS=400 npx jest test/api/shared-seed` repeats each start that often.
+import { randomInt } from 'node:crypto'
+import { createGossip, type Gossip, nssocketTransport, udpTransport } from '../../src/index.js'
+import { tcpProxy, udpProxy } from '../transport/proxies.js'
+import { cleanUp, closeAll, next } from '../transport/sockets.js'
+
+const starts = Number(process.env['STARTS'] ?? 2)
+/** Below the ephemeral ports, and each test process has its own loopback addresses. */
+const port = 7946
+const subnet = `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}`
+
+afterEach(closeAll)
+
+const allKnow = (nodes: readonly Gossip[], count: number) =>
+  Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === count)))
+
+describe.each([
+  ['TCP', nssocketTransport, tcpProxy],
+  ['UDP', udpTransport, udpProxy],
+])('over %s', (_, transportOf, proxyOf) => {
+  describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', (seedKind) => {
+    /** `shownTo` says which hosts the seed stands for at the moment, for the node with that index. */
+    const start = (size: number, shownTo: (hosts: string[], index: number) => string[]): Promise<Gossip[]> => {
+      const hosts = Array.from({ length: size }, (_, i) => `${subnet}.${i + 1}`)
+      return Promise.all(
+        hosts.map(async (host, index) => {
+          const shown = () => shownTo(hosts, index)
+          const backend = () => ({ host: shown()[randomInt(shown().length)]!, port })
+          const seed = seedKind === 'a DNS name' ? `pods.test:${port}` : (await proxyOf(backend)).address
+          const options = { cluster: 'test', host, port, seeds: [seed], roundIntervalMs: 50, roundJitterMs: 5 }
+          const node = createGossip(options, { transport: transportOf({ lookup: async () => shown() }) })
+          cleanUp(() => node.stop())
+          await node.start()
+          return node
+        }),
+      )
+    }
+
+    test.each([4, 6])(
+      'form one cluster when %i start together',
+      async (size) => {
+        for (let i = 0; i < starts; i++) {
+          expect(await allKnow(await start(size, (hosts) => hosts), size - 1)).toHaveLength(size)
+          await closeAll()
+        }
+      },
+      starts * 30_000,
+    )
+
+    test('merge two groups once it stands for both', async () => {
+      let showsAll = false
+      const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
+      await allKnow(nodes, 1)
+      showsAll = true
+      expect(await allKnow(nodes, 3)).toHaveLength(4)
+    }, 60_000)
+  })
+})
