@@ -6,7 +6,7 @@ import { Lab, type Parcel } from '../core/support/lab.js'
 import type { LabNode } from '../core/support/lab-node.js'
 
 /**
- * A simulated cluster that writes down what happens: one line for each message and for each event that observers see.
+ * A simulated cluster that writes down what happens: one line for each message and for each event that subscribers see.
  * Nodes are shown by their host, because two of them may have the same name.
  */
 export class Transcript extends Lab {
@@ -80,7 +80,10 @@ const messageText = (message: Message): string => {
       return list('deltas', message.deltas.map(deltaText))
     case 'news': {
       const suspicions = (message.suspicions ?? []).map(({ name }) => `suspects ${name}`)
-      return list('rumor', [...message.deltas.map(deltaText), ...suspicions])
+      const probes = (message.probes ?? []).map(
+        ({ name, result = 'request' }) => `indirect probe of ${name}: ${result}`,
+      )
+      return list('rumor', [...message.deltas.map(deltaText), ...suspicions, ...probes])
     }
     case 'refusal':
       return `refusal: ${message.reason}`

@@ -36,6 +36,19 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
     expectFile('write', lab)
   })
 
+  it('a failure', () => {
+    const lab = new Transcript('A failure: probes, an indirect probe, and a suspicion that is not refuted.', {
+      newsRepeats: 1,
+    })
+    const [, , cleo] = lab.cluster('ada', 'bob', 'cleo')
+    lab.note('The nodes find each other')
+    lab.run(20_000)
+    lab.note('cleo freezes', { messages: true })
+    cleo!.paused = true
+    lab.run(8000)
+    expectFile('failure', lab)
+  })
+
   it('a partition', () => {
     const lab = new Transcript('A partition: both sides go on, and agree again when it is over.')
     const [ada, , cleo] = lab.cluster('ada', 'bob', 'cleo')
