@@ -14,11 +14,14 @@ test('removes past times, and keeps future ones', () => {
   const scheduler = new VirtualScheduler()
   const moments = new Moments(scheduler)
   moments.set('last', 1e9)
+  let [maxSize, minAheadMs] = [0, Infinity]
   for (let i = 0; i < 100_000; i++) {
     scheduler.advanceBy(1)
     moments.set(`link ${i}`, scheduler.now() + 5)
-    expect(moments.size).toBeLessThanOrEqual(1024)
-    expect(moments.of(`link ${Math.max(0, i - 4)}`)).toBeGreaterThan(scheduler.now())
+    maxSize = Math.max(maxSize, moments.size)
+    minAheadMs = Math.min(minAheadMs, moments.of(`link ${Math.max(0, i - 4)}`) - scheduler.now())
   }
+  expect(maxSize).toBeLessThanOrEqual(1024)
+  expect(minAheadMs).toBeGreaterThan(0)
   expect(moments.of('last')).toBe(1e9)
 })

@@ -19,10 +19,10 @@ export interface Entry {
  * Converts an entry from a message. Its remaining time becomes a deadline on this node's clock. So nodes need no common clock, and
  * each hop adds only its latency.
  */
-export const entryOf = ({ remainingMs, ...entry }: DeltaEntry, nowMs: number): Entry => ({
-  ...entry,
-  deadlineMs: entry.kind === 'set' ? nowMs + remainingMs : Infinity,
-})
+export const entryOf = ({ key, version, kind, value, remainingMs, bytes }: DeltaEntry, nowMs: number): Entry => {
+  // No object rest and spread here: they make every later read of an entry slower in V8.
+  return { key, version, kind, value, deadlineMs: kind === 'set' ? nowMs + remainingMs : Infinity, bytes }
+}
 
 /** Converts an entry for a message. One that has expired travels as its tombstone. */
 export const deltaEntryOf = (entry: Entry, nowMs: number, sizes: Sizes): DeltaEntry => {

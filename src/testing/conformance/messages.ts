@@ -25,8 +25,12 @@ export const numbered = (exchange: number, rows = 0): DigestMessage => ({
 /** A message that is within one row of the codec's size limit. */
 export const largest = (codec: Codec, exchange: number): DigestMessage => {
   const bytes = (rows: number): number => Buffer.byteLength(codec.encode(numbered(exchange, rows)))
-  const perRow = bytes(2) - bytes(1)
-  let rows = Math.floor((codec.maxMessageBytes - bytes(1)) / perRow) + 1
-  while (rows > 0 && bytes(rows) > codec.maxMessageBytes) rows--
-  return numbered(exchange, rows)
+  // Binary search. Each row takes more than 16 bytes.
+  let [fitting, tooMany] = [0, Math.ceil(codec.maxMessageBytes / 16)]
+  while (tooMany - fitting > 1) {
+    const rows = Math.floor((fitting + tooMany) / 2)
+    if (bytes(rows) <= codec.maxMessageBytes) fitting = rows
+    else tooMany = rows
+  }
+  return numbered(exchange, fitting)
 }

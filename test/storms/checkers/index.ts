@@ -30,7 +30,7 @@ export const safetyCheckers = (
   codec: Codec,
 ): ((step: Step) => Violation[]) => {
   const ledger = new Ledger()
-  const rules = {
+  const rules = Object.entries({
     'never goes back': neverGoesBack(),
     'only what was written': onlyWhatWasWritten(ledger),
     'nothing comes back': nothingComesBack(),
@@ -42,10 +42,10 @@ export const safetyCheckers = (
     'memory is bounded': (step: Step) => memoryIsBounded(settingsOf(step.node))(step),
     'messages fit': messagesFit(codec),
     'nobody yields to nobody': nobodyYieldsToNobody(),
-  }
+  })
   return (step) => {
     ledger.record(step.node)
-    return Object.entries(rules).flatMap(([rule, check]) => {
+    return rules.flatMap(([rule, check]) => {
       const detail = check(step)
       return detail === undefined ? [] : [{ rule, detail }]
     })
