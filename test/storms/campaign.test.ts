@@ -1,14 +1,14 @@
 import { describeFailure } from './campaign/index.js'
 import { drawStorm, shrinkStorm } from './storm/index.js'
 
-test('a failure is told with its seed, the command that replays it, and the storm', () => {
+test('a failure shows its seed, the replay command and the storm', () => {
   const storm = { ...drawStorm(3), actions: [] }
   const text = describeFailure({ seed: 3, storm, violations: [{ rule: 'none', detail: 'made up' }] })
   expect(text).toMatch(/^seed 3 fails:\n {2}none: made up\nreplay: npm run campaign -- --seeds 1 --from 3\n/)
   expect(text).toMatch(/smallest storm \(0 of 0 actions\):\n {2}seed 3 \(/)
 })
 
-test('storms of all kinds are drawn, and each draws what it is about', () => {
+test('all families are generated, each with its own faults', () => {
   const kinds = new Map<string, Set<string>>()
   for (let seed = 1; seed <= 100; seed++) {
     const { family, actions } = drawStorm(seed)
@@ -20,7 +20,7 @@ test('storms of all kinds are drawn, and each draws what it is about', () => {
   expect(kinds.get('general')).toContain('move')
 })
 
-test('in some storms hosts have options of their own, within what nodes may differ in; a seed has a place for everybody', () => {
+test('some storms mix options, except for message limits and the peer limit of seeds', () => {
   const storms = Array.from({ length: 200 }, (_, i) => drawStorm(i + 1))
   const mixed = storms.filter(({ own }) => Object.keys(own ?? {}).length > 0)
   expect(mixed.length).toBeGreaterThan(40)
@@ -33,7 +33,7 @@ test('in some storms hosts have options of their own, within what nodes may diff
   }
 })
 
-test('a failing storm is shrunk to what it takes', () => {
+test('a failing storm shrinks to a minimal one', () => {
   const storm = drawStorm(2)
   const crashes = { ...storm, actions: [...storm.actions, { atMs: storm.endsMs, kind: 'crash', node: 'n1' } as const] }
   const smallest = shrinkStorm(crashes, ({ actions }) => actions.some((a) => a.kind === 'crash' && a.node === 'n1'))

@@ -1,7 +1,7 @@
 import type { MembershipEvent } from '../../src/core/events.js'
 import type { GossipEnvironment } from '../../src/api/environment.js'
 
-/** What the nodes of a simulated cluster see happen to each other, in the order in which they do. */
+/** Records the membership events of all nodes of a simulated cluster, in order. */
 export class MembershipLog {
   readonly seen: { readonly observer: string; readonly event: MembershipEvent }[] = []
 

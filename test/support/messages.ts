@@ -40,7 +40,7 @@ export const row = (name: string, heartbeat: number, rest: Partial<DigestRow> = 
   ...rest,
 })
 
-/** "I met this name and know nothing of it." */
+/** A row that requests a peer. */
 export const ask = (name: string): DigestRow => row(name, 0, { generation: 0 })
 
 /** A value at a version; with `remainingMs`, one that expires. */
@@ -126,7 +126,7 @@ export const heard = (
   reply: () => undefined,
 })
 
-/** Something that is no message. */
+/** Data that cannot be decoded. */
 export const junk = (error: WireError): Incoming => ({
   from: 'somewhere:40000',
   content: left(error),

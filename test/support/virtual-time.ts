@@ -11,7 +11,7 @@ export const inVirtualTime = (draw: (time: VirtualTime) => void): void => {
   scheduler.run((helpers) => draw({ ...helpers, scheduler }))
 }
 
-/** Chance that says these numbers in turn, and then begins again. */
+/** A random number generator that cycles through these numbers. */
 export const chances = (...numbers: readonly number[]): (() => number) => {
   let next = 0
   return () => numbers[next++ % numbers.length]!

@@ -34,7 +34,7 @@ const newcomer = () => {
   return { connection, events, says }
 }
 
-test('a newcomer has until its first message is complete, whenever that began; then each message has its own time', async () => {
+test('the first message has a deadline from the connect on, and each later one has its own', async () => {
   const { connection, says } = newcomer()
   const line = lineOf(message(1))
   const [start, middle, rest] = [line.slice(0, 20), line.slice(20, 30), line.slice(30)]
@@ -49,7 +49,7 @@ test('a newcomer has until its first message is complete, whenever that began; t
   expect(due).toEqual([100, 100, 1_020, 130, 130, 150])
 })
 
-test('who says nothing is told as stalled when its time has come, and who was cut before is not', async () => {
+test('a silent connection is reported as stalled, unless it was closed before', async () => {
   const [silent, cut] = [newcomer(), newcomer()]
   cut.connection.destroy()
   jest.advanceTimersByTime(1_000)
@@ -58,7 +58,7 @@ test('who says nothing is told as stalled when its time has come, and who was cu
   expect(cut.events.problem).not.toHaveBeenCalled()
 })
 
-test('where this process stood still, what has come in meanwhile is taken in before the time is up', async () => {
+test('after a pause of this process, pending data is read before a timeout fires', async () => {
   const { connection, events, says } = newcomer()
   const taken = says(lineOf(message(1)))
   jest.advanceTimersByTime(1_000)

@@ -101,7 +101,7 @@ describe('idle connections', () => {
     await server.connections(2)
   })
 
-  test('are closed although we keep sending: who never answers may have vanished', async () => {
+  test('are closed if the peer never answers, although this node keeps sending', async () => {
     const server = await rawServer()
     const node = await listening({ idleTimeoutMs: 50 })
     const sending = setInterval(() => node.transport.send(server.address, message(1)), 5)
@@ -310,7 +310,7 @@ describe('limits of connections', () => {
     expect(first.accepted[0]!.socket.destroyed).toBe(false)
   })
 
-  test('of two that are dialled at once each takes the room of another', async () => {
+  test('two simultaneous dials each evict a connection', async () => {
     const [first, second, third, fourth] = [await rawServer(), await rawServer(), await rawServer(), await rawServer()]
     const node = await listening({ maxOutboundConnections: 2, lingerMs: 1_000_000 })
     for (const server of [first, second]) {
@@ -323,7 +323,7 @@ describe('limits of connections', () => {
     await Promise.all([first.accepted[0]!.closed, second.accepted[0]!.closed])
   })
 
-  test('a dial that failed leaves its place', async () => {
+  test('a failed dial frees its slot', async () => {
     const gone = await listening()
     await gone.transport.close()
     const server = await rawServer()

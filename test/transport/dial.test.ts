@@ -134,7 +134,7 @@ describe('who cannot be reached', () => {
     ['a port beyond the last', { host: '127.0.0.1', port: 99_999 }],
     ['a host that is none', { host: 'no host', port: 9000 }],
     ['an empty host', { host: '', port: 9000 }],
-  ])('%s is told, not thrown', async (_what, address) => {
+  ])('%s is reported, not thrown', async (_what, address) => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send(address, message(1))
@@ -156,7 +156,7 @@ describe('who cannot be reached', () => {
 })
 
 describe('without a descriptor left', () => {
-  test('nothing is sent, and that is not said of the other side', async () => {
+  test('nothing is sent, and the peer is not blamed', async () => {
     const script = resolve(__dirname, 'fixtures/out-of-descriptors.ts')
     const command = `ulimit -n 128 && exec "${process.execPath}" --import tsx "${script}"`
     const cwd = resolve(__dirname, '../..')

@@ -109,7 +109,7 @@ describe('lines', () => {
     expect(new Lines(100).take(announced.subarray(0, 6), () => true)).toBe(false)
   })
 
-  test('are not told beyond the one after which no more are wanted', () => {
+  test('stop when the consumer declines more', () => {
     const told: string[] = []
     expect(
       new Lines(8).take(Buffer.from('a\nb\nc\nfar too long a line\n'), (line) => told.push(String(line)) < 2),

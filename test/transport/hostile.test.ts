@@ -72,7 +72,7 @@ describe('a line that is not a message', () => {
     await hostile.closed
   })
 
-  test('can be answered while it is told, and costs the connection', async () => {
+  test('can be answered at once, and closes the connection', async () => {
     const node = await listening()
     const hostile = await rawClient(node.address)
     const told: unknown[] = []
@@ -185,7 +185,7 @@ describe('a line that is not a message', () => {
 })
 
 describe('an unterminated last line', () => {
-  test('is lost although it would parse, and its sender is no stranger: its process was killed, or its way too slow', async () => {
+  test('is dropped even if it would parse, and is not reported as invalid', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe(({ content }) => told.push(content))

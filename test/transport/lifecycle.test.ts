@@ -73,7 +73,7 @@ describe('closing', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1, 'x'.repeat(200_000))))
   })
 
-  test('does not wait longer than told for those who do not read', async () => {
+  test('does not wait beyond flushMs for slow readers', async () => {
     const server = await rawServer()
     server.server.on('connection', (socket) => socket.pause())
     const node = await listening({ maxQueuedBytes: 100_000_000, lingerMs: 1_000_000 }, jsonCodec(50_000_000))
@@ -82,7 +82,7 @@ describe('closing', () => {
     await node.transport.close(20)
   })
 
-  test('does not wait longer than told for those who are still being dialled', async () => {
+  test('does not wait beyond flushMs for pending dials', async () => {
     const node = await listening({ connectTimeoutMs: 1_000_000, lookup: () => new Promise(() => undefined) })
     node.transport.send({ host: 'peer.test', port: 9000 }, message(1))
     await node.transport.close(20)
@@ -119,7 +119,7 @@ describe('closing', () => {
     await closed
   })
 
-  test('problems that were found are told before the end', async () => {
+  test('pending problems are emitted before completion', async () => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: 0 }, message(1))

@@ -40,6 +40,6 @@ describe.each<[string, (options: never) => unknown]>([
   })
 })
 
-test('an option of one transport is none of the other', () => {
+test('the options of one transport are refused by the other', () => {
   expect(() => udpTransport({ connectTimeoutMs: 5 } as never)).toThrow('no option "connectTimeoutMs" of udpTransport')
 })

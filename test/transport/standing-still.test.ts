@@ -16,8 +16,8 @@ const handedOver = async (): Promise<void> => {
   for (let i = 0; i < 32; i++) await new Promise<void>((resolve) => process.nextTick(resolve))
 }
 
-describe('where the process stands still for longer than it would wait', () => {
-  test('a connection that is there is no connection that did not come about', async () => {
+describe('a pause of the process that exceeds a timeout', () => {
+  test('does not fail an established connection', async () => {
     const server = await rawServer()
     const node = await listening({ connectTimeoutMs: 20 })
     const problems: unknown[] = []
@@ -30,7 +30,7 @@ describe('where the process stands still for longer than it would wait', () => {
     expect(await server.accepted[0]?.heard).toBe(lineOf(message(1)))
   })
 
-  test('a goodbye leaves over a connection that is there', async () => {
+  test('does not lose a goodbye', async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1))
@@ -42,7 +42,7 @@ describe('where the process stands still for longer than it would wait', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
   })
 
-  test('a name that has been resolved takes its datagram along', async () => {
+  test('does not lose a datagram whose name was resolved', async () => {
     const server = await rawServer()
     const client = await rawClient(server.address)
     await server.connections(1)

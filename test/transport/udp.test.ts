@@ -17,7 +17,7 @@ import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 afterEach(closeAll)
 
 describe('sizes', () => {
-  test('a message over the datagram is told and not sent', async () => {
+  test('an oversized message is reported and not sent', async () => {
     const a = await listeningUdp()
     const b = await listeningUdp()
     const told = problem(a, 'oversized')
@@ -55,7 +55,7 @@ describe('sizes', () => {
 })
 
 describe('hostile datagrams', () => {
-  test('junk is told as undecodable, and the loop goes on', async () => {
+  test('junk is reported as undecodable, and receiving continues', async () => {
     const node = await listeningUdp()
     const { socket } = await rawUdp()
     const told = several(node.transport.received$, 4)
@@ -253,7 +253,7 @@ describe('closing', () => {
     expect((await arrived).content).toMatchObject({ right: { exchange: 1 } })
   })
 
-  test('what is answered from then on is lost without a word', async () => {
+  test('later replies are dropped silently', async () => {
     const node = await listeningUdp()
     const { socket } = await rawUdp()
     const problems: unknown[] = []
@@ -270,7 +270,7 @@ describe('closing', () => {
   })
 })
 
-test('options that make no sense', () => {
+test('invalid options', () => {
   expect(() => udpTransport({ maxDatagramBytes: 65_508 })).toThrow(ConfigError)
   expect(() => udpTransport({ maxDatagramBytes: 0 })).toThrow(ConfigError)
   expect(() => udpTransport({ lookupTimeoutMs: 1.5 })).toThrow(

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { DigestCoverage } from '../../../src/core/failure-detection/digest-coverage.js'
 
-describe('what share of the peers digests held', () => {
-  it('is all before the first digest, and while nothing changes that of the last', () => {
+describe('digest coverage', () => {
+  it('is 1 before the first digest, then that of the last digest', () => {
     const coverage = new DigestCoverage(1000)
     expect(coverage.since(0, 5000)).toBe(1)
     coverage.record(0.25, 1000)
@@ -21,7 +21,7 @@ describe('what share of the peers digests held', () => {
     expect(coverage.since(15_000, 15_000)).toBe(0.5)
   })
 
-  it('is of all since then only where it has been, and is', () => {
+  it('is complete only if all digests since then were complete', () => {
     const coverage = new DigestCoverage(0)
     expect([coverage.isCompleteSince(0), coverage.isCompleteSince(5000)]).toEqual([true, true])
     coverage.record(0.5, 5000)
@@ -42,7 +42,7 @@ describe('what share of the peers digests held', () => {
     )
   })
 
-  it('before what is remembered is as in the oldest that is', () => {
+  it('uses the oldest known value for earlier times', () => {
     const coverage = new DigestCoverage(0)
     for (let round = 1; round <= 200; round++) coverage.record(round % 2 === 0 ? 0.2 : 0.4, round * 1000)
     expect(coverage.since(100_000, 200_000)).toBeCloseTo(0.3, 1)
@@ -73,7 +73,7 @@ describe('what share of the peers digests held', () => {
   })
 })
 
-test('what digests held before is not forgotten while they hold the same again and again', () => {
+test('repeated equal coverage does not displace the history', () => {
   const coverage = new DigestCoverage(0)
   coverage.record(0.5, 0)
   for (let ms = 1000; ms <= 1500; ms++) coverage.record(1, ms)

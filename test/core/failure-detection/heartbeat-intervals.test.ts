@@ -19,14 +19,14 @@ describe('the arrivals of a peer', () => {
     expect(window.lastMs).toBe(2300)
   })
 
-  it('begins with what is assumed, which weighs as much as so many intervals', () => {
+  it('starts with the assumed intervals and their weight', () => {
     const window = new IntervalsOfOne(100, { meanMs: 2000, deviationMs: 1000, weight: 4 }, 0)
     expect([window.weight, window.meanMs, window.deviationMs]).toEqual([4, 2000, 1000])
     window.arrived(1000)
     expect([window.weight, window.meanMs]).toEqual([5, 1800])
   })
 
-  it('lets the oldest fade out when it is full: a new rhythm is learnt within a few windows', () => {
+  it('adapts to a new interval within a few windows', () => {
     const window = met()
     for (let i = 0; i < 200; i++) window.arrived(window.lastMs + 1000)
     expect(window.meanMs).toBeCloseTo(1000, 6)
@@ -56,7 +56,7 @@ describe('the arrivals of a peer', () => {
     expect([window.weight, window.meanMs]).toEqual([2, 1000])
   })
 
-  it('takes no sample of what waited, nor of what lies between that and what comes next', () => {
+  it('ignores heartbeats that waited during a pause', () => {
     const window = met().arrived(1000)
     window.skipBacklog(3000)
     window.arrived(2980, 2990, 2999, 4000)
@@ -65,20 +65,20 @@ describe('the arrivals of a peer', () => {
     expect(window.weight).toBe(2)
   })
 
-  it('takes samples again of what comes when nothing can have waited', () => {
+  it('resumes sampling after the pause', () => {
     const window = met().arrived(1000)
     window.skipBacklog(3000)
     window.arrived(3000)
     expect([window.weight, window.meanMs]).toEqual([2, 1500])
   })
 
-  it('moves no arrival beyond now, of a peer that was heard while this node was late', () => {
+  it('never shifts an arrival into the future', () => {
     const window = met().arrived(1000)
     window.shift(3000, 2500)
     expect(window.lastMs).toBe(2500)
   })
 
-  it('has the moments of its intervals until it is full, to a hundredth of a millisecond, whatever arrives', () => {
+  it('matches the exact mean and variance until the window is full', () => {
     const gap = fc.record({ afterMs: fc.double({ min: 0, max: 3000, noNaN: true }), taint: fc.nat(9) })
     fc.assert(
       fc.property(fc.array(gap, { maxLength: 60 }), (gaps) => {
@@ -109,18 +109,18 @@ describe('where digests hold a part of the peers', () => {
     return window
   }
 
-  it('an interval counts as what digests said in it', () => {
+  it('an interval is weighted by the coverage', () => {
     expect(metAmongMany(0.5).arrived(8000).meanMs).toBe(4000)
     expect(metAmongMany(0.5, 4000).arrived(6000).meanMs).toBe(5000)
   })
 
-  it('nobody is thought to be heard of more often by digests of all than is assumed, unless it was', () => {
+  it('the estimate falls below the assumed interval only with evidence', () => {
     expect(metAmongMany(0.1).arrived(8000).meanMs).toBe(2000)
     expect(metAmongMany(0.1).arrived(1500).meanMs).toBe(1500)
     expect(metAmongMany(1).arrived(1500).meanMs).toBe(1500)
   })
 
-  it('a rhythm is expected to be as much slower as digests have held less since', () => {
+  it('the expected interval grows as the coverage falls', () => {
     const window = new IntervalsOfOne(10, assumed, 0).arrived(3000, 7000)
     expect(window.expectedUntil(9000)).toEqual({ meanMs: 3500, deviationMs: 500 })
     window.coverage.record(0.25, 7000)

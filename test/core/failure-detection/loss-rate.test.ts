@@ -22,7 +22,7 @@ describe('the loss rate', () => {
     expect(rate).toBeLessThan(0.27)
   })
 
-  it('is the mean of what happened until that is more than is remembered, the assumption weighing as four', () => {
+  it('starts as a plain mean, in which the prior counts as four samples', () => {
     for (const exchanges of [0, 2, 10, 40]) {
       const { rate, weight } = after(exchanges, 2).estimate
       expect(weight).toBe(4 + exchanges)
@@ -32,14 +32,14 @@ describe('the loss rate', () => {
   })
 })
 
-describe('questions that go unanswered one after the other', () => {
+describe('consecutive failed probes', () => {
   it('are as improbable as the rate says, where it is known for certain', () => {
     expect(unansweredPhi(0, { rate: 0.1, weight: 64 })).toBe(0)
     expect(unansweredPhi(1, { rate: 0.1, weight: 64 })).toBeCloseTo(1, 12)
     expect(unansweredPhi(5, { rate: 0.1, weight: 1e9 })).toBeCloseTo(5, 6)
   })
 
-  it('say less, the less the rate is known', () => {
+  it('count less while the loss rate is uncertain', () => {
     const phis = [8, 16, 64].map((weight) => unansweredPhi(5, { rate: 0.1, weight }))
     expect(phis).toEqual([...phis].sort((a, b) => a - b))
     // the predictive law of a share of which 0.8 of 8 were counted

@@ -10,7 +10,7 @@ const guardFrom = (nowMs: number) => {
 }
 
 describe('the pause detector', () => {
-  it('sees no pause in what comes as it should, however little that is', () => {
+  it('sees no pause while timers are punctual', () => {
     const { input, tick } = guardFrom(1000)
     expect([1010, 1500, 1501].map((ms) => input(ms))).toEqual([undefined, undefined, undefined])
     expect([tick(2000), tick(3250), tick(4100, 4000), tick(4250), input(5340)]).toEqual(Array(5).fill(undefined))
@@ -27,7 +27,7 @@ describe('the pause detector', () => {
     expect(guardFrom(10_000).input(13_000)).toMatchObject({ newMs: 2000 })
   })
 
-  it('tells at once of the time by which a heartbeat is late while other inputs keep coming, and how late it was once it comes', () => {
+  it('reports an overdue heartbeat at the next input, and its total delay when it comes', () => {
     const { input, tick } = guardFrom(0)
     const lapses = Array.from({ length: 23 }, (_, i) => input(1000 + 100 * i))
     expect(lapses.slice(0, 3)).toEqual([undefined, undefined, undefined])
@@ -44,7 +44,7 @@ describe('the pause detector', () => {
     expect(tick(900, 250)).toEqual({ newMs: 300, pausedMs: 300, lateMs: 350 })
   })
 
-  it('tells of no time twice', () => {
+  it('counts no time twice', () => {
     const { input, tick } = guardFrom(0)
     expect(tick(10_000)).toEqual({ newMs: 9000, pausedMs: 9000, lateMs: 0 })
     expect(input(13_000)).toEqual({ newMs: 2000, pausedMs: 2000, lateMs: 0 })

@@ -57,7 +57,7 @@ describe('phi of an exponential distribution', () => {
     expect(exponentialPhi(silentMs, 1000)).toBeCloseTo(silentMs / (1000 * Math.LN10), 10)
   })
 
-  it('convicts after 18.4 mean intervals at threshold 8', () => {
+  it('reaches 8 after 18.4 mean intervals', () => {
     expect(exponentialPhi(18_421, 1000)).toBeGreaterThan(8)
     expect(exponentialPhi(18_420, 1000)).toBeLessThan(8)
   })
@@ -76,14 +76,14 @@ describe('phi of a peer', () => {
     expect(phi(unknown, 3000, exponential)).toBeCloseTo(exponentialPhi(3000, 1000), 10)
   })
 
-  it('is kept calm by what is assumed, after the first few intervals', () => {
+  it('is damped by the prior during the first intervals', () => {
     const calm = new IntervalsOfOne(100, assumed, 0)
     for (const ms of [10, 20]) calm.arrived(ms)
     expect(phi(calm, 1500, settings)).toBeLessThan(1.5)
     expect(phi(beating(2, 10), 1500, settings)).toBeGreaterThan(10)
   })
 
-  it('assumes no less than the least deviation, nor less scatter than gossip has', () => {
+  it('applies the absolute and the relative minimum deviation', () => {
     const regular = beating(1000, 1000)
     const phiAt = (minDeviationMs: number): number => phi(regular, 3000, { ...settings, minDeviationMs })
     expect(phiAt(2000)).toBeCloseTo(normalPhi(3000, 1000, 2000), 5)
@@ -104,7 +104,7 @@ describe('phi of a peer', () => {
 describe.each(['normal', 'exponential'] as const)('a silence that reaches a phi under the %s law', (distribution) => {
   const ms = (max: number): fc.Arbitrary<number> => fc.double({ min: 1, max, noNaN: true })
 
-  it('tells of any rhythm what phi would', () => {
+  it('is the inverse of phi', () => {
     const rhythm = fc.record({ meanMs: ms(20_000), deviationMs: ms(20_000) })
     const some = fc.record({ minDeviationMs: ms(2000), acceptablePauseMs: ms(3000) })
     const threshold = fc.double({ min: 0.01, max: 99, noNaN: true })

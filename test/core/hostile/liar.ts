@@ -24,10 +24,7 @@ const names = ['me', '__proto__', 'constructor', 'a:1', 'b:1', ...Array.from({ l
 const keys = ['k', '__proto__', 'a', 'b', 'c', 'd']
 const hosts = ['a', 'b', 'me', '::1', 'x'.repeat(253)]
 
-/**
- * Says anything that the wire format can say, true or not, and knows enough of its victim to be listened to: its roster, its maps, and
- * what it asked.
- */
+/** Generates well-formed messages with false contents. It reads the state of its target, so that the messages are not ignored. */
 export class Liar {
   readonly #dice: Dice
   /** What the victim asked lately. */
@@ -205,7 +202,7 @@ export class Liar {
     return this.#dice.one([0, 1, 2, base - 1, base, 1e6, 2 ** 31, 2 ** 32, most - 1, most])
   }
 
-  /** Mostly of the first runs; sometimes of a later or a former one, or of a time that nobody believes. */
+  /** Mostly the first generation; sometimes another one, or one from the far future. */
   #generation(): number {
     if (this.#dice.chance(0.7)) return generationAt(0)
     const near = generationAt(this.#dice.one([-1e5, -1, 1, 1000, 5000])) + this.#dice.between(0, 2)

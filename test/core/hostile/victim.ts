@@ -21,7 +21,7 @@ const bounds = { maxEntryBytes: 128, maxKeyBytes: 512, maxNameBytes: 765, maxClu
 const keys = ['a', 'b', '__proto__', 'c']
 const addresses = ['a:1', 'b:1', 'seed:1', '[::1]:2']
 
-/** Bounds that are small enough to be hit, and whatever else makes a node go another way. */
+/** Random settings, with limits small enough to be reached. */
 const settingsOf = (dice: Dice): Settings => ({
   ...testSettings,
   failedGraceMs: dice.one([100, 3000, 20_000, 100_000]),
@@ -42,7 +42,7 @@ const settingsOf = (dice: Dice): Settings => ({
   packing: dice.one(['depth', 'breadth']),
 })
 
-/** A node among liars: what it hears was decoded and is not true, its clock jumps, and its own application writes meanwhile. */
+/** A node that receives false messages while its clock jumps and its application writes. */
 export class Victim {
   readonly #dice: Dice
   readonly #node: GossipNode
@@ -72,7 +72,7 @@ export class Victim {
     ]
   }
 
-  /** So many things happen to it, or until it has yielded its name. Throws at the first that breaks a rule. */
+  /** Runs this many inputs, or until the node gives up its name. Throws at the first violation. */
   live(inputs: number): void {
     for (let i = 0; i < inputs && !this.#yielded; i++) {
       this.#passTime()

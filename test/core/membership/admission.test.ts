@@ -22,7 +22,7 @@ const node = () => {
 
 const failedFor = (ageMs: number): Partial<DigestRow> => ({ status: 'failed', ageMs })
 
-describe('what is said of a peer', () => {
+describe('gossip about a peer', () => {
   it.each<[string, Partial<DigestRow>, boolean]>([
     ['that is alive', {}, false],
     ['that is failed for less than the grace', failedFor(graceMs - 1), false],
@@ -34,7 +34,7 @@ describe('what is said of a peer', () => {
     expect(admission.acceptDelta(delta(life), p, 'p')).toBe(!isPassedOver)
   })
 
-  it('that is long gone, and unknown here, tells that the teller keeps such for longer', () => {
+  it('that is unknown and long gone shows that the sender has a longer grace time', () => {
     const { p, admission, isOpenToP } = node()
     admission.skipLongGone(row(failedFor(graceMs)), p, 'p')
     admission.skipLongGone(row({ name: 'x', ...failedFor(graceMs - 1) }), undefined, 'p')
@@ -44,20 +44,20 @@ describe('what is said of a peer', () => {
   })
 })
 
-describe('somebody unknown', () => {
-  it('is wanted, and taken in', () => {
+describe('an unknown peer', () => {
+  it('is requested and accepted', () => {
     const { admission } = node()
     expect(admission.acceptRow(row({ name: 'x' }), undefined, 'p')).toBe(true)
     expect(admission.acceptDelta(delta({ name: 'x' }), undefined, 'p')).toBe(true)
   })
 
-  it('is neither where a clock is more than a year ahead', () => {
+  it('is refused if its clock is more than a year ahead', () => {
     const { admission } = node()
     expect(admission.acceptRow(row({ name: 'x', generation: farAhead }), undefined, 'p')).toBe(false)
     expect(admission.acceptDelta(delta({ name: 'x', generation: farAhead }), undefined, 'p')).toBe(false)
   })
 
-  it('is neither where there is no place, which is told; but who lives takes that of one who is gone', () => {
+  it('is refused and reported at the limit, unless it can evict a departed peer', () => {
     const { parts, admission, reported } = node()
     parts.meet('q')
     const r = parts.meet('r')
@@ -69,7 +69,7 @@ describe('somebody unknown', () => {
     expect(admission.acceptDelta(delta({ name: 'x', ...failedFor(10) }), undefined, 'p')).toBe(false)
   })
 
-  it('is neither where it is known to be forgotten, and whoever tells of it has not heard that', () => {
+  it('is refused if it was forgotten and the gossip is old', () => {
     const { parts, admission, isOpenToP } = node()
     const x = parts.meet('x', { heartbeat: 7 })
     x.setStatus('failed', 0, 0)
@@ -82,7 +82,7 @@ describe('somebody unknown', () => {
   })
 })
 
-describe('a run of somebody who is held', () => {
+describe('a run of a known peer', () => {
   it.each<[string, number, boolean]>([
     ['the same', run, true],
     ['a later one', laterRun, true],
@@ -100,7 +100,7 @@ describe('a run of somebody who is held', () => {
     expect(admission.acceptDelta(delta({ name: 'broken', generation: farAhead }), broken, 'p')).toBe(true)
   })
 
-  it('is wanted by name only where it is a later one of somebody who is not spoken of any more', () => {
+  it('is requested only if it is later and the peer is no longer gossiped', () => {
     const { parts, p, admission } = node()
     for (const name of ['q', 'r']) parts.meet(name)
     const isWanted = (generation: number): boolean => admission.acceptRow(row({ generation }), p, 'p')

@@ -2,7 +2,7 @@ import { BackPressure } from '../../../src/core/membership/back-pressure.js'
 
 const heldBack = (): BackPressure => new BackPressure(1000)
 
-/** The seconds at which the peer may be offered, if each offer is made in vain. */
+/** The seconds at which the peer may be offered, if it never fits. */
 const offers = (seconds: number): number[] => {
   const held = heldBack()
   const open: number[] = []
@@ -15,11 +15,11 @@ const offers = (seconds: number): number[] => {
 }
 
 describe('peers for whose maps there was no room', () => {
-  it('are held back for twice as long each time, up to 16 rounds', () => {
+  it('are declined for twice as long each time, up to 16 rounds', () => {
     expect(offers(64)).toEqual([0, 1, 3, 7, 15, 31, 47, 63])
   })
 
-  it('are not held back for longer by what comes in the meantime', () => {
+  it('are not declined for longer because of deltas in between', () => {
     const held = heldBack()
     for (let ms = 0; ms < 1000; ms += 100) held.decline('a', ms)
     expect([held.declinedPeers(999), held.declinedPeers(1000)]).toEqual([['a'], []])
@@ -34,7 +34,7 @@ describe('peers for whose maps there was no room', () => {
     expect([held.declinedPeers(4999), held.declinedPeers(5000)]).toEqual([['a'], []])
   })
 
-  it('are each held back by themselves', () => {
+  it('each have their own backoff', () => {
     const held = heldBack()
     held.decline('a', 0)
     held.decline('b', 500)

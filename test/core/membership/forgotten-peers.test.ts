@@ -36,7 +36,7 @@ describe('the memory of forgotten peers', () => {
     expect(['a', 'b', 'c'].map((name) => covering(forgotten, name)?.name)).toEqual(['a', undefined, 'c'])
   })
 
-  it('loses who came back', () => {
+  it('drops a peer that returns', () => {
     const forgotten = new ForgottenPeers(2)
     forgotten.remember(life('__proto__'))
     forgotten.readmit(life('__proto__', 6), undefined)

@@ -109,7 +109,7 @@ describe('a later run of the own name at another address', () => {
     expect(own.generation).toBe(first)
   })
 
-  it('is outbid when its heartbeat does not rise: a corpse', () => {
+  it('is outbid when its heartbeat does not rise', () => {
     const { own, hear, watch, identity } = make()
     watch(13, () => hear.delta(elsewhere))
     expect(own.generation).toBeGreaterThan(laterRun.generation)
@@ -136,7 +136,7 @@ describe('a later run of the own name at another address', () => {
     expect([identity.yielded, own.generation]).toEqual([false, first])
   })
 
-  it('is asked for a sign of life once its address is known', () => {
+  it('is probed once its address is known', () => {
     const { hear, identity } = make()
     hear.row(laterRun)
     expect(identity.tick(() => true)).toBeUndefined()

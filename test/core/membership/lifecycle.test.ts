@@ -44,7 +44,7 @@ describe('the silence of a peer', () => {
   })
 })
 
-test("a failure tells of the silence in whole milliseconds: a finer clock is nobody's business", () => {
+test('a failure reports the silence in whole milliseconds', () => {
   const parts = new Parts()
   const peer = parts.meet('peer')
   peer.announced = true
@@ -66,7 +66,7 @@ test('a copy that is made anew for longer than tombstones are kept is reported, 
   expect([0, 1, 2].map((ms) => reportedBy(tombstoneGraceMs + ms))).toEqual([0, 1, 1])
 })
 
-test('one that was introduced as failed is on show from its first heartbeat on: what becomes of it then is told', () => {
+test('a peer that was introduced as failed becomes visible with its first new heartbeat', () => {
   const parts = new Parts()
   const peer = parts.meet('peer', { status: 'failed' })
   heartbeatArrived(parts.context, peer)
@@ -76,7 +76,7 @@ test('one that was introduced as failed is on show from its first heartbeat on: 
   expect(kinds).toEqual(['joined', 'failed', 'recovered'])
 })
 
-test('of those who are gone the ones who left make room first, then those who failed, and nobody who lives', () => {
+test('eviction takes peers that left, then failed ones, and never live ones', () => {
   const parts = new Parts()
   parts.meet('live')
   for (const name of ['f1', 'f2']) parts.meet(name, { status: 'failed', ageMs: 10 })

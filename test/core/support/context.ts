@@ -18,7 +18,7 @@ import { jsonSizes } from '../../../src/wire/sizes.js'
 import { addressOf, delta } from './make.js'
 import { at, generationAt, testSettings } from './settings.js'
 
-/** Hears its own name, and asks nobody. */
+/** An `Identity` that sends no probes. */
 export const makeIdentity = (context: Context): Identity => new Identity(context, new NameClaim(context, () => {}))
 
 /** What the parts of a node share, around a clock that the test sets. */
@@ -56,7 +56,7 @@ export class Parts {
     this.context.now = at(ms)
   }
 
-  /** Holds a peer as one who has just taken that delta does. */
+  /** Adds a peer as if this delta had arrived. */
   meet(name: string, parts: Partial<Delta> = {}): Replica {
     const said = delta({ name, ...parts })
     const replica = this.peers.add(said)

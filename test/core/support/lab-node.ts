@@ -6,7 +6,7 @@ import { senderOf } from '../../../src/core/state/peer-state.js'
 import type { Effect } from '../../../src/core/step.js'
 import { liveMap } from './make.js'
 
-/** A node of the lab, with all that its observers were told. */
+/** A node of the lab, with a record of its effects. */
 export class LabNode {
   up = true
   /** Suspended: it neither ticks nor hears. */
@@ -30,7 +30,7 @@ export class LabNode {
     return senderOf(this.node.own)
   }
 
-  /** Stops it without a word, as a crash does. */
+  /** Stops it like a crash. */
   stop(): void {
     this.up = false
   }
@@ -54,12 +54,12 @@ export class LabNode {
     return Object.fromEntries([...this.node.peers.all()].map(({ name, status }) => [name, status]))
   }
 
-  /** What it was told of a peer's life, in order. */
+  /** Its membership events about a peer, in order. */
   eventsOf(peer: string): string[] {
     return this.events.filter((event) => event.peer === peer).map(({ kind }) => kind)
   }
 
-  /** What it was told of a peer's map, in order: `set k@3`. */
+  /** Its updates of a peer, in order: `set k@3`. */
   updatesOf(peer: string): string[] {
     return this.updates.filter((update) => update.peer === peer).map((u) => `${u.kind} ${u.key}@${u.version}`)
   }

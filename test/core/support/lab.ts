@@ -32,8 +32,8 @@ export interface NodePlan {
 }
 
 /**
- * A few nodes, one virtual clock, and a network that the test is: what is sent lies in `wire` until it is delivered.
- * Every parcel goes through the real codec, and none may be longer than `maxMessageBytes`.
+ * A few nodes with one virtual clock. Sent messages stay in `wire` until the test delivers them. Each passes through
+ * the real codec, and must fit into `maxMessageBytes`.
  */
 export class Lab {
   readonly nodes: LabNode[] = []
@@ -103,12 +103,12 @@ export class Lab {
     this.step(at, { kind: 'command', command: { kind: 'leave' } })
   }
 
-  /** One node says something to another, outside of any round. */
+  /** Delivers a message outside of a round. */
   say(from: LabNode, to: LabNode, message: Message): readonly Effect[] {
     return this.step(to, { kind: 'message', message, channel: this.#channel(from, to) })
   }
 
-  /** One node tells another something as news. */
+  /** Delivers deltas as a rumor. */
   tell(from: LabNode, to: LabNode, ...deltas: readonly Delta[]): readonly Effect[] {
     const { cluster } = this.settings
     return this.say(from, to, { type: 'news', cluster, sender: from.sender, deltas })
@@ -148,7 +148,7 @@ export class Lab {
     }
   }
 
-  /** Delivers what is under way, except what nodes say in turn. */
+  /** Delivers the messages in transit, but not their replies. */
   deliverOnce(): void {
     for (let left = this.wire.length; left > 0; left--) this.deliver()
   }
@@ -175,7 +175,7 @@ export class Lab {
     }
   }
 
-  /** Lets a node wait, awake, for as long as answers may take: what it asked at last was lost. */
+  /** Advances time until the node's last probe has timed out. */
   waitInVain(node: LabNode): void {
     this.beat(node)
     this.step(node, { kind: 'evaluation' })

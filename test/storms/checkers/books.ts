@@ -3,7 +3,7 @@ import { hashOf, addHash } from '../../../src/core/state/fingerprint.js'
 import { flag } from '../../../src/core/state/peer-store.js'
 import type { Checker } from './step.js'
 
-/** What a node keeps a second time, so as not to look for it among all, is what it would find. */
+/** The cached counts and indexes of a node match its state. */
 export const booksAgree = (): Checker => (step) => {
   const fault = lists(step.node) ?? roster(step.node)
   return fault === undefined ? undefined : `${step.node.own.name}: ${fault}`

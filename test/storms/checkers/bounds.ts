@@ -2,7 +2,7 @@ import type { Settings } from '../../../src/core/settings.js'
 import type { VersionedMap } from '../../../src/core/state/versioned-map.js'
 import type { Checker } from './step.js'
 
-/** The bounds on memory hold, and the books about it are right. */
+/** The memory limits hold, and the byte counts are correct. */
 export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return ({ node }) => {

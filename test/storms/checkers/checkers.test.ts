@@ -16,7 +16,7 @@ import { updatesInOrder } from './update-order.js'
 import { onlyWhatWasWritten } from './written-values.js'
 import { codec, delta, entry, forged, generation, news, newsMessage, nodeNamed, set, settings, stepOf } from './stub.js'
 
-// Each checker must bite: what it is there to find is put before it, by a forged step or a node that was tampered with.
+// Each test makes one checker fail, with a forged step or a manipulated node.
 
 const held = (name = 'a', ...entries: ReturnType<typeof entry>[]) => {
   const node = nodeNamed(name)
@@ -275,7 +275,7 @@ describe('books agree', () => {
     )
   })
 
-  test('a doubt that nobody looks at', () => {
+  test('failed probes that are missing from the index', () => {
     const doubted = tampered(({ node, replica }) => {
       replica.addFailedProbes(0)
       ;(node.peers.store.unsettled as Set<number>).clear()
@@ -283,7 +283,7 @@ describe('books agree', () => {
     expect(doubted).toMatch(/goes on about b is noted wrongly/)
   })
 
-  test('a suspicion that nobody looks at', () => {
+  test('a suspicion that is missing from the index', () => {
     const suspected = tampered(({ node, replica }) => {
       replica.suspect({ heartbeat: 50, unansweredBy: ['c'], unreachableFrom: [] }, 0)
       ;(node.peers.store.unsettled as Set<number>).clear()
@@ -291,7 +291,7 @@ describe('books agree', () => {
     expect(suspected).toMatch(/goes on about b is noted wrongly/)
   })
 
-  test('a suspicion of a failed peer that is still looked at', () => {
+  test('a failed peer that is still in the index', () => {
     const suspected = tampered(({ node, replica }) => {
       replica.suspect({ heartbeat: 50, unansweredBy: ['c'], unreachableFrom: [] }, 0)
       node.peers.store.setStatus(replica.slot, 'failed', 0)
@@ -299,13 +299,13 @@ describe('books agree', () => {
     expect(suspected).toMatch(/goes on about b is noted wrongly/)
   })
 
-  test('somebody who is on no roster', () => {
+  test('a peer that is missing from the membership list', () => {
     expect(tampered(({ node, replica }) => node.peers.store.membershipList.remove(replica.slot, 0))).toMatch(
       /its roster of 1/,
     )
   })
 
-  test('one who is held back and gone', () => {
+  test('a declined peer that is gone', () => {
     expect(tampered(({ node }) => node.peers.backPressure.decline('c', 0))).toMatch(/c is held back and not held/)
   })
 })
@@ -340,7 +340,7 @@ describe('memory is bounded', () => {
     )
   })
 
-  test('books that are wrong', () => {
+  test('wrong byte counts', () => {
     const cooked = held('a', entry(1, 'k'))
     cooked.replica.entries.put({ ...entry(2, 'q'), deadlineMs: Infinity })
     expect(memoryIsBounded(settings)(forged(cooked.node))).toMatch(/counts 20 bytes and holds 40/)
@@ -426,7 +426,7 @@ describe('nobody who runs fails', () => {
   const recovered: Effect = { kind: 'membership', event: { kind: 'recovered', ...peer } }
   const node = nodeNamed('a')
 
-  test('but who is gone may, and who runs may be back', () => {
+  test('but a stopped node may fail, and a live one may recover', () => {
     expect(nobodyWhoRunsFails(() => false)(forged(node, [failed]))).toBeUndefined()
     expect(nobodyWhoRunsFails(() => true)(forged(node, [recovered]))).toBeUndefined()
   })

@@ -5,7 +5,7 @@ import { type Checker, only } from './step.js'
 /** Whether that run of that name is there. */
 export type Runs = (name: PeerName, generation: Generation) => boolean
 
-/** Nobody who runs is called failed. In a storm nobody can know: a rule of the calm after it. */
+/** No live node is declared failed. This holds only after the storm. */
 export const nobodyWhoRunsFails =
   (runs: Runs): Checker =>
   ({ node, effects }) => {

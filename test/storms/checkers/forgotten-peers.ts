@@ -12,10 +12,11 @@ interface Known {
 }
 
 /**
- * No forgotten peer returns without a newer heartbeat, or as a run that really began later: one with a right clock after
- * one whose clock was far ahead has a lower generation. To a node that held no other run than one from a far future, one
- * with a right clock from before it looks the same, so that may return, too. `memoryOf`: how many forgotten peers a node
- * remembers at least; one that was pushed out by later ones may return.
+ * A forgotten peer returns only with a newer heartbeat, or as a run that really started later. Such a run may have a
+ * lower generation, if the clock was far ahead before.
+ *
+ * There are two exceptions. A node that knew only a far-future run may accept an earlier one. And a node remembers only
+ * `memoryOf` forgotten peers.
  */
 export const theForgottenStayAway = (ledger: Ledger, memoryOf: (node: GossipNode) => number): Checker => {
   const peers = new PerPeer<Known>()

@@ -11,7 +11,7 @@ interface Told {
   readonly generation: number
 }
 
-/** From which states of a peer, as an observer knows it, an event may come, and to which it leads. */
+/** The valid transitions of a peer's status. */
 const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly Shown[]; readonly to: Shown }>> = {
   joined: { from: [undefined], to: 'alive' },
   recovered: { from: ['failed'], to: 'alive' },
@@ -21,7 +21,7 @@ const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly 
   forgotten: { from: ['failed', 'left'], to: undefined },
 }
 
-/** The events of a peer's life make sense one after the other, and add up to the status and the run that are held. */
+/** Membership events are valid transitions, and lead to the stored status and generation. */
 export const livesInOrder = (): Checker => {
   const memory = new PerPeer<Told>()
   return ({ node, effects }) => {
@@ -46,7 +46,7 @@ export const livesInOrder = (): Checker => {
   }
 }
 
-/** Nobody is said to have a run, a heartbeat or a goodbye that it never had. */
+/** No node stores a generation, heartbeat or goodbye that the peer never had. */
 export const livesAreTrue =
   (ledger: Ledger): Checker =>
   ({ node }) => {

@@ -4,8 +4,8 @@ import { messageBytes } from '../../../src/wire/message-bytes.js'
 import type { Checker } from './step.js'
 
 /**
- * Every message fits `maxMessageBytes` as it is really encoded, its size is foretold to the byte, a digest takes at most
- * half of it, and nobody receives from an honest node what it cannot decode.
+ * Every message can be decoded, fits into `maxMessageBytes`, and has exactly the predicted size. A digest takes at most
+ * half of the limit.
  */
 export const messagesFit = (codec: Codec): Checker => {
   const fitting = new WeakSet<Message>() // one digest goes to several

@@ -4,9 +4,8 @@ import { type Checker, only, PerPeer } from './step.js'
 type Position = readonly number[]
 
 /**
- * (generation, goal while resyncing else max, max) never goes back, nor do the gc version, the visible max version and the
- * heartbeat within a generation; for the own map as for each replica that is held without a break. Who is forgotten to make room
- * may be back in the same step; of one that was never on show nobody is told that it went.
+ * Generations never decrease. Within a generation, neither do the heartbeat, the gc version, the max version and the
+ * goal of a resync. A peer that was forgotten or evicted may start over.
  */
 export const neverGoesBack = (): Checker => {
   const memory = new PerPeer<{ order: Position; parts: Position }>()

@@ -7,10 +7,7 @@ interface Runner {
   hadRival: boolean
 }
 
-/**
- * Nobody yields its name where no other process of that name ran while it did: neither to an echo nor to the remains of a
- * former run, wherever that was.
- */
+/** A node gives up its name only if another process with that name ran at the same time. */
 export const nobodyYieldsToNobody = (): Checker => {
   const byName = new Map<string, Runner[]>()
   return ({ node, effects }) => {

@@ -8,7 +8,7 @@ export interface Step {
   readonly effects: readonly Effect[]
 }
 
-/** Says in words what a step broke; `undefined` when nothing. Keeps what it needs of former steps. */
+/** Describes the invariant that a step violated, or returns `undefined`. It may keep state between steps. */
 export type Checker = (step: Step) => string | undefined
 
 /** Memory by node and name: a restarted process is another node and starts with none. */

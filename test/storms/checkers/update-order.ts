@@ -58,7 +58,7 @@ const take = (fold: Fold, { kind, key, version, value, previous }: Update): stri
   return undefined
 }
 
-/** What is not on show is not told of either. */
+/** Hidden peers have no updates. */
 const differs = (fold: Fold | undefined, { announced, entries }: Replica): string | undefined => {
   const shown = fold?.shown ?? new Map<string, { value: string }>()
   let live = 0

@@ -16,7 +16,7 @@ const stormOfFive = (seed: number, { options, ...rest }: Pick<Storm, 'options' |
     ...rest,
   })
 
-test('a node that has no place for a peer still copies anew what it holds of others', () => {
+test('a node at its peer limit still resyncs its known peers', () => {
   // what the unknown one has, twenty numbers and deep, leaves no room for anything else in the messages to such a node
   const deep = Array.from({ length: 24 }, (_, i) => `k${(i * 7) % 20}`)
   const gone = ['k14', 'k15', 'k16', 'k17', 'k18', 'k19']
@@ -40,7 +40,7 @@ test('a node that has no place for a peer still copies anew what it holds of oth
   expect(Object.values(seen).every((count) => count > 0)).toBe(true)
 })
 
-test('a place that becomes free is taken by whoever waits for one', () => {
+test('a waiting peer is accepted when capacity becomes free', () => {
   const { cluster, violations } = observed({ maxPeers: 3, failedGraceMs: 10_000 })
   cluster.startMany(hosts(5))
   cluster.advanceBy(10_000)
@@ -80,7 +80,7 @@ const write = (node: string, atMs: number, keys: number, bytes: number): Action 
   bytes,
 })
 
-test.each([1, 2, 3])('with %i places, those whom there is none for do not keep the rest from coming', (maxPeers) => {
+test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the others', (maxPeers) => {
   let full = 0
   for (let seed = 1; seed <= 6; seed++) {
     const { violations, census, convergedMs } = stormOfFive(seed, {

@@ -50,7 +50,7 @@ test('two halves that grew apart become one when a link between their seeds is t
   expect(violations).toEqual([])
 })
 
-test('a whole cluster that is restarted at once finds itself again, and nobody mourns a former run', () => {
+test('a cluster that restarts all at once forms again, without failures', () => {
   const { cluster, of, violations, settlesWithin } = observed()
   const names = hosts(20)
   for (const name of names) cluster.start(name, { seeds: ['n0', 'n1'] })

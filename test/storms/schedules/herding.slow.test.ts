@@ -22,7 +22,7 @@ const aroundDeath = (options: { probers?: number }) => {
   return { dead, healthy, of, sum: dead.reduce((sum, count) => sum + count, 0) }
 }
 
-test.each([[100], [5]])('one dead among a hundred draws no herd, with %i probers', (probers) => {
+test.each([[100], [5]])('a dead node among a hundred is not flooded with probes, with %i probers', (probers) => {
   const { dead, healthy, of, sum } = aroundDeath({ probers })
   // four evaluations a second; chance may double it for a moment
   expect(Math.max(...dead)).toBeLessThanOrEqual(2 * 4 * Math.min(probers, nodes) + 5)

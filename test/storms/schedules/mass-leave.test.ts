@@ -1,6 +1,6 @@
 import { hosts, observed } from './support.js'
 
-// Whoever leaves cannot know who else does: a goodbye that reaches only such as leave as well is told by nobody.
+// A goodbye is lost if it reaches only nodes that leave at the same time.
 test.each([
   [14, 20, 1],
   [14, 20, 2],

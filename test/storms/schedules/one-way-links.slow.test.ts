@@ -42,7 +42,7 @@ const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
 test.each([
   ['hears all and reaches but one other', farFrom.map((other) => ['n3', other] as const)],
   ['reaches all and hears but one other', farFrom.map((other) => [other, 'n3'] as const)],
-])('a node that %s stays part of the cluster, and raises doubts about nobody else', (_, cuts) => {
+])('a node that %s stays in the cluster, and causes no failure of other nodes', (_, cuts) => {
   const { cluster, failures } = withCuts(cuts)
   expectWhole(cluster)
   expect(failures.filter(({ at, peer }) => at !== 'n3' && peer !== 'n3')).toEqual([])

@@ -54,7 +54,7 @@ describe('a node whose clock went back', () => {
     expect(violations).toEqual([])
   })
 
-  it('to the very millisecond of its former start is told from its former run', () => {
+  it('to the exact start time of its earlier run still gets another generation', () => {
     const { cluster, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     for (let i = 1; i <= 6; i++) {
@@ -67,7 +67,7 @@ describe('a node whose clock went back', () => {
   })
 })
 
-test('two that share a name are told of each other though the third of that name, on the only seed, had to yield', () => {
+test('two nodes with one name discover the conflict after a third, on the only seed, has stopped', () => {
   const { violations, census } = runStorm({
     seed: 1,
     family: 'name conflicts',

@@ -43,7 +43,7 @@ test('a resync ends while its owner goes on deleting', () => {
   expect(violations).toEqual([])
 })
 
-test('the map on show changes at once, not piece by piece', () => {
+test('the visible map changes atomically', () => {
   const { cluster, work, behind, violations } = withOneBehind()
   const sizes = new Set<number>()
   const steps: number[] = []

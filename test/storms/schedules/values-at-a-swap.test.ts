@@ -2,7 +2,7 @@ import { observed } from './support.js'
 
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 2000, failedGraceMs: 600_000 }
 
-test('a value that ran out here does not come back at the swap from where it lives on', () => {
+test('a resync does not bring back an expired value', () => {
   const { cluster, violations } = observed(options)
   const [owner, fast] = cluster.startMany(['owner', 'fast', 'other'])
   const until = (ms: number): number => cluster.time('owner').clock().wallMs + ms
@@ -31,7 +31,7 @@ test('a value that ran out here does not come back at the swap from where it liv
 
 const link = { loss: 0.2, jitterMs: 50, duplication: 0.2 }
 
-test('what was deleted while somebody was away never shows there again, whoever it asks first', () => {
+test('a value that was deleted during a partition never returns', () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { cluster, violations, settlesWithin } = observed(options, { link, seed })
     const nodes = cluster.startMany(['a', 'b', 'c', 'd'])

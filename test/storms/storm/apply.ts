@@ -15,7 +15,7 @@ export class Weather {
   /** Writes that a node refused: it had as many keys as it may have. */
   refusedWrites = 0
   #writes = 0
-  /** Whose host each is: the first host of the node that runs there, or would if it was started again. */
+  /** For each host, the first host of the node that it belongs to. */
   readonly #tenants: Map<string, string>
   readonly #written = new Map<string, Map<string, Json | undefined>>()
   readonly #killedMs = new Map<string, number>()
@@ -27,7 +27,7 @@ export class Weather {
     this.#tenants = new Map(storm.nodes.map((node) => [node, node]))
   }
 
-  /** Does it, if it makes sense. Returns whether it did. */
+  /** Applies a fault if that is possible. Returns whether it was. */
   apply(fault: Fault): boolean {
     const { cluster } = this
     switch (fault.kind) {

@@ -2,10 +2,10 @@ import { watchedBeats } from '../../../src/core/membership/identity.js'
 import { contactsPerReplacement } from '../../../src/core/membership/tuning.js'
 import type { Settings } from '../../../src/core/settings.js'
 
-/** One run in so many may take longer than the bound, by bad luck alone. */
+/** The bound may be exceeded by chance in one of this many runs. */
 const oneIn = 1e9
 
-/** How often an event of that probability must be given a chance until it has happened but once in `oneIn`. */
+/** The number of tries after which an event of this probability is missed only once in `oneIn`. */
 const triesUntilSure = (probability: number): number => Math.ceil(Math.log(oneIn) / -Math.log1p(-probability))
 
 /** Within how many ms what one node knows has reached all others of a calm cluster, by rounds alone. */
@@ -19,9 +19,8 @@ export const spreadBoundMs = (
 }
 
 /**
- * Within how many ms of calm it is settled who has a name, when a later run of it is heard of at another address: that is
- * told to everybody, then watched for 12 heartbeats. It may be the other that has to yield: who was paused was outbid, and
- * watches in turn.
+ * The time to resolve a name conflict. The later run must become known, and is then watched for 12 heartbeats. The
+ * other process may have to do the same.
  */
 export const identityMs = (settings: Settings, nodes: number): number =>
   2 * (spreadBoundMs(settings, nodes) + (watchedBeats + 1) * settings.heartbeatIntervalMs)

@@ -7,7 +7,7 @@ import type { Weather } from './apply.js'
 import { identityMs } from './bound.js'
 import { seedsOf, type Storm } from './storm.js'
 
-/** A storm that is over, on the cluster that it has left. */
+/** A finished storm and its cluster. */
 export interface Run {
   readonly cluster: SimulatedCluster
   readonly weather: Weather
@@ -17,10 +17,10 @@ export interface Run {
 }
 
 /**
- * Ends all faults; at least the first seed runs. What has piled up is worked off. Clocks are set right, and who was started by
- * one more than a year ahead is started again. Every node writes a last time, so that the calm too has something to spread.
- * Returns the names that must still be held when it has settled: somebody runs under each, and saw nobody of that name
- * killed for as long as it would have been mistaken for alive.
+ * Ends all faults, corrects the clocks, and restarts the nodes with far-future generations. The first seed runs
+ * afterwards. Every node writes once more.
+ *
+ * Returns the names that must still be in the cluster after it has converged.
  */
 export const calm = (run: Run): string[] => {
   const { cluster, weather, storm, settings } = run
@@ -40,12 +40,10 @@ export const calm = (run: Run): string[] => {
 }
 
 /**
- * Does what no cluster can do by itself. Returns whether there was anything to do.
+ * Does what an operator would have to do. Returns whether anything was needed.
  *
- * - Where most looked far ahead, a run with a right clock has followed them: now that they are gone, it is started anew.
- * - Who holds nobody finds others by a seed that runs. Of several processes that share a name, the one on the only such seed
- *   may have had to yield. It tells nobody of its own name's other runs, so the rest still do not know of each other. Then a
- *   node that shares its name with nobody, and so stays, is started there.
+ * It restarts nodes that took a far-future generation from the majority. It also starts a new seed if the only one has
+ * stopped after a name conflict.
  */
 export const help = (run: Run): boolean => restartFarAhead(run) > 0 || occupySeed(run)
 

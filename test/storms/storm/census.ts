@@ -10,7 +10,7 @@ import type { Traffic } from '../../../src/testing/simulated-network.js'
 import { mixedOptions } from './mixed.js'
 import type { Fault, Storm } from './storm.js'
 
-/** What really happened in a run, or in many. */
+/** How often each fault and protocol event occurred. */
 export type Census = Record<string, number>
 
 /** Everything that a campaign wants to have seen: faults, and what they are meant to bring about. */

@@ -1,6 +1,6 @@
 import { pickOne, pickSome, type Random, randomBelow } from '../../../src/core/lib/random.js'
 
-/** Chance, as a storm is drawn from it. */
+/** Random choices for generating storms. */
 export class Dice {
   constructor(readonly random: Random) {}
 

@@ -4,7 +4,7 @@ import { families, type Family, smallMessages } from './families.js'
 import { drawMixed } from './mixed.js'
 import type { Action, Storm } from './storm.js'
 
-/** What may be said of the storms that are drawn. */
+/** Limits for the generated storms. */
 export interface StormConfig {
   readonly minNodes: number
   readonly maxNodes: number
@@ -48,16 +48,16 @@ export const drawStorm = (seed: number, config: StormConfig = defaultStormConfig
   actions.sort((a, b) => a.atMs - b.atMs)
   const encode = seed % config.encodeEvery === 0
   const settings = family.settings(dice)
-  // Of quick ones a partition or a pause of some seconds leaves more behind than residues can tell.
+  // With fast heartbeats, a short pause exceeds the window of truncated heartbeats.
   const heartbeatIntervalMs = dice.one([1000, 1000, 1000, 100])
   const all = { ...options, heartbeatIntervalMs }
-  // Drawn last: the storm of a seed is otherwise what it was before nodes could differ.
+  // Drawn last, so that it does not change the rest of the storm.
   const own = drawMixed(dice, hosts, { nodes, options: all })
   return { seed, family: family.name, nodes, stableNames, options: all, own, settings, encode, actions, endsMs }
 }
 
-// Short graces, so that collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds what a storm can
-// teach the detectors, and so the time they need to convict.
+// Short grace times make collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds the
+// detection time.
 const drawOptions = (dice: Dice): Storm['options'] => ({
   ...smallMessages(dice.one([1024, 1280, 1536, 2048, 4096, 65_536])),
   tombstoneGraceMs: dice.one([200, 800, 2000, 5000]) + dice.between(0, 500),

@@ -14,15 +14,15 @@ import {
   writes,
 } from './draw-faults.js'
 
-/** What storms of one kind have in common: what they are mostly about, and what they are made of. */
+/** The options and faults of one kind of storm. */
 export interface Family {
   readonly name: string
-  /** So many times as many nodes as in others. */
+  /** Multiplies the number of nodes. */
   readonly crowd: number
   readonly stableNames: (dice: Dice) => boolean
   /** What differs from the options of the others. */
   readonly options: (dice: Dice, nodes: number) => Partial<GossipOptions>
-  /** What no option says. */
+  /** Settings that have no option. */
   readonly settings: (dice: Dice) => Storm['settings']
   /** From what its faults are drawn. */
   readonly faults: (dice: Dice, stableNames: boolean) => readonly Draw[]

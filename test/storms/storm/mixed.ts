@@ -6,7 +6,7 @@ import type { Settings } from '../../../src/core/settings.js'
 import type { Dice } from './dice.js'
 import { seedsOf, type Storm } from './storm.js'
 
-/** What each host may be configured with otherwise than the others, and from what it is drawn. */
+/** The options that may differ between hosts, with their possible values. */
 const draws = {
   roundIntervalMs: (dice) => dice.one([500, 1000, 2000]),
   heartbeatIntervalMs: (dice) => dice.one([100, 500, 1000, 3000]),
@@ -31,9 +31,8 @@ export const mixedOptions = Object.keys(draws) as readonly Mixed[]
 const oneStormIn = 3
 
 /**
- * What some hosts have of their own, as in a rolling upgrade, where a node gets new options when it moves. Who finds the cluster
- * by seeds that have no place for it may never be known to those who have: so the seeds have a place for everybody, and where
- * no host has, none is given fewer.
+ * Draws different options for some hosts, as in a rolling update. Seeds keep the full peer limit, because a node that
+ * no seed accepts might never become known.
  */
 export const drawMixed = (dice: Dice, hosts: readonly string[], storm: Pick<Storm, 'nodes' | 'options'>): Own => {
   if (!dice.chance(1 / oneStormIn)) return {}
@@ -64,7 +63,7 @@ export const configOn = (storm: Pick<Storm, 'options' | 'own'>, host: string): C
   return config.right
 }
 
-/** Settings of one who takes as long for everything as the slowest of these. */
+/** The slowest value of each setting. */
 export const slowestOf = (all: readonly Settings[]): Settings => {
   const [first] = all as readonly [Settings]
   const greatest = (option: Exclude<Mixed, `max${string}` | `news${string}`>): number =>

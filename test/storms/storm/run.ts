@@ -25,7 +25,7 @@ const mostViolations = 5
 /** The cluster must not only converge but stay so. */
 const staysMs = 5000
 
-/** So many rounds after the storm all has arrived that was said in it, and whoever was asked has answered. */
+/** This many rounds after the storm, all of its messages and replies have arrived. */
 const roundsToQuieten = 5
 
 /** How often a cluster that cannot settle by itself is helped. */
@@ -78,7 +78,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   return { violations, census: counter.census, convergedMs }
 }
 
-/** All must come to agree and stay so, and these names be held. Returns how long it took. */
+/** Checks that the cluster converges with these names, and stays converged. Returns how long that took. */
 const settle = (
   run: Run,
   names: readonly string[],

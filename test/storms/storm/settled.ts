@@ -9,17 +9,14 @@ import type { LastWritten } from './apply.js'
 export type Caps = Pick<Settings, 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
 /**
- * What keeps a cluster from having settled, in words; empty when it has.
+ * Describes why a cluster has not converged; empty if it has.
  *
- * - One process a name. All it was asked to write is published, and nothing waits.
- * - Every node holds as many of the others as `maxPeers` lets it, alive, in the generation that runs; and nobody else,
- *   neither alive, nor gone and not forgotten. A node for which nobody has a place holds one at least: it is contacted by
- *   nobody, and where digests are cut it is told of nobody whom it does not name. Whoever holds a node tells it of
- *   somebody new as long as it has a place: both name each other, and the one with fewer others lacks one of the rest. Where some
- *   have places for all and some have not, those who have know each other; of one who has not, those whom it holds may have no
- *   place for it, and then nobody tells of it.
- * - Of each it holds what the owner holds: the same live values, no tombstone more, no copy under way. A node that has no
- *   room for what it lacks of an owner (`maxStateBytes`), or takes fewer keys than the owner has, may lack it.
+ * Each name has one process, and no write waits.
+ *
+ * Each node knows only running peers, in their current generation, and as many as `maxPeers` allows. A node that no
+ * peer has capacity for must know at least one.
+ *
+ * Each replica equals its owner's map, unless it would exceed `maxStateBytes` or `maxKeysPerPeer`.
  */
 export const unsettled = (
   cluster: SimulatedCluster,

@@ -40,7 +40,7 @@ export type Fault =
 /** A fault and when it happens, ms after the start. */
 export type Action = Fault & { readonly atMs: number }
 
-/** A whole run, written down: nothing else decides how it goes. The list may be cut short at any place. */
+/** The complete description of a run. Any part of its actions may be left out. */
 export interface Storm {
   /** Decides what the nodes and the network draw. */
   readonly seed: number
@@ -51,9 +51,9 @@ export interface Storm {
   /** Whether each goes by the name of its first host, wherever it runs; else its address is its name. */
   readonly stableNames: boolean
   readonly options: Partial<GossipOptions>
-  /** What those on some hosts have otherwise. */
+  /** The options that differ on some hosts. */
   readonly own?: Readonly<Record<string, Partial<GossipOptions>>>
-  /** What no option says. */
+  /** Settings that have no option. */
   readonly settings: Pick<Settings, 'positionalDigestMinPeers'> & Partial<Pick<Settings, 'maxDigestPeers'>>
   /** Whether messages go through the wire format. */
   readonly encode: boolean
