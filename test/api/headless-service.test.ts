@@ -4,7 +4,7 @@ import { nssocketTransport } from '../../src/transport/tcp/index.js'
 import { udpTransport } from '../../src/transport/udp/index.js'
 import { next } from '../transport/sockets.js'
 
-/** Real sockets: what a seed's name stands for is drawn anew, and each node is among those it stands for. */
+/** Real sockets: what a seed's name stands for is drawn again, and each node is among those it stands for. */
 const service = { host: 'gossip.test', hosts: ['127.0.0.10', '127.0.0.11', '127.0.0.12'] }
 const lookup = async (): Promise<readonly string[]> => service.hosts
 

@@ -9,7 +9,7 @@ beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
 describe('a subscriber that calls the node during an emission', () => {
-  test('set: published, and every subscriber is told the event first', async () => {
+  test('set: published, and every subscriber receives the event first', async () => {
     const { a, b } = await cluster.pair()
     const seen: string[] = []
     const answers = record(b.updates$, ({ key, value }) => [key, value])
@@ -61,7 +61,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(() => a.set('late', 1)).toThrow(ValueError)
   })
 
-  test('stop: every subscriber is told the event first, then the end', async () => {
+  test('stop: every subscriber receives the event first, then the end', async () => {
     const { a, b } = await cluster.pair()
     a.updates$.subscribe(() => void a.stop())
     const seen = record(a.updates$, ({ key }) => key)
@@ -79,7 +79,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(failures).toEqual(['b', 'end'])
   })
 
-  test('before the start too: every subscriber is told one report before the next, and before the end', () => {
+  test('before the start too: every subscriber receives one report before the next, and before the end', () => {
     const node = cluster.make('a', { schema: { load: t.number } })
     const load = node.sink('load')
     node.diagnostics$.pipe(take(1)).subscribe(() => {
@@ -137,7 +137,7 @@ describe('a subscriber that calls the node during an emission', () => {
 })
 
 describe('a subscriber of phi$ that calls the node during an emission', () => {
-  test('stop: every subscriber is told the sample first, then the end', async () => {
+  test('stop: every subscriber receives the sample first, then the end', async () => {
     const { a } = await cluster.pair()
     a.phi$.subscribe(() => void a.stop())
     const seen = record(a.phi$, (phis) => [...phis.keys()])

@@ -72,7 +72,7 @@ describe('sink', () => {
     expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'load' }])
   })
 
-  test('a stream that errs is reported; its last value stays', async () => {
+  test('a stream that fails is reported; its last value stays', async () => {
     const a = await cluster.start('a', { schema })
     const load = new Subject<number>()
     const diagnostics = record(a.diagnostics$)

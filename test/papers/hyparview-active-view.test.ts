@@ -32,7 +32,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     }
   })
 
-  it('are chosen anew each time in a small cluster', () => {
+  it('are chosen again each time in a small cluster', () => {
     const contacted = cluster(8).rounds(10_000).flat()
     const repeated = contacted.filter((name, i) => name === contacted[i - 1]).length
     expect(Math.abs(repeated / contacted.length - 1 / 8)).toBeLessThan(0.02)

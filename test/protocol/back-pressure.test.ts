@@ -55,7 +55,7 @@ describe('maps for which there is no room', () => {
     }
   })
 
-  it('are taken in when there is room again', () => {
+  it('are accepted when there is room again', () => {
     const cluster = filled(['a'], { maxStateBytes: 60_000 }, byRounds)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
     for (const key of keys.slice(20)) cluster.gossip('a').delete(key)
@@ -63,7 +63,7 @@ describe('maps for which there is no room', () => {
     expect(cluster.runUntil(() => others.every((name) => held(cluster, name, 'a') === 20), 20_000)).toBeDefined()
   })
 
-  it('are taken in at once when their owner starts again with a smaller one', () => {
+  it('are accepted at once when their owner starts again with a smaller one', () => {
     const cluster = filled(['a'], { maxStateBytes: 60_000 }, byRounds)
     cluster.crash('a')
     cluster.start('a')

@@ -6,7 +6,7 @@ const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`
 // Three exchanges in four fail here. Whoever takes the network for a good one convicts the living, and a node that has just
 // started has nothing but an assumption to go by.
 describe('thirty nodes that start on a network that loses every other message', () => {
-  it.each([12, 13, 17, 18])('convict nobody in their first twenty seconds (seed %i)', (seed) => {
+  it.each([12, 13, 17, 18])('declare no peer failed in their first twenty seconds (seed %i)', (seed) => {
     const { seen, watch } = new MembershipLog()
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2, loss: 0.5 }, watch })
     cluster.startMany(names(30))
@@ -15,7 +15,7 @@ describe('thirty nodes that start on a network that loses every other message', 
   })
 })
 
-// Whoever has heard little of a peer of late may call it failed while others still tell of its last heartbeats.
+// Whoever has heard little of a peer of late may declare it failed while others still tell of its last heartbeats.
 describe('sixty nodes on a network that loses one message in twenty', () => {
   it.each([1, 2])('detect every crash, without false recoveries (seed %i)', (seed) => {
     const log = new MembershipLog()

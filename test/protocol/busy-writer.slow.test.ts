@@ -13,7 +13,7 @@ const names = Array.from({ length: 10 }, (_, i) => `n${i}`)
 
 const link = (loss: number) => ({ latencyMs: 2, jitterMs: 2, loss })
 
-/** Runs it, looks at memory each tick, and returns how long after the last write all were equal, and who was called failed. */
+/** Runs it, looks at memory each tick, and returns how long after the last write all were equal, and who was declared failed. */
 const run = (seed: number, loss: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed, link: link(loss) })
   const nodes = cluster.startMany(names)

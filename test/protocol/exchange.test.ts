@@ -41,7 +41,7 @@ describe('a digest', () => {
       time.expectObservable(events$).toBe(nothing) // a row creates nobody
     }))
 
-  test('that is complete and lacks a peer is told of it, even with an empty map', () =>
+  test('that is complete and lacks a peer learns of it, even with an empty map', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: true, rows: [row('b', 1)] }))
       const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('b')], deltas: [delta('a', 1)] }) }

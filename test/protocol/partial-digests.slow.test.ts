@@ -2,7 +2,7 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 
 const names = Array.from({ length: 200 }, (_, i) => `n${i}`)
 
-/** Nodes that know each other, whose digests hold 20 of the 200; how many each digest of a round held, and who was called failed. */
+/** Nodes that know each other, whose digests hold 20 of the 200; how many each digest of a round held, and who was declared failed. */
 const settled = (loss: number) => {
   const options = { maxDigestPeers: 20 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, loss }, options })

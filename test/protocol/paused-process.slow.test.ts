@@ -5,7 +5,7 @@ import { messageBytes } from '../../src/wire/message-bytes.js'
 const failedGraceMs = 600_000
 
 /**
- * A cluster of which the last dies, with a map of 300 KB, while the second stands still: until all others have forgotten it. Then
+ * A cluster of which the last dies, with a map of 300 KB, while the second is paused: until all others have forgotten it. Then
  * that one goes on, and finds that it is dead.
  */
 const afterLong = (count: number): { cluster: SimulatedCluster; still: string; dead: string } => {

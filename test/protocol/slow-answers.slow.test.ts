@@ -36,7 +36,7 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
     expect(messagesWithin(atRest({ latencyMs: 1500 }), minuteMs) / near).toBeLessThan(2.5)
   })
 
-  it('sees a death, and nobody else called failed', () => {
+  it('sees a death, and nobody else declared failed', () => {
     const cluster = atRest({ latencyMs: 400 })
     const failed: string[] = []
     for (const name of names) cluster.gossip(name).failures$.subscribe(({ peer }) => failed.push(peer))

@@ -15,7 +15,7 @@ const withSlow = (heartbeatIntervalMs: number) => {
 }
 
 describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms instead of 1000', (ms) => {
-  it('is not called failed while it answers, nor asked all the time', () => {
+  it('is not declared failed while it answers, nor asked all the time', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(5000)
     let digests = 0
@@ -25,7 +25,7 @@ describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms inste
     expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // of which 1 is the round's
   })
 
-  it('is called failed by all when it does not answer any more, as soon as any other', () => {
+  it('is declared failed by all when it does not answer any more, as soon as any other', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(300_000)
     cluster.crash('slow')

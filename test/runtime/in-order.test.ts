@@ -88,7 +88,7 @@ describe('inOrder with re-entrant writes', () => {
     expect(told.slice(1)).toEqual(['second 1', 'first 2', 'second 2', 'first end', 'second end'])
   })
 
-  test('errs after what waits', () => {
+  test('fails after what waits', () => {
     const { written, told, tell } = toldToTwo()
     tell('first', (value) => {
       if (value > 1) return

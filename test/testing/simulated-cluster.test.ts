@@ -129,7 +129,7 @@ describe('what happens to a node', () => {
     expect(cluster.start('a').name).toBe('a:7000')
   })
 
-  it('crash: the others call it failed; it runs no more', () => {
+  it('crash: the others declare it failed; it runs no more', () => {
     const { cluster, nodes } = settled()
     const events = eventsOf(nodes[0])
     cluster.crash('c')

@@ -8,7 +8,7 @@ import { lineOf, message } from './messages.js'
 beforeEach(() => jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask'], now: 0 }))
 afterEach(() => jest.useRealTimers())
 
-/** What has come in is taken in, and then whoever waited for too long gives up. */
+/** What has come in is accepted, and then whoever waited for too long gives up. */
 const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve))
 
 /** Somebody dialled us, and has to speak within 100 ms. */

@@ -24,7 +24,7 @@ const silentPort = async (): Promise<number> => {
 }
 
 describe('names', () => {
-  test('are resolved anew for each new connection', async () => {
+  test('are resolved again for each new connection', async () => {
     const one = await rawServer({ host: '127.0.0.1', port: 0 })
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })

@@ -90,7 +90,7 @@ describe('hostile datagrams', () => {
 })
 
 describe('names', () => {
-  test('are looked up once for a burst, and anew after a while', async () => {
+  test('are looked up once for a burst, and again after a while', async () => {
     let lookups = 0
     const lookup = async (): Promise<string[]> => {
       lookups++

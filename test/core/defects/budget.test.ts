@@ -94,7 +94,7 @@ describe('defect 10 (chitchat, from its code): one large entry blocks nobody', (
 })
 
 describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
-  it('are not taken in beyond the cap; the real ones stay', () => {
+  it('are not accepted beyond the cap; the real ones stay', () => {
     const lab = new Lab({ maxPeers: 5 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)

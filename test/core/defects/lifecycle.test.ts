@@ -86,7 +86,7 @@ describe('defect 15 (scalecube 176): "added" that comes after "removed" adds nob
 })
 
 describe('defect 16 (Cassandra; Pekko only warns): an own pause', () => {
-  it('does not convict the whole cluster, not even with the inputs that waited meanwhile', () => {
+  it('does not declare the whole cluster failed, not even with the inputs that waited meanwhile', () => {
     const { lab, nodes } = cluster('a', 'b', 'c', 'd', 'e')
     const paused = nodes[4]!
     lab.nowMs += 45_000

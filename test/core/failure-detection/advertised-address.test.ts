@@ -25,7 +25,7 @@ describe.each([1, 2, 5, 30])('a node with %d peers that cannot reach its adverti
   it.each([
     ['refuses connections', false],
     ['is silent', true],
-  ])('reports this within 10 s, and no peer calls it failed, if the address %s', (_, isSilent) => {
+  ])('reports this within 10 s, and no peer declares it failed, if the address %s', (_, isSilent) => {
     const { failed, reports } = run(peers, 'nowhere:7000', isSilent)
     expect(failed).toEqual([])
     expect(reports[0]).toMatchObject({ kind: 'address-unreachable', severity: 'warning', address: 'nowhere:7000' })

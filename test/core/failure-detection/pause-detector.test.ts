@@ -16,7 +16,7 @@ describe('the pause detector', () => {
     expect([tick(2000), tick(3250), tick(4100, 4000), tick(4250), input(5340)]).toEqual(Array(5).fill(undefined))
   })
 
-  it('sees for how long the node stood still after a heartbeat was due, or an evaluation', () => {
+  it('sees for how long the node was paused after a heartbeat was due, or an evaluation', () => {
     const { input } = guardFrom(0)
     expect(input(1251)).toEqual({ newMs: 251, pausedMs: 251, lateMs: 0 })
     expect(input(60_000)).toEqual({ newMs: 58_749, pausedMs: 58_749, lateMs: 0 })

@@ -3,9 +3,9 @@ import { GossipNode } from '../../../src/core/node.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Effect, Input } from '../../../src/core/step.js'
 import { seededRandom } from '../../../src/lib/random.js'
-import { booksAgree } from '../../storms/checkers/books.js'
+import { indexesMatch } from '../../storms/checkers/indexes.js'
 import { memoryIsBounded } from '../../storms/checkers/bounds.js'
-import { livesInOrder } from '../../storms/checkers/lives.js'
+import { eventsInOrder } from '../../storms/checkers/membership-events.js'
 import { messagesFit } from '../../storms/checkers/messages.js'
 import { neverGoesBack } from '../../storms/checkers/monotonic.js'
 import type { Checker } from '../../storms/checkers/step.js'
@@ -63,11 +63,11 @@ export class Victim {
     this.#node = new GossipNode(environment, identity, this.#now)
     this.#liar = new Liar(random, this.#node)
     this.#checkers = [
-      booksAgree(),
+      indexesMatch(),
       memoryIsBounded(settings),
       messagesFit(this.#codec),
       neverGoesBack(),
-      livesInOrder(),
+      eventsInOrder(),
       updatesInOrder(),
     ]
   }

@@ -25,7 +25,7 @@ describe('peers for whose maps there was no room', () => {
     expect([held.declinedPeers(999), held.declinedPeers(1000)]).toEqual([['a'], []])
   })
 
-  it('are offered at once when there was room, and begin anew', () => {
+  it('are offered at once when there was room, and begin again', () => {
     const held = heldBack()
     for (const ms of [0, 1000, 3000]) held.decline('a', ms)
     held.accept('a')

@@ -52,7 +52,7 @@ test('a failure reports the silence in whole milliseconds', () => {
   expect(parts.effects).toMatchObject([{ kind: 'membership', event: { kind: 'failed', phi: 12.5, silentForMs: 8500 } }])
 })
 
-test('a copy that is made anew for longer than tombstones are kept is reported, once', () => {
+test('a copy that is made again for longer than tombstones are kept is reported, once', () => {
   const parts = new Parts()
   const peer = parts.meet('peer', { entries: [set(1, 'a')] })
   const piece = delta({ name: 'peer', gcVersion: 6, entries: [set(7, 'b')], senderMaxVersion: 9, toVersion: 7 })

@@ -88,7 +88,7 @@ export class Story {
     const nodes = [this.owner, ...this.copies]
     for (let i = 0; i < 5; i++) {
       for (const from of nodes) for (const to of nodes) if (from !== to) lab.exchange(from, to)
-      lab.advance(lab.settings.evaluationIntervalMs) // who stood still before takes a moment to believe what expires
+      lab.advance(lab.settings.evaluationIntervalMs) // who was paused before takes a moment to believe what expires
     }
   }
 

@@ -70,7 +70,7 @@ describe('a peer whose clock was more than a year ahead, and which was believed'
   it.each([
     ['by one whose own clock was ahead as well', ['b'], 2 * year],
     ['by one that knew nobody else yet', ['b', 'c'], 0],
-  ])('%s is taken in again once it is started with a right clock', (_, others, stepMs) => {
+  ])('%s is accepted again once it is started with a right clock', (_, others, stepMs) => {
     const lab = new Lab({ failedGraceMs })
     const ahead = lab.add('ahead', farAhead)
     const believer = lab.add('a', { seeds: ['ahead'] })
@@ -121,7 +121,7 @@ describe('most peers whose clocks were more than a year ahead', () => {
     ['are gone for good', false],
     ['run on', true],
   ])(
-    'and one of them is forgotten: it is taken in again with a right clock, though those who %s still look so',
+    'and one of them is forgotten: it is accepted again with a right clock, though those who %s still look so',
     (_, on) => {
       const lab = new Lab({ failedGraceMs: 20_000 })
       const back = lab.add('back', { ...farAhead, seeds: ['a'] })
@@ -139,7 +139,7 @@ describe('most peers whose clocks were more than a year ahead', () => {
     },
   )
 
-  it('are taken in again once they are started with right clocks', () => {
+  it('are accepted again once they are started with right clocks', () => {
     const lab = new Lab({ failedGraceMs: 20_000 })
     const ahead = ['b', 'c'].map((name) => lab.add(name, { ...farAhead, seeds: ['a'] }))
     const a = lab.add('a', { seeds: ['b', 'c'] })

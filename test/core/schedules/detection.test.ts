@@ -34,7 +34,7 @@ describe('a peer that stops', () => {
 })
 
 describe('a node that was paused', () => {
-  it.each([5_000, 60_000])('convicts nobody for that time: %i ms', (pauseMs) => {
+  it.each([5_000, 60_000])('declares no peer failed for that time: %i ms', (pauseMs) => {
     const { lab, nodes } = cluster(['a', 'b', 'c', 'd'])
     const stopped = nodes[3]!
     stopped.paused = true
@@ -160,7 +160,7 @@ describe('a peer that leaves', () => {
 })
 
 describe('a failure', () => {
-  /** A peer is called failed; then this node stands still, and reads the peer's last heartbeat, which it had not heard. */
+  /** A peer is declared failed; then this node is paused, and reads the peer's last heartbeat, which it had not heard. */
   const afterPause = (pauseMs: number): string[] => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]

@@ -70,8 +70,8 @@ describe('a value that expires', () => {
   })
 })
 
-describe('a value that expires and waited while its reader stood still', () => {
-  /** Three that know each other; the last stands still while the first sets a lease, and reads of it then. */
+describe('a value that expires and waited while its reader was paused', () => {
+  /** Three that know each other; the last is paused while the first sets a lease, and reads of it then. */
   const readAfter = (pauseMs: number, leaseMs: number) => {
     const lab = new Lab({ newsFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]

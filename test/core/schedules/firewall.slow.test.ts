@@ -25,7 +25,7 @@ describe.each([1, 100, 200])('a node that nobody can reach, and that reaches oth
     for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 
-  it('is called failed by all within a minute once it says nothing any more', () => {
+  it('is declared failed by all within a minute once it says nothing any more', () => {
     const { lab, nodes, last } = behindFirewall(seed)
     lab.run(30_000)
     last.stop()

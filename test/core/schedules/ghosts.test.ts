@@ -4,7 +4,7 @@ import { delta, row } from '../support/make.js'
 
 const failedGraceMs = 60_000
 
-/** Three nodes of which the third has just been called failed by the others. */
+/** Three nodes of which the third has just been declared failed by the others. */
 const withOneDead = () => {
   const lab = new Lab({ failedGraceMs })
   const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]

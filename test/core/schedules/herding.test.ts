@@ -18,7 +18,7 @@ describe('a silent peer among twenty nodes, with three probers', () => {
   }
   const living = nodes.filter((node) => node !== dead)
 
-  it('is called failed by everybody, once', () => {
+  it('is declared failed by everybody, once', () => {
     for (const node of living) expect(node.eventsOf(dead.name)).toEqual(['joined', 'failed'])
   })
 

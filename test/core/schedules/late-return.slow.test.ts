@@ -35,7 +35,7 @@ describe('a node that comes back in the second half of the grace of its former r
     [8, 'left', 40_000],
     [8, 'crashed', 20_000],
     [8, 'crashed', 40_000],
-  ] as const)('is taken in at once: of %d one %s, %d ms ago', (size, how, goneMs) => {
+  ] as const)('is accepted at once: of %d one %s, %d ms ago', (size, how, goneMs) => {
     expect(lackedForMs(size, how, goneMs)).toBeLessThanOrEqual(5000)
   })
 })
@@ -47,7 +47,7 @@ describe('a run whose state was rolled back', () => {
     [3, 90_000],
     [10, 40_000],
     [10, 90_000],
-  ])('is taken in at once, as a later one: of %d, after %d ms', (size, goneMs) => {
+  ])('is accepted at once, as a later one: of %d, after %d ms', (size, goneMs) => {
     const lab = new Lab({ newsFanout: 3, failedGraceMs })
     const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
     lab.run(120_000)

@@ -24,7 +24,7 @@ describe('a cluster above the row limit', () => {
     nodes.forEach(({ name }, i) => expect(newcomer.map(name)).toEqual({ i }))
   })
 
-  it('calls nobody failed for it', () => {
+  it('declares no peer failed for it', () => {
     for (const node of lab.nodes) expect(node.events.filter(({ kind }) => kind === 'failed')).toEqual([])
   })
 })

@@ -41,7 +41,7 @@ const repliesIn = ({ sent }: Lab): ReplyMessage[] =>
   sent.flatMap(({ message }) => (message.type === 'reply' ? [message] : []))
 const namesOf = ({ statuses }: LabNode): string[] => Object.keys(statuses).filter((name) => name.startsWith('p'))
 
-describe('nodes whose rosters differ in a few of many', () => {
+describe('nodes whose membership lists differ in a few of many', () => {
   it('reconcile in one exchange, and name only the differing sections', () => {
     const { lab, a, b } = differing(['p7', 'p150'], ['p99', 'p222'])
     roundOf(lab, a, b)

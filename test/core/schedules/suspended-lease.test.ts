@@ -1,6 +1,6 @@
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
-/** The owner of a lease sleeps, cut off, with a monotonic clock that stands still as that of a suspended machine does. */
+/** The owner of a lease sleeps, cut off, with a monotonic clock that is paused as that of a suspended machine does. */
 const suspended = (forMs: number) => {
   const cluster = new SimulatedCluster({ seed: 12 })
   const [a, b, owner] = cluster.startMany(['a', 'b', 'owner'])

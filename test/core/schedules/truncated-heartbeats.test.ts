@@ -163,7 +163,7 @@ describe('versions', () => {
     return { lab, a, b, ...rest }
   }
 
-  it.each(['a', 'b'] as const)('that differ without news lead to an exchange of them at once (%s)', (writer) => {
+  it.each(['a', 'b'] as const)('that differ without rumors lead to an exchange of them at once (%s)', (writer) => {
     const { lab, a, b } = withUnheardWrite(writer)
     roundOf(lab, a, b)
     const asked = writer === 'a' ? ['reply', 'deltas'] : ['reply']

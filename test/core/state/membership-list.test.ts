@@ -5,7 +5,7 @@ import { seededRandom } from '../../../src/lib/random.js'
 
 const run = (name: string, generation = 1): Run => ({ name, generation })
 
-/** A roster with these others, in slots as they come. */
+/** A membership list with these others, in slots as they come. */
 const rosterOf = (own: Run, others: readonly Run[]): MembershipList => {
   const roster = new MembershipList(own, (slot) => others[slot] as Run)
   others.forEach((_, slot) => roster.add(slot, 0))
@@ -24,7 +24,7 @@ describe('sums of hashes', () => {
   })
 })
 
-describe('a roster', () => {
+describe('a membership list', () => {
   it('orders this node and its peers by hash', () => {
     const others = [run('z'), run('a'), run('n'), run('é', 7)]
     const own = run('m')

@@ -176,7 +176,7 @@ export class Lab {
   }
 
   /** Advances time until the node's last probe has timed out. */
-  waitInVain(node: LabNode): void {
+  waitForTimeout(node: LabNode): void {
     this.beat(node)
     this.step(node, { kind: 'evaluation' })
     for (const endMs = this.nowMs + this.settings.probeTimeoutMs; this.nowMs < endMs;) {

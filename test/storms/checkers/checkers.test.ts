@@ -1,16 +1,16 @@
 import type { Update } from '../../../src/core/events.js'
 import type { Effect } from '../../../src/core/step.js'
 import { farFutureMs } from '../../../src/core/generation.js'
-import { booksAgree } from './books.js'
+import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
-import { nobodyWhoRunsFails } from './convictions.js'
+import { noFalseFailures } from './false-failures.js'
 import { theForgottenStayAway } from './forgotten-peers.js'
 import { safetyCheckers } from './index.js'
 import { Ledger } from './ledger.js'
-import { livesAreTrue, livesInOrder } from './lives.js'
+import { peersAreReal, eventsInOrder } from './membership-events.js'
 import { messagesFit } from './messages.js'
 import { neverGoesBack } from './monotonic.js'
-import { nobodyYieldsToNobody } from './own-word.js'
+import { noFalseNameConflicts } from './name-conflicts.js'
 import { nothingComesBack } from './resurrection.js'
 import { updatesInOrder } from './update-order.js'
 import { onlyWhatWasWritten } from './written-values.js'
@@ -209,16 +209,16 @@ describe('updates in order', () => {
   })
 })
 
-describe('lives in order', () => {
+describe('events in order', () => {
   test('nobody joins twice', () => {
-    const check = livesInOrder()
+    const check = eventsInOrder()
     const { first } = held()
     expect(check(first)).toBeUndefined()
     expect(check(first)).toMatch(/b joined while alive/)
   })
 
   test('a status that no event told of', () => {
-    const check = livesInOrder()
+    const check = eventsInOrder()
     const { node, first, replica } = held()
     check(first)
     replica.setStatus('failed', 0, 0)
@@ -230,15 +230,15 @@ describe('lives in order', () => {
     const effects = first.effects.map((effect) =>
       effect.kind === 'membership' ? { ...effect, event: { ...effect.event, generation: 7 } } : effect,
     )
-    expect(livesInOrder()(forged(node, effects))).toMatch(/the events say 7/)
+    expect(eventsInOrder()(forged(node, effects))).toMatch(/the events say 7/)
   })
 })
 
-describe('lives are true', () => {
+describe('peers are real', () => {
   const known = () => {
     const ledger = new Ledger()
     ledger.record(nodeNamed('b'))
-    return livesAreTrue(ledger)
+    return peersAreReal(ledger)
   }
 
   test('a heartbeat ahead of its owner', () => {
@@ -253,14 +253,14 @@ describe('lives are true', () => {
   })
 
   test('a run that never was', () => {
-    expect(livesAreTrue(new Ledger())(held().first)).toMatch(/never ran/)
+    expect(peersAreReal(new Ledger())(held().first)).toMatch(/never ran/)
   })
 })
 
-describe('books agree', () => {
+describe('indexes match', () => {
   const tampered = (tamper: (known: ReturnType<typeof held>) => void): string | undefined => {
     const known = held()
-    const check = booksAgree()
+    const check = indexesMatch()
     expect(check(known.first)).toBeUndefined()
     tamper(known)
     return check(forged(known.node))
@@ -269,7 +269,7 @@ describe('books agree', () => {
   test('somebody in the wrong group', () => {
     const { node, replica } = held()
     node.peers.store.records.setFlags(replica.slot, 1)
-    expect(booksAgree()(forged(node))).toMatch(/b stands among the alive/)
+    expect(indexesMatch()(forged(node))).toMatch(/b stands among the alive/)
     expect(tampered(({ node, replica }) => node.peers.store.groups.alive.delete(replica.slot))).toMatch(
       /1 peers are not/,
     )
@@ -322,7 +322,7 @@ describe('memory is bounded', () => {
     expect(memoryIsBounded(limits)(forged(node))).toMatch(words)
   })
 
-  test('keys of a peer that are being copied anew', () => {
+  test('keys of a peer that are being resynced', () => {
     const cooked = held('a', entry(1, 'k'))
     const anew = { fromVersion: 0, gcVersion: 5, senderMaxVersion: 9, heartbeat: 1 }
     stepOf(cooked.node, news(delta([entry(6, 'q'), entry(7, 'r')], { ...anew, toVersion: 7 })))
@@ -389,11 +389,11 @@ describe('messages fit', () => {
   })
 })
 
-describe('nobody yields to nobody', () => {
+describe('no false name conflicts', () => {
   const yields: Effect[] = [{ kind: 'yielded', message: 'a conflict', rival: undefined }]
 
   test('where no other process of the name ever ran', () => {
-    const check = nobodyYieldsToNobody()
+    const check = noFalseNameConflicts()
     const node = nodeNamed('a')
     expect(check(forged(node))).toBeUndefined()
     expect(check(forged(nodeNamed('b')))).toBeUndefined()
@@ -401,7 +401,7 @@ describe('nobody yields to nobody', () => {
   })
 
   test('nor to a former run of the own name', () => {
-    const check = nobodyYieldsToNobody()
+    const check = noFalseNameConflicts()
     check(forged(nodeNamed('a')))
     const later = nodeNamed('a')
     check(forged(later))
@@ -409,14 +409,14 @@ describe('nobody yields to nobody', () => {
   })
 
   test('but to one that runs at the same time', () => {
-    const check = nobodyYieldsToNobody()
+    const check = noFalseNameConflicts()
     const [one, other] = [nodeNamed('a'), nodeNamed('a')]
     for (const node of [one, other]) check(forged(node))
     expect(check(forged(one, yields))).toBeUndefined()
   })
 })
 
-describe('nobody who runs fails', () => {
+describe('no false failures', () => {
   const peer = { peer: 'b', address: { host: 'b', port: 1 }, generation, at: 0 }
   const evidence = { unanswered: 1, refused: 0, witnesses: 0, accusers: 0, unansweredBy: [], unreachableFrom: [] }
   const failed: Effect = {
@@ -427,15 +427,13 @@ describe('nobody who runs fails', () => {
   const node = nodeNamed('a')
 
   test('but a stopped node may fail, and a live one may recover', () => {
-    expect(nobodyWhoRunsFails(() => false)(forged(node, [failed]))).toBeUndefined()
-    expect(nobodyWhoRunsFails(() => true)(forged(node, [recovered]))).toBeUndefined()
+    expect(noFalseFailures(() => false)(forged(node, [failed]))).toBeUndefined()
+    expect(noFalseFailures(() => true)(forged(node, [recovered]))).toBeUndefined()
   })
 
   test('in the generation that runs', () => {
     const runs = jest.fn(() => true)
-    expect(nobodyWhoRunsFails(runs)(forged(node, [failed]))).toMatch(
-      /^a: b runs, and is called failed: .*"unanswered":1/,
-    )
+    expect(noFalseFailures(runs)(forged(node, [failed]))).toMatch(/^a: b runs, and is called failed: .*"unanswered":1/)
     expect(runs).toHaveBeenCalledWith('b', generation)
   })
 })

@@ -1,20 +1,20 @@
 import type { Codec } from '../../../src/core/messages/codec.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import type { Settings } from '../../../src/core/settings.js'
-import { booksAgree } from './books.js'
+import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
 import { theForgottenStayAway } from './forgotten-peers.js'
 import { Ledger } from './ledger.js'
-import { livesAreTrue, livesInOrder } from './lives.js'
+import { peersAreReal, eventsInOrder } from './membership-events.js'
 import { messagesFit } from './messages.js'
 import { neverGoesBack } from './monotonic.js'
-import { nobodyYieldsToNobody } from './own-word.js'
+import { noFalseNameConflicts } from './name-conflicts.js'
 import { nothingComesBack } from './resurrection.js'
 import type { Step } from './step.js'
 import { updatesInOrder } from './update-order.js'
 import { onlyWhatWasWritten } from './written-values.js'
 
-export { nobodyWhoRunsFails } from './convictions.js'
+export { noFalseFailures } from './false-failures.js'
 export type { Checker, Step } from './step.js'
 
 /** What a checker found. */
@@ -36,12 +36,12 @@ export const safetyCheckers = (
     'nothing comes back': nothingComesBack(),
     'the forgotten stay away': theForgottenStayAway(ledger, (node) => settingsOf(node).maxPeers),
     'updates in order': updatesInOrder(),
-    'lives in order': livesInOrder(),
-    'lives are true': livesAreTrue(ledger),
-    'books agree': booksAgree(),
+    'events in order': eventsInOrder(),
+    'peers are real': peersAreReal(ledger),
+    'indexes match': indexesMatch(),
     'memory is bounded': (step: Step) => memoryIsBounded(settingsOf(step.node))(step),
     'messages fit': messagesFit(codec),
-    'nobody yields to nobody': nobodyYieldsToNobody(),
+    'no false name conflicts': noFalseNameConflicts(),
   })
   return (step) => {
     ledger.record(step.node)

@@ -16,7 +16,7 @@ test('a dead peer is forgotten by all within its grace, though newcomers come al
     cluster.advanceBy(2500)
   }
   const about = events.filter(({ peer, atMs }) => peer === 'dead' && atMs > diedMs)
-  // who came after the verdict is told of nobody's death, and sees nobody join
+  // who came after the failure is told of nobody's death, and sees nobody join
   const announced = about.filter(({ kind }) => kind === 'joined')
   for (const { atMs } of announced) expect(atMs).toBeLessThan(diedMs + detectionMs)
   const forgotten = about.filter(({ kind }) => kind === 'forgotten')

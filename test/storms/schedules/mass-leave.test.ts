@@ -5,7 +5,7 @@ test.each([
   [14, 20, 1],
   [14, 20, 2],
   [40, 64, 1],
-])('when %i of %i nodes leave at once, none of them is called failed (seed %i)', (leaving, nodes, seed) => {
+])('when %i of %i nodes leave at once, none of them is declared failed (seed %i)', (leaving, nodes, seed) => {
   const { cluster, of } = observed({}, { seed, checked: false })
   const names = hosts(nodes)
   cluster.startMany(names)

@@ -15,7 +15,7 @@ test('a resync does not bring back an expired value', () => {
   cluster.network.partition(['fast'])
   cluster.time('fast').drift(3) // for it, time runs out early
   owner.delete('k0')
-  cluster.advanceBy(5000) // and its tombstone is collected meanwhile: what it holds must be copied anew
+  cluster.advanceBy(5000) // and its tombstone is collected meanwhile: what it holds must be resynced
   owner.set('k1', 'later')
   cluster.advanceBy(5000)
   expect(seen).toEqual(['expired'])

@@ -11,12 +11,12 @@ const aroundValueBytes = 80
 export type LastWritten = ReadonlyMap<string, Json | undefined>
 
 /** Applies faults to a cluster; numbers its writes, so that no two values are equal. */
-export class Weather {
+export class FaultInjector {
   /** Writes that a node refused: it had as many keys as it may have. */
   refusedWrites = 0
   #writes = 0
   /** For each host, the first host of the node that it belongs to. */
-  readonly #tenants: Map<string, string>
+  readonly #owners: Map<string, string>
   readonly #written = new Map<string, Map<string, Json | undefined>>()
   readonly #killedMs = new Map<string, number>()
 
@@ -24,7 +24,7 @@ export class Weather {
     private readonly cluster: SimulatedCluster,
     private readonly storm: Storm,
   ) {
-    this.#tenants = new Map(storm.nodes.map((node) => [node, node]))
+    this.#owners = new Map(storm.nodes.map((node) => [node, node]))
   }
 
   /** Applies a fault if that is possible. Returns whether it was. */
@@ -64,7 +64,7 @@ export class Weather {
   /** Starts the node of a host, killing what runs there. */
   start(host: string, clockOffsetMs: number): boolean {
     const { cluster, storm } = this
-    const node = this.#tenants.get(host)
+    const node = this.#owners.get(host)
     if (node === undefined) return false
     this.#kill(host)
     this.#written.delete(host)
@@ -76,16 +76,16 @@ export class Weather {
   /** Lets a node run on a host: the one that was there last, or else one of those that are elsewhere. */
   occupy(host: string): void {
     if (this.cluster.names.includes(host)) return
-    if (this.#tenants.has(host)) this.start(host, 0)
+    if (this.#owners.has(host)) this.start(host, 0)
     else {
-      const guest = [...this.#tenants].find(([, node]) => node === host) ?? [...this.#tenants][0]
+      const guest = [...this.#owners].find(([, node]) => node === host) ?? [...this.#owners][0]
       if (guest !== undefined) this.apply({ kind: 'move', node: guest[0], to: host, clockOffsetMs: 0 })
     }
   }
 
   /** Starts a node on a free host under a name that nobody else has. */
   startNewcomer(host: string): void {
-    this.#tenants.set(host, 'newcomer')
+    this.#owners.set(host, 'newcomer')
     this.start(host, 0)
   }
 
@@ -109,13 +109,13 @@ export class Weather {
   }
 
   #elsewhere({ kind, node: from, to, clockOffsetMs }: Extract<Fault, { to: string; node: string }>): boolean {
-    const node = this.#tenants.get(from)
+    const node = this.#owners.get(from)
     if (!this.storm.stableNames || node === undefined || this.cluster.names.includes(to)) return false
     if (kind === 'move') {
       this.#kill(from)
-      this.#tenants.delete(from)
+      this.#owners.delete(from)
     }
-    this.#tenants.set(to, node)
+    this.#owners.set(to, node)
     return this.start(to, clockOffsetMs)
   }
 

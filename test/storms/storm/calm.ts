@@ -3,14 +3,14 @@ import type { Settings } from '../../../src/core/settings.js'
 import { perfectLink } from '../../../src/testing/link.js'
 import { simulationEpochMs } from '../../../src/testing/node-time.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import type { Weather } from './apply.js'
+import type { FaultInjector } from './apply.js'
 import { identityMs } from './bound.js'
 import { seedsOf, type Storm } from './storm.js'
 
 /** A finished storm and its cluster. */
 export interface Run {
   readonly cluster: SimulatedCluster
-  readonly weather: Weather
+  readonly injector: FaultInjector
   readonly storm: Storm
   /** Those of the slowest. */
   readonly settings: Settings
@@ -23,7 +23,7 @@ export interface Run {
  * Returns the names that must still be in the cluster after it has converged.
  */
 export const calm = (run: Run): string[] => {
-  const { cluster, weather, storm, settings } = run
+  const { cluster, injector, storm, settings } = run
   cluster.network.heal()
   cluster.network.setLinks(perfectLink)
   cluster.core.costMs = 0
@@ -31,12 +31,12 @@ export const calm = (run: Run): string[] => {
   const killedSinceMs = cluster.scheduler.now() - cluster.core.mostLateMs - identityMs(settings, storm.nodes.length)
   for (const host of cluster.names) cluster.resume(host)
   cluster.advanceBy(cluster.core.lateMs)
-  for (const host of cluster.names) weather.setClocksRight(host)
+  for (const host of cluster.names) injector.setClocksRight(host)
   restartFarAhead(run)
-  weather.occupy(first)
-  for (const node of cluster.names) weather.apply({ kind: 'write', node, keys: ['last'], bytes: 0 })
+  injector.occupy(first)
+  for (const node of cluster.names) injector.apply({ kind: 'write', node, keys: ['last'], bytes: 0 })
   const names = new Set(cluster.names.map((host) => cluster.node(host).own.name))
-  return [...names].filter((name) => weather.killedMs(name) < killedSinceMs)
+  return [...names].filter((name) => injector.killedMs(name) < killedSinceMs)
 }
 
 /**
@@ -48,18 +48,18 @@ export const calm = (run: Run): string[] => {
 export const help = (run: Run): boolean => restartFarAhead(run) > 0 || occupySeed(run)
 
 /** If no seed runs, starts a newcomer on the first. Returns whether it did. */
-const occupySeed = ({ cluster, weather, storm }: Run): boolean => {
+const occupySeed = ({ cluster, injector, storm }: Run): boolean => {
   const seeds = seedsOf(storm)
   if (seeds.some((seed) => cluster.names.includes(seed))) return false
   const [first = 'n0'] = seeds
-  weather.startNewcomer(first)
+  injector.startNewcomer(first)
   return true
 }
 
 /** Starts again whoever runs under a generation that nobody with a right clock would believe. Returns how many those are. */
-const restartFarAhead = ({ cluster, weather }: Run): number => {
+const restartFarAhead = ({ cluster, injector }: Run): number => {
   const wallMs = simulationEpochMs + cluster.scheduler.now()
   const ahead = cluster.names.filter((host) => isFromFarFuture(cluster.node(host).own.generation, wallMs))
-  for (const host of ahead) weather.start(host, 0)
+  for (const host of ahead) injector.start(host, 0)
   return ahead.length
 }

@@ -2,9 +2,9 @@ import type { Generation } from '../../../src/core/generation.js'
 import type { PeerName } from '../../../src/core/messages/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import { codecOf } from '../../../src/api/codec-of.js'
-import { nobodyWhoRunsFails, type Step, safetyCheckers, type Violation } from '../checkers/index.js'
+import { noFalseFailures, type Step, safetyCheckers, type Violation } from '../checkers/index.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { Weather } from './apply.js'
+import { FaultInjector } from './apply.js'
 import { convergenceBoundMs, spreadBoundMs } from './bound.js'
 import { calm, help, type Run } from './calm.js'
 import { type Census, Counter } from './census.js'
@@ -41,7 +41,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   const check = safetyCheckers(({ own }) => settingsOn(own.address.host), codec)
   const violations: Violation[] = []
   let quietFromMs = Infinity
-  const checkQuiet = nobodyWhoRunsFails((name, generation) => isRunning(cluster, name, generation))
+  const checkQuiet = noFalseFailures((name, generation) => isRunning(cluster, name, generation))
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: storm.seed,
     options: storm.options,
@@ -54,27 +54,27 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
       if (violations.length >= mostViolations) return
       violations.push(...check(step))
       const detail = cluster.scheduler.now() < quietFromMs ? undefined : checkQuiet(step)
-      if (detail !== undefined) violations.push({ rule: 'nobody who runs fails', detail })
+      if (detail !== undefined) violations.push({ rule: 'no false failures', detail })
     },
   })
-  const weather = new Weather(cluster, storm)
+  const injector = new FaultInjector(cluster, storm)
   counter.mixed(storm)
-  for (const node of storm.nodes) weather.start(node, 0)
+  for (const node of storm.nodes) injector.start(node, 0)
   for (const action of storm.actions) {
     cluster.scheduler.advanceTo(action.atMs)
     if (violations.length > 0) break
-    if (weather.apply(action)) counter.fault(action)
+    if (injector.apply(action)) counter.fault(action)
   }
   cluster.scheduler.advanceTo(storm.endsMs)
   let convergedMs: number | undefined
   if (violations.length === 0) {
-    const run = { cluster, weather, storm, settings }
+    const run = { cluster, injector, storm, settings }
     const names = calm(run)
     quietFromMs = cluster.scheduler.now() + roundsToQuieten * settings.roundIntervalMs
     convergedMs = settle(run, names, settingsOn, violations)
   }
   counter.traffic(cluster.network.traffic)
-  counter.refused(weather.refusedWrites)
+  counter.refused(injector.refusedWrites)
   return { violations, census: counter.census, convergedMs }
 }
 
@@ -85,9 +85,9 @@ const settle = (
   settingsOn: (host: string) => Settings,
   violations: Violation[],
 ): number | undefined => {
-  const { cluster, weather, storm, settings } = run
+  const { cluster, injector, storm, settings } = run
   const boundMs = convergenceBoundMs(settings, boundsOf(storm))
-  const open = (): string[] => unsettled(cluster, settingsOn, (host) => weather.lastWritten(host))
+  const open = (): string[] => unsettled(cluster, settingsOn, (host) => injector.lastWritten(host))
   const startMs = cluster.scheduler.now()
   const converges = (): boolean => cluster.runUntil(() => open().length === 0, boundMs, 500) !== undefined
   let converged = converges()

@@ -104,7 +104,7 @@ const notCopied = (
 }
 
 /**
- * What a replica may need, beyond what it takes now, to become equal to its owner. A map that is copied anew counts in place
+ * What a replica may need, beyond what it takes now, to become equal to its owner. A map that is resynced counts in place
  * of the visible one once it is larger.
  */
 const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes }: Replica, own: OwnPeer): number => {

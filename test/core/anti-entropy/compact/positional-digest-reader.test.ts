@@ -86,7 +86,7 @@ describe('the reply to a positional digest', () => {
 })
 
 describe('the reply about a heartbeat that is far ahead', () => {
-  /** What is said of b, whose heartbeat is so far ahead here: by place, and in rows. */
+  /** What is said of b, whose heartbeat is so far ahead here: by position, and in rows. */
   const saidOfB = (lead: number, columnar: PositionalForm, maxDigestPeers = 128) => {
     const { read, peer, placeOf } = holding(columnar, maxDigestPeers)
     peer('b').heartbeat = 10 + lead

@@ -37,7 +37,7 @@ const columnsOf = ({ peers }: Parts, { roster, sizes, fingerprints = (own) => ow
 }
 
 describe('digests with sections', () => {
-  it('are read by place where the whole roster is the same', () => {
+  it('are read by position where the whole membership list is the same', () => {
     const { reading, slots } = read({})
     expect(reading).toMatchObject({ slots, differentSections: undefined })
   })

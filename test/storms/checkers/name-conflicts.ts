@@ -8,7 +8,7 @@ interface Runner {
 }
 
 /** A node gives up its name only if another process with that name ran at the same time. */
-export const nobodyYieldsToNobody = (): Checker => {
+export const noFalseNameConflicts = (): Checker => {
   const byName = new Map<string, Runner[]>()
   return ({ node, effects }) => {
     const { name } = node.own

@@ -22,7 +22,7 @@ const lives: Readonly<Record<MembershipEvent['kind'], { readonly from: readonly 
 }
 
 /** Membership events are valid transitions, and lead to the stored status and generation. */
-export const livesInOrder = (): Checker => {
+export const eventsInOrder = (): Checker => {
   const memory = new PerPeer<Told>()
   return ({ node, effects }) => {
     const told = memory.of(node)
@@ -47,7 +47,7 @@ export const livesInOrder = (): Checker => {
 }
 
 /** No node stores a generation, heartbeat or goodbye that the peer never had. */
-export const livesAreTrue =
+export const peersAreReal =
   (ledger: Ledger): Checker =>
   ({ node }) => {
     for (const { name, generation, heartbeat, status } of node.peers.all()) {

@@ -6,7 +6,7 @@ import { type Checker, only } from './step.js'
 export type Runs = (name: PeerName, generation: Generation) => boolean
 
 /** No live node is declared failed. This holds only after the storm. */
-export const nobodyWhoRunsFails =
+export const noFalseFailures =
   (runs: Runs): Checker =>
   ({ node, effects }) => {
     for (const { event } of only(effects, 'membership')) {

@@ -4,7 +4,7 @@ import { flag } from '../../../src/core/state/peer-store.js'
 import type { Checker } from './step.js'
 
 /** The cached counts and indexes of a node match its state. */
-export const booksAgree = (): Checker => (step) => {
+export const indexesMatch = (): Checker => (step) => {
   const fault = lists(step.node) ?? roster(step.node)
   return fault === undefined ? undefined : `${step.node.own.name}: ${fault}`
 }
