@@ -7,7 +7,7 @@ let cluster: VirtualCluster
 beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
-/** A caller that makes another address of one that it was given, perhaps to show it. */
+/** An application that mutates an address that it received. */
 const redirect = (address: Address): unknown => Object.assign(address, { host: 'elsewhere', port: 1 })
 
 test('the application cannot mutate the addresses that the node uses', async () => {

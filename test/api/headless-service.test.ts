@@ -4,7 +4,7 @@ import { nssocketTransport } from '../../src/transport/tcp/index.js'
 import { udpTransport } from '../../src/transport/udp/index.js'
 import { next } from '../transport/sockets.js'
 
-/** Real sockets: what a seed's name stands for is drawn again, and each node is among those it stands for. */
+/** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */
 const service = { host: 'gossip.test', hosts: ['127.0.0.10', '127.0.0.11', '127.0.0.12'] }
 const lookup = async (): Promise<readonly string[]> => service.hosts
 
@@ -15,7 +15,7 @@ const transports: Record<string, (random: () => number) => Transport> = {
 
 const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50, evaluationIntervalMs: 50 }
 
-/** First itself, then whoever is next: the worst that can be drawn. */
+/** The worst order: first the node itself, then the next one. */
 const itselfFirst = (index: number): (() => number) => {
   let draws = 0
   return () => ((index + Math.max(0, draws++ - 1)) % 3) / 3

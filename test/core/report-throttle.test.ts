@@ -18,7 +18,7 @@ const dropped = (address: string, detail: string): Diagnostic => ({
   address,
 })
 
-/** Which of these are reported, each a second after the one before; `about` is whom they are about, where that is told apart. */
+/** Which of these diagnostics are reported if they come a second apart. */
 const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: string): boolean[] => {
   const rarely = new ReportThrottle()
   return diagnostics.map((diagnostic, i) => rarely.tryReport(diagnostic, i * stepMs, about))

@@ -44,7 +44,7 @@ export const anchors = (markdown: string): ReadonlySet<string> =>
     ),
   )
 
-/** The rows of a markdown table whose first column is headed so, without markup in the cells; of all such tables. */
+/** The rows of all tables with this first heading, without markup. */
 export const rowsUnder = (markdown: string, head: RegExp): string[][] => {
   const rows: string[][] = []
   let table: 'none' | 'wanted' | 'another' = 'none'

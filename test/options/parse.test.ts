@@ -21,7 +21,7 @@ const faultOf = (options: object): string => {
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** The least and most of each option, and what must go with them so that they contradict nothing. */
+/** The minimum and maximum of each option, and other options that keep them consistent. */
 const ranges: readonly [option: keyof GossipOptions, least: number, most: number, alongside?: object][] = [
   ['port', 0, 65_535],
   ['roundIntervalMs', 10, hourMs, { roundJitterMs: 0 }],

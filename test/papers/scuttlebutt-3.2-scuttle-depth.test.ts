@@ -176,7 +176,7 @@ describe('scuttle-depth: packing for a node that does not know all peers', () =>
 
 describe('scuttle-depth: packing old writes', () => {
   const longAgo = 1_000_000
-  /** Of a peer that has gone beyond what it was met with: the other side lacks a part of that, too. */
+  /** A peer with later writes, of which the receiver also lacks old ones. */
   const old = (name: string): MissingDelta => {
     const peer = held(name, 100)
     peer.startCheckpoints(50, 0)

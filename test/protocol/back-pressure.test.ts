@@ -7,7 +7,7 @@ const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
 
 type Options = Partial<AllOptions>
 
-/** News would do, too. */
+/** Turns rumors off. */
 const byRounds = { newsFanout: 0 }
 
 /** Six nodes of which these publish 100 KB each, a while ago; each but `a` has room for what `limits` say. */

@@ -3,8 +3,7 @@ import { MembershipLog } from '../support/membership-log.js'
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`)
 
-// Three exchanges in four fail here. Whoever takes the network for a good one convicts the living, and a node that has just
-// started has nothing but an assumption to go by.
+// Three exchanges in four fail here. A new node has not measured the loss yet, so it is most at risk of false failures.
 describe('thirty nodes that start on a network that loses every other message', () => {
   it.each([12, 13, 17, 18])('declare no peer failed in their first twenty seconds (seed %i)', (seed) => {
     const { seen, watch } = new MembershipLog()
@@ -15,7 +14,7 @@ describe('thirty nodes that start on a network that loses every other message', 
   })
 })
 
-// Whoever has heard little of a peer of late may declare it failed while others still tell of its last heartbeats.
+// A node may declare a peer failed while other nodes still relay its last heartbeats.
 describe('sixty nodes on a network that loses one message in twenty', () => {
   it.each([1, 2])('detect every crash, without false recoveries (seed %i)', (seed) => {
     const log = new MembershipLog()

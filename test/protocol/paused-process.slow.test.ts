@@ -5,8 +5,8 @@ import { messageBytes } from '../../src/wire/message-bytes.js'
 const failedGraceMs = 600_000
 
 /**
- * A cluster of which the last dies, with a map of 300 KB, while the second is paused: until all others have forgotten it. Then
- * that one goes on, and finds that it is dead.
+ * The last node crashes with 300 KB of state. The second is paused until the others have forgotten the crashed one, and
+ * then resumes.
  */
 const afterLong = (count: number): { cluster: SimulatedCluster; still: string; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)

@@ -2,7 +2,7 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 
 const names = Array.from({ length: 10 }, (_, i) => `n${i}`)
 
-/** Ten nodes as by default, and one whose heart beats that rarely; of whom failures were told, by whomever. */
+/** Ten nodes with the defaults, one with slow heartbeats, and all failures that they report. */
 const withSlow = (heartbeatIntervalMs: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
   const failed: string[] = []

@@ -36,7 +36,7 @@ const falseFailuresInStar = (): number => {
   return falseFailures
 }
 
-// News carries heartbeats. When there is none for a while everybody seems silent at once, and only one can tell of all.
+// Rumors carry heartbeats. When the writes pause, all peers seem silent at once.
 test('nodes that are connected through a single node see no failure when writes pause', () => {
   expect(falseFailuresInStar()).toBe(0)
 })

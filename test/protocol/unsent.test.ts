@@ -8,7 +8,7 @@ import { inVirtualTime, type VirtualTime } from '../support/virtual-time.js'
 const detection = { phiDistribution: 'exponential', phiThreshold: 2, suspectPhi: 1, phiMinDeviationMs: 1 } as const
 const options = { ...detection, roundIntervalMs: 1000, evaluationIntervalMs: 500, probeTimeoutMs: 250 }
 
-/** What counts against a silent peer, when all that is asked of it has that fate, a millisecond later. */
+/** The evidence against a silent peer if every send has this result. */
 const evidence = (time: VirtualTime, fate: 'lost' | 'unsent') => {
   const problems = new Subject<Extract<Input, { kind: 'unsent' }>>()
   const played = play(time, nodeA(options), {

@@ -6,7 +6,7 @@ const set: Command = { kind: 'set', key: 'load', value: 1, expiresInMs: Infinity
 const remove: Command = { kind: 'delete', key: 'load' }
 const leave: Command = { kind: 'leave' }
 
-// What the application does: s sets, d deletes, l leaves. What the node is told: the same in capitals.
+// Commands: s sets, d deletes, l leaves. The inputs have the same letters in capitals.
 const commands = { s: set, d: remove, l: leave }
 const inputs = {
   S: { kind: 'command', command: set },

@@ -5,10 +5,10 @@ import { inVirtualTime, type VirtualTime } from '../support/virtual-time.js'
 describe.each([
   ['wakeUps', wakeUps, 'wake'],
   ['phiEvaluations', phiEvaluations, 'evaluation'],
-] as const)('%s', (_name, appointed, kind) => {
+] as const)('%s', (_name, scheduled, kind) => {
   const w = { kind }
   const wakesOf = (time: VirtualTime, times$: Observable<number>, monotonicMs = () => time.scheduler.now()) =>
-    appointed(times$, monotonicMs, time.scheduler)
+    scheduled(times$, monotonicMs, time.scheduler)
 
   test('come at the time given', () =>
     inVirtualTime((time) => {

@@ -31,7 +31,7 @@ describe('inOrder', () => {
     }))
 })
 
-/** What two subscribers of the same stream are told, in the order in which they are told it. */
+/** Records the notifications of two subscribers, in order. */
 const toldToTwo = (operator = inOrder<number>()) => {
   const written = new Subject<number>()
   const ordered$ = written.pipe(operator, share())

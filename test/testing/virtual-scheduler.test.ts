@@ -127,7 +127,7 @@ test('operators of rxjs run on it', () => {
     '500 timer 0',
     '700 delay x',
     '1000 interval 0',
-    '2000 timer 1', // appointed at 500, the interval's third at 1000
+    '2000 timer 1', // scheduled at 500, and the third tick of the interval at 1000
     '2000 interval 1',
     '3000 interval 2',
   ])
@@ -139,8 +139,8 @@ test('cancelled work is released before its time', async () => {
   const monthMs = 30 * 24 * 60 * 60_000
   const works = Array.from({ length: 10_000 }, (_, i) => {
     const work = (): void => void ran.push(`${i}`)
-    const appointed = scheduler.schedule(work, monthMs)
-    if (i % 1000 > 0) appointed.unsubscribe()
+    const scheduled = scheduler.schedule(work, monthMs)
+    if (i % 1000 > 0) scheduled.unsubscribe()
     return new WeakRef(work)
   })
   await new Promise(setImmediate) // until then the references count

@@ -194,16 +194,16 @@ const digit = fc.integer({ min: 0, max: base - 1 }).map((digit) => String.fromCh
 const versionsOf = (peers: number): fc.Arbitrary<Versions> => fc.record({ max: upTo(peers), gc: upTo(peers) })
 const wholeListDigest: fc.Arbitrary<WholeListDigest> = fc
   .string({ unit: fc.oneof(digit, fc.constant('!')), maxLength: 12 })
-  .chain((residues) =>
+  .chain((truncated) =>
     fc.record({
       listFingerprint: count,
       firstPosition: count,
-      truncatedHeartbeats: fc.constant(residues),
-      upperDigits: fc.option(fc.string({ unit: digit, minLength: residues.length, maxLength: residues.length }), {
+      truncatedHeartbeats: fc.constant(truncated),
+      upperDigits: fc.option(fc.string({ unit: digit, minLength: truncated.length, maxLength: truncated.length }), {
         nil: undefined,
       }),
       checksum,
-      versions: fc.oneof(count, versionsOf(residues.length)),
+      versions: fc.oneof(count, versionsOf(truncated.length)),
     }),
   )
 const sectionedDigest: fc.Arbitrary<SectionedDigest> = upTo(12).chain((heartbeats) =>

@@ -34,7 +34,7 @@ const columnBytes = (message: Message): number => {
   const listBytes = sum([...numbers, isInFull ? digest.heartbeats : []].flat().map(jsonSizes.number))
   return jsonSizes.positional + sectionBytes + text.length * jsonSizes.digit + listBytes
 }
-const unwantedBytes = (message: Message): number => {
+const declinedBytes = (message: Message): number => {
   const { declined } = message.type === 'digest' || message.type === 'reply' ? message : {}
   return declined === undefined ? 0 : jsonSizes.names + sum(declined.map(jsonSizes.name))
 }
@@ -142,7 +142,7 @@ describe('jsonSizes', () => {
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
           ('writeRate' in m || 'writeRateChange' in m ? jsonSizes.writeRate : 0) +
           columnBytes(m) +
-          unwantedBytes(m) +
+          declinedBytes(m) +
           suspicionBytes(m) +
           probeBytes(m) +
           rowBytes +

@@ -19,7 +19,7 @@ type Names = readonly PeerName[] | undefined
 /** The peers whose deltas the sender declines. Left out if empty. */
 export const declinedCodec = ({ maxNameBytes }: WireBounds): HandWritten<Names, Names> =>
   handWritten(
-    'Unwanted',
+    'Declined',
     (input) => (input === undefined ? E.right(undefined) : readNames(input, maxNameBytes)),
     (names) => names,
   )

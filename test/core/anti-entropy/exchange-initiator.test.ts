@@ -8,7 +8,7 @@ import { addressOf } from '../support/make.js'
 import { makeIdentity, Parts } from '../support/context.js'
 import { generationAt } from '../support/settings.js'
 
-/** A node that met b at 0, and asks it at 5000 ms: for a sign of life, or as in a round. */
+/** A node that met b at 0, and starts a probe or a round with it at 5000 ms. */
 const asking = ({ isProbe = true } = {}) => {
   const parts = new Parts()
   const { context, peers, own } = parts
@@ -100,7 +100,7 @@ describe('how often exchanges fail', () => {
 
   it.each([
     ['the answer to the digest of a round', true, { isProbe: false }, () => undefined],
-    ['no answer to a question for a sign of life', false, { isProbe: true }, () => undefined],
+    ['no ack of a probe', false, { isProbe: true }, () => undefined],
     [
       'no answer of one that was called failed meanwhile',
       false,

@@ -26,7 +26,7 @@ describe('gaps', () => {
     expect(gaps.request('a', 1, 10, patienceMs)).toBe(true)
   })
 
-  /** The times at which is asked of those at which there is a gap, each millisecond. */
+  /** The times of the requests, if the gap is seen every millisecond. */
   const asked = (gaps: GapRequests, version: number, fromMs: number, untilMs: number): number[] =>
     Array.from({ length: untilMs - fromMs }, (_, i) => fromMs + i).filter((ms) => gaps.request('a', version, ms, 10))
 

@@ -1,6 +1,6 @@
 import { type PendingExchange, PendingExchanges } from '../../../src/core/anti-entropy/pending-exchanges.js'
 
-/** Three questions, asked at 0, 100 and 200 ms: of two addresses, the first and the last of the same. */
+/** Three exchanges, started at 0, 100 and 200 ms. The first and the last have the same address. */
 const make = () => {
   const pending = new PendingExchanges()
   const begin = (to: string, sinceMs: number) =>

@@ -6,7 +6,7 @@ import { generationAt, wallStartMs } from '../support/settings.js'
 
 const life = (ms: number) => ({ name: 'x', address: addressOf('x'), generation: generationAt(ms), heartbeat: 5 })
 
-/** A digest in columns: it names nobody, its sender neither. */
+/** A positional digest, without any names. */
 const digestOf = (generation: number): DigestMessage => ({
   type: 'digest',
   cluster: 'test',

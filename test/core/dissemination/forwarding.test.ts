@@ -1,7 +1,7 @@
 import { Lab } from '../support/lab.js'
 import type { LabNode } from '../support/lab-node.js'
 
-/** Three who know each other, of whom b has written, and nothing of it has arrived anywhere. */
+/** Three nodes. b has written a value that no other node has yet. */
 const afterWrite = () => {
   const lab = new Lab({ newsFanout: 3 })
   const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]

@@ -8,8 +8,8 @@ const cluster = (live: number, seed = 1) => {
   const parts = new Parts({ newsFanout: 3 }, seed)
   const meet = (some: readonly string[]): void => some.forEach((name) => void parts.meet(name))
   meet(names(live))
-  const audience = new GossipTargets(parts.context, parts.peers)
-  const push = (): string[] => audience.next().map(({ name }) => name)
+  const gossipTargets = new GossipTargets(parts.context, parts.peers)
+  const push = (): string[] => gossipTargets.next().map(({ name }) => name)
   const pushes = (count: number): string[] => Array.from({ length: count }, push).flat()
   return { parts, meet, push, pushes }
 }

@@ -55,14 +55,14 @@ export class Liar {
           type: 'digest',
           ...envelope,
           ...asked,
-          declined: this.#unwanted(),
+          declined: this.#declined(),
           rows: this.#list(8, () => this.#row()),
         }
       }
       case 1: {
         const exchange = this.#dice.chance(0.8) ? (this.asked.at(-1)?.exchange ?? 1) : this.#count()
         const shift = this.#maybe(0.2, () => this.#dice.one([-1e9, 1e9, 5, -5]))
-        const answer = { exchange, writeRateChange: shift, positional: this.#ahead(), declined: this.#unwanted() }
+        const answer = { exchange, writeRateChange: shift, positional: this.#ahead(), declined: this.#declined() }
         return { type: 'reply', ...envelope, ...answer, rows: this.#list(8, () => this.#row()), deltas: this.#deltas() }
       }
       case 2:
@@ -187,7 +187,7 @@ export class Liar {
     return codeOf(this.#dice.between(0, base - 1))
   }
 
-  #unwanted(): readonly PeerName[] | undefined {
+  #declined(): readonly PeerName[] | undefined {
     return this.#maybe(0.3, () => this.#list(5, () => this.#name()))
   }
 

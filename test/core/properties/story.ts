@@ -81,7 +81,7 @@ export class Story {
     }
   }
 
-  /** Nothing is lost any more: everybody talks with everybody until there is nothing left to say. */
+  /** Stops the losses, and runs exchanges until the nodes converge. */
   calm(): void {
     const { lab } = this
     lab.deliverAll()

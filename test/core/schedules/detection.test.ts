@@ -170,7 +170,7 @@ describe('a failure', () => {
     c.stop()
     lab.reaches = () => true
     const isAlive = delta({ name: 'b', address: b.node.own.address, generation: b.node.own.generation, heartbeat: 1 })
-    lab.reaches = (from, to) => from === a || to !== a // only this of b is heard, so that it is not deaf
+    lab.reaches = (from, to) => from === a || to !== a // a keeps receiving from b, so that it does not count as isolated
     while (a.statuses.c === 'alive') {
       lab.run(100)
       lab.tell(b, a, isAlive)

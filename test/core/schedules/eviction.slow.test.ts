@@ -1,7 +1,7 @@
 import type { Settings } from '../../../src/core/settings.js'
 import { Lab } from '../support/lab.js'
 
-/** A few nodes past which many came and went, with a map each: more than there is place or room for. */
+/** A few nodes that have seen more peers come and go than their limits allow. */
 const afterMany = (settings: Partial<Settings>) => {
   const lab = new Lab({ failedGraceMs: 600_000, ...settings })
   const nodes = lab.cluster('a', 'b', 'c', 'd')

@@ -6,8 +6,8 @@ const year = 365 * 86_400_000
 const failedGraceMs = 20_000
 
 /**
- * `a` knew a run of `p`, then believed a later one from a far future, as it knew nobody else; that one died and is forgotten.
- * Somebody who was suspended for long still tells of the former.
+ * `a` knew a run of `p`, accepted a later one from the far future, and has forgotten both. A suspended node still
+ * gossips the first run.
  */
 const forgotten = (wallOffsetMs: { a: number; before: number; far: number }) => {
   const lab = new Lab({ failedGraceMs })

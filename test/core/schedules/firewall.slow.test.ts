@@ -3,7 +3,7 @@ import type { LabNode } from '../support/lab-node.js'
 
 const names = Array.from({ length: 16 }, (_, i) => `n${i}`)
 
-/** Some who know each other and are heard of rarely, of whom from now on the last can be reached by nobody, and reaches all. */
+/** A cluster with small digests. The last node can dial all others, but cannot be dialled. */
 const behindFirewall = (seed: number) => {
   const lab = new Lab({ newsFanout: 3, maxDigestPeers: 3 }, seed)
   const nodes = lab.cluster(...names)
@@ -11,17 +11,17 @@ const behindFirewall = (seed: number) => {
   const [last] = nodes.slice(-1) as [LabNode]
   lab.reaches = (_, to, isAnswer) => to !== last || isAnswer
   const before = lab.sent.length
-  const accused = (): number =>
+  const suspected = (): number =>
     lab.sent.slice(before).filter(({ message }) => message.type === 'news' && (message.suspicions?.length ?? 0) > 0)
       .length
-  return { lab, nodes, last, accused }
+  return { lab, nodes, last, suspected }
 }
 
 describe.each([1, 100, 200])('a node that nobody can reach, and that reaches others (%d)', (seed) => {
   it('learns of suspicions through replies, and is never declared failed', () => {
-    const { lab, nodes, accused } = behindFirewall(seed)
+    const { lab, nodes, suspected } = behindFirewall(seed)
     lab.run(180_000)
-    expect(accused()).toBeGreaterThan(0)
+    expect(suspected()).toBeGreaterThan(0)
     for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 

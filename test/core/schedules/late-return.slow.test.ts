@@ -4,7 +4,7 @@ import { addressOf } from '../support/make.js'
 
 const failedGraceMs = 60_000
 
-/** For how long a cluster lacks a node that went, and came back as a new run so long after, with something to tell. */
+/** How long the cluster takes to see a node that restarts after this time. */
 const lackedForMs = (size: number, how: 'left' | 'crashed', goneMs: number): number => {
   const lab = new Lab({ newsFanout: 3, failedGraceMs })
   const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
@@ -27,7 +27,7 @@ const lackedForMs = (size: number, how: 'left' | 'crashed', goneMs: number): num
   return lab.nowMs - backMs
 }
 
-// In the second half of its grace a peer is held and not spoken of. Its next run is to be heard of all the same.
+// In the second half of its grace time a peer is stored, but not gossiped. Its next run must still spread.
 describe('a node that comes back in the second half of the grace of its former run', () => {
   test.each([
     [2, 'left', 10_000],
@@ -61,7 +61,7 @@ describe('a run whose state was rolled back', () => {
   })
 })
 
-// Who said goodbye while somebody could not hear it has been failed there for longer than it has been gone.
+// A node that missed a goodbye has an older failure time than the time of the goodbye.
 test('membership lists converge after a long-failed peer is reported as left', () => {
   const lab = new Lab({ failedGraceMs, newsFanout: 3 })
   const nodes = lab.cluster(...Array.from({ length: 10 }, (_, i) => `n${i}`))

@@ -139,7 +139,7 @@ describe('the own name at another address', () => {
   })
 
   it('is taken over from a dead run whose last heartbeats arrive late', () => {
-    const { lab, a, b, c } = cluster({ phiThreshold: 100, evaluationIntervalMs: 500 }) // b is slow to convict
+    const { lab, a, b, c } = cluster({ phiThreshold: 100, evaluationIntervalMs: 500 }) // b is slow to declare failures
     lab.reaches = (from, to) => from !== a && to !== a
     lab.run(6000) // only b hears of the last of it
     c.stop()

@@ -3,7 +3,7 @@ import { Lab } from '../support/lab.js'
 import { delta } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
-/** A node with two places, which one who left and one who lives have taken. */
+/** A node with a limit of two peers: one has left, and one is alive. */
 const taken = () => {
   const lab = new Lab({ maxPeers: 2 })
   const [a, teller] = [lab.add('a'), lab.add('teller')]

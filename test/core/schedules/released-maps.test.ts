@@ -14,7 +14,7 @@ const held = () => {
   return { lab, a, b, map: b.node.peers.get('a')!.entries }
 }
 
-// A deadline keeps its map in reach until its time has come, which may be in years.
+// A deadline references its map, possibly for years.
 describe('a map with a pending expiry is cleared', () => {
   it('when its owner has started again', () => {
     const { lab, a, map } = held()

@@ -73,7 +73,7 @@ const nobodyIsAheadOfItself = (nodes: readonly LabNode[]): void => {
   }
 }
 
-/** Lets all others than `a` live on for so many heartbeats, of which `b` alone has heard. */
+/** Advances all nodes except `a` by this many heartbeats. Only `b` learns of them. */
 const liveOn = (nodes: readonly LabNode[], a: LabNode, b: LabNode, beats: number): void => {
   for (const { node, name } of nodes) {
     if (node === a.node) continue
@@ -155,7 +155,7 @@ describe('versions', () => {
     for (const { node } of nodes.slice(1)) expect(node.peers.get('n0')).toMatchObject({ maxVersion: 2, gcVersion: 2 })
   })
 
-  /** One of two has a write of which the other has not heard, and neither knows that it is news. */
+  /** One of two nodes has a write that the other lacks, and that is no longer recent. */
   const withUnheardWrite = (at: 'a' | 'b') => {
     const { lab, a, b, ...rest } = settled()
     lab.set(at === 'a' ? a : b, 'k', 'v')

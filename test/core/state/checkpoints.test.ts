@@ -3,22 +3,22 @@ import { Checkpoints } from '../../../src/core/state/checkpoints.js'
 const spanMs = 100
 
 /** A map of which a version is written each 10 ms, from `fromMs` on. */
-const steady = (untilMs: number, fromMs = 10): { milestones: Checkpoints; version: number } => {
-  const milestones = new Checkpoints(0, 0)
+const steady = (untilMs: number, fromMs = 10): { checkpoints: Checkpoints; version: number } => {
+  const checkpoints = new Checkpoints(0, 0)
   let version = 0
-  for (let ms = fromMs; ms <= untilMs; ms += 10) milestones.advance(version, version++, ms, spanMs)
-  return { milestones, version }
+  for (let ms = fromMs; ms <= untilMs; ms += 10) checkpoints.advance(version, version++, ms, spanMs)
+  return { checkpoints, version }
 }
 
-/** Up to where a map that was met at a version counts as old, looked at some time after each delta that moves it. */
+/** The version up to which a map counts as old, some time after each delta. */
 const oldAfter = (
   metAt: number,
   deltas: readonly { version: number; senderMax: number; atMs: number; lookMs: number }[],
 ): number[] => {
-  const milestones = new Checkpoints(metAt, 0)
+  const checkpoints = new Checkpoints(metAt, 0)
   return deltas.map(({ version, senderMax, atMs, lookMs }) => {
-    milestones.advance(version, senderMax, atMs, spanMs)
-    return milestones.versionBefore(version + 1, lookMs, spanMs)
+    checkpoints.advance(version, senderMax, atMs, spanMs)
+    return checkpoints.versionBefore(version + 1, lookMs, spanMs)
   })
 }
 
@@ -41,27 +41,27 @@ describe('checkpoints', () => {
   })
 
   it.each([250, 500, 777, 1000])('return the version of one to two spans ago, at %i', (ms) => {
-    const { milestones, version } = steady(ms)
-    const reached = milestones.versionBefore(version, ms, spanMs)
+    const { checkpoints, version } = steady(ms)
+    const reached = checkpoints.versionBefore(version, ms, spanMs)
     expect(reached).toBeLessThanOrEqual((ms - spanMs) / 10)
     expect(reached).toBeGreaterThanOrEqual((ms - 3 * spanMs) / 10)
   })
 
   it('count a long-unchanged map as old, and later writes as recent', () => {
-    const { milestones, version } = steady(500)
-    expect(milestones.versionBefore(version, 800, spanMs)).toBe(version)
-    milestones.advance(version, version, 800, spanMs)
-    expect(milestones.versionBefore(version + 1, 800, spanMs)).toBe(version)
-    milestones.advance(version + 1, version + 2, 810, spanMs)
-    expect(milestones.versionBefore(version + 2, 820, spanMs)).toBe(version)
+    const { checkpoints, version } = steady(500)
+    expect(checkpoints.versionBefore(version, 800, spanMs)).toBe(version)
+    checkpoints.advance(version, version, 800, spanMs)
+    expect(checkpoints.versionBefore(version + 1, 800, spanMs)).toBe(version)
+    checkpoints.advance(version + 1, version + 2, 810, spanMs)
+    expect(checkpoints.versionBefore(version + 2, 820, spanMs)).toBe(version)
   })
 
   it('count all that there was as old when the map goes on after long: this node may have been away', () => {
-    const { milestones, version } = steady(500)
-    milestones.advance(version, version + 100, 800, spanMs)
-    expect(milestones.versionBefore(version + 20, 810, spanMs)).toBe(version + 100)
-    milestones.advance(version + 20, version + 110, 820, spanMs)
-    expect(milestones.versionBefore(version + 110, 830, spanMs)).toBe(version + 100)
+    const { checkpoints, version } = steady(500)
+    checkpoints.advance(version, version + 100, 800, spanMs)
+    expect(checkpoints.versionBefore(version + 20, 810, spanMs)).toBe(version + 100)
+    checkpoints.advance(version + 20, version + 110, 820, spanMs)
+    expect(checkpoints.versionBefore(version + 110, 830, spanMs)).toBe(version + 100)
   })
 
   it.each([
@@ -70,8 +70,8 @@ describe('checkpoints', () => {
   ])(
     'count all of a map as old that has been at rest for a span, a version of it each 10 ms before: at %i up to version %i',
     (ms, reached) => {
-      const { milestones, version } = steady(300)
-      expect(milestones.versionBefore(version, ms, spanMs)).toBe(reached)
+      const { checkpoints, version } = steady(300)
+      expect(checkpoints.versionBefore(version, ms, spanMs)).toBe(reached)
     },
   )
 })

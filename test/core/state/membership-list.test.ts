@@ -6,10 +6,10 @@ import { seededRandom } from '../../../src/lib/random.js'
 const run = (name: string, generation = 1): Run => ({ name, generation })
 
 /** A membership list with these others, in slots as they come. */
-const rosterOf = (own: Run, others: readonly Run[]): MembershipList => {
-  const roster = new MembershipList(own, (slot) => others[slot] as Run)
-  others.forEach((_, slot) => roster.add(slot, 0))
-  return roster
+const listOf = (own: Run, others: readonly Run[]): MembershipList => {
+  const membershipList = new MembershipList(own, (slot) => others[slot] as Run)
+  others.forEach((_, slot) => membershipList.add(slot, 0))
+  return membershipList
 }
 
 describe('sums of hashes', () => {
@@ -28,26 +28,26 @@ describe('a membership list', () => {
   it('orders this node and its peers by hash', () => {
     const others = [run('z'), run('a'), run('n'), run('é', 7)]
     const own = run('m')
-    const roster = rosterOf(own, others)
+    const membershipList = listOf(own, others)
     const numberAt = (slot: number) => hashOf(slot === ownSlot ? own : (others[slot] as Run))
     const ascending = [ownSlot, 0, 1, 2, 3].sort((a, b) => numberAt(a) - numberAt(b))
-    expect(roster.slots).toEqual(ascending)
-    roster.remove(2, 5)
-    expect(roster.slots).toEqual(ascending.filter((slot) => slot !== 2))
-    expect(roster.size).toBe(4)
-    expect(roster.changedMs).toBe(5)
+    expect(membershipList.slots).toEqual(ascending)
+    membershipList.remove(2, 5)
+    expect(membershipList.slots).toEqual(ascending.filter((slot) => slot !== 2))
+    expect(membershipList.size).toBe(4)
+    expect(membershipList.changedMs).toBe(5)
   })
 
   it('wraps around at most once', () => {
-    const roster = rosterOf(
+    const membershipList = listOf(
       run('m'),
       ['z', 'a', 'n', 'b'].map((name) => run(name)),
     )
-    const { slots, size } = roster
+    const { slots, size } = membershipList
     for (let start = 0; start < size; start++) {
       for (let count = 0; count <= size + 2; count++) {
         const expected = Array.from({ length: Math.min(count, size) }, (_, i) => slots[(start + i) % size])
-        expect(roster.slotsFrom(start, count)).toEqual(expected)
+        expect(membershipList.slotsFrom(start, count)).toEqual(expected)
       }
     }
   })
@@ -55,11 +55,11 @@ describe('a membership list', () => {
   it('follows this node to a later generation', () => {
     const own = { name: 'm', generation: 1 }
     const others = ['a', 'b', 'c', 'd', 'e'].map((name) => run(name))
-    const roster = rosterOf(own, others)
+    const membershipList = listOf(own, others)
     own.generation = 2
-    const afterwards = rosterOf(run('m', 2), others)
-    expect([roster.fingerprint, roster.slots]).toEqual([afterwards.fingerprint, afterwards.slots])
-    expect(roster.section(0, 1)).toEqual({ start: 0, size: 6, fingerprint: afterwards.fingerprint })
+    const afterwards = listOf(run('m', 2), others)
+    expect([membershipList.fingerprint, membershipList.slots]).toEqual([afterwards.fingerprint, afterwards.slots])
+    expect(membershipList.section(0, 1)).toEqual({ start: 0, size: 6, fingerprint: afterwards.fingerprint })
   })
 
   it('has equal sections for equal runs', () => {
@@ -68,10 +68,12 @@ describe('a membership list', () => {
       fc.property(names, fc.constantFrom(1, 2, 8, 16), fc.nat(), ([own = '', ...all], count, seed) => {
         const random = seededRandom(seed)
         const [here, there] = [0, 1].map(() => all.filter(() => random() < 0.9).map((name) => run(name)))
-        const [a, b] = [rosterOf(run(own), here!), rosterOf(run(own), there!)]
-        const membersOf = (roster: MembershipList, others: readonly Run[], index: number): string[] => {
-          const { start, size } = roster.section(index, count)
-          return roster.slots.slice(start, start + size).map((slot) => (slot === ownSlot ? own : others[slot]!.name))
+        const [a, b] = [listOf(run(own), here!), listOf(run(own), there!)]
+        const membersOf = (membershipList: MembershipList, others: readonly Run[], index: number): string[] => {
+          const { start, size } = membershipList.section(index, count)
+          return membershipList.slots
+            .slice(start, start + size)
+            .map((slot) => (slot === ownSlot ? own : others[slot]!.name))
         }
         const indexes = Array.from({ length: count }, (_, i) => i)
         expect(indexes.flatMap((i) => membersOf(a, here!, i))).toHaveLength(a.size)
@@ -92,9 +94,9 @@ describe('a membership list', () => {
         const runs = all.map((name, i) => run(name, generation - i))
         const views = runs.map((own) => {
           const others = runs.filter((other) => other !== own)
-          const roster = rosterOf(own, others)
-          const order = roster.slots.map((slot) => (slot === ownSlot ? own : (others[slot] as Run)).name)
-          return JSON.stringify([roster.fingerprint, order])
+          const membershipList = listOf(own, others)
+          const order = membershipList.slots.map((slot) => (slot === ownSlot ? own : (others[slot] as Run)).name)
+          return JSON.stringify([membershipList.fingerprint, order])
         })
         expect(new Set(views).size).toBe(1)
       }),
@@ -103,28 +105,27 @@ describe('a membership list', () => {
 
   it('has a fingerprint that is a safe integer and depends only on its runs', () => {
     const others = [run('b'), run('c', 1_791_504_000_000_123)]
-    const roster = rosterOf(run('a'), others)
-    const { fingerprint } = roster
+    const membershipList = listOf(run('a'), others)
+    const { fingerprint } = membershipList
     expect(Number.isSafeInteger(fingerprint)).toBe(true)
-    expect(rosterOf(run('a'), [run('b'), run('c', 1_791_504_000_000_124)]).fingerprint).not.toBe(fingerprint)
-    expect(rosterOf(run('a', 2), others).fingerprint).not.toBe(fingerprint)
-    expect(rosterOf(run('a'), [run('c'), run('b', 1_791_504_000_000_123)]).fingerprint).not.toBe(fingerprint)
+    expect(listOf(run('a'), [run('b'), run('c', 1_791_504_000_000_124)]).fingerprint).not.toBe(fingerprint)
+    expect(listOf(run('a', 2), others).fingerprint).not.toBe(fingerprint)
+    expect(listOf(run('a'), [run('c'), run('b', 1_791_504_000_000_123)]).fingerprint).not.toBe(fingerprint)
     others.push(run('d'))
-    roster.add(2, 1)
-    expect(roster.fingerprint).not.toBe(fingerprint)
-    roster.remove(2, 2)
-    expect(roster.fingerprint).toBe(fingerprint)
+    membershipList.add(2, 1)
+    expect(membershipList.fingerprint).not.toBe(fingerprint)
+    membershipList.remove(2, 2)
+    expect(membershipList.fingerprint).toBe(fingerprint)
   })
 
   it('has the fingerprint that the wire format says', () => {
     const others = [run('10.0.0.2:9000', 1_791_504_061_440_130), run('é')]
-    expect(rosterOf(run('10.0.0.1:9000', 1_791_504_000_000_123), others).fingerprint).toBe(3296606982521573)
+    expect(listOf(run('10.0.0.1:9000', 1_791_504_000_000_123), others).fingerprint).toBe(3296606982521573)
   })
 
   it('has no collision among 100,000 similar sets', () => {
     const seen = new Set<number>()
-    for (let i = 0; i < 100_000; i++)
-      seen.add(rosterOf(run('a'), [run(`10.0.${i >> 8}.${i & 255}:9000`, 1)]).fingerprint)
+    for (let i = 0; i < 100_000; i++) seen.add(listOf(run('a'), [run(`10.0.${i >> 8}.${i & 255}:9000`, 1)]).fingerprint)
     expect(seen.size).toBe(100_000)
   })
 })

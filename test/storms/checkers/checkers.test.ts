@@ -301,7 +301,7 @@ describe('indexes match', () => {
 
   test('a peer that is missing from the membership list', () => {
     expect(tampered(({ node, replica }) => node.peers.store.membershipList.remove(replica.slot, 0))).toMatch(
-      /its roster of 1/,
+      /its membership list of 1/,
     )
   })
 

@@ -34,5 +34,5 @@ const roster = ({ own, peers }: GossipNode): string | undefined => {
     size += 1
   }
   const isRight = membershipList.size === size && membershipList.fingerprint === fingerprint
-  return isRight ? undefined : `its roster of ${membershipList.size} is not that of the ${size} on it`
+  return isRight ? undefined : `its membership list of ${membershipList.size} is not that of the ${size} on it`
 }

@@ -21,7 +21,7 @@ export const wanted: readonly string[] = [
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
   ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
   ...['collection', 'expiry', 'deletion', 'outbid', 'own pause', 'incomplete digest'],
-  ...['columns', 'columns read', 'columns of another roster', 'columns of far heartbeats', 'columns of some'],
+  ...['columns', 'columns read', 'columns of another membership list', 'columns of far heartbeats', 'columns of some'],
   ...['maps in one number', 'maps differ'],
   ...['columns in sections', 'sections read', 'sections named'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
@@ -125,7 +125,7 @@ export class Counter {
     if (positional === null) {
       const asked = input.kind === 'message' && input.message.type === 'digest' ? input.message.positional : undefined
       const isSame = asked?.listFingerprint === node.peers.store.membershipList.fingerprint
-      this.#count(isSame ? 'columns of far heartbeats' : 'columns of another roster')
+      this.#count(isSame ? 'columns of far heartbeats' : 'columns of another membership list')
     } else if (positional !== undefined) {
       this.#count('columns read')
       if (positional.versionsDiffer === true) this.#count('maps differ')

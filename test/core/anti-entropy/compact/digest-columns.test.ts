@@ -4,7 +4,7 @@ import { jsonSizes } from '../../../../src/wire/sizes.js'
 import { Parts } from '../../support/context.js'
 import { set } from '../../support/make.js'
 
-/** One of each that has something to say: a section, then a peer of it, then another section. */
+/** Adds a section, a peer, and another section. */
 const fill = (budget: number): boolean[] => {
   const parts = new Parts()
   const { slot } = parts.meet('p', { heartbeat: 1234, gcVersion: 50, entries: [set(567, 'k')] })

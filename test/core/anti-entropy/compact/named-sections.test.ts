@@ -8,7 +8,7 @@ import { Parts } from '../../support/context.js'
 import { addressOf } from '../../support/make.js'
 import { generationAt } from '../../support/settings.js'
 
-/** A node that holds many, and is to name some of so many sections within a budget, after an answer of some bytes. */
+/** A node with many peers that names differing sections within a budget. */
 const naming = (count: number, differentSections: readonly number[], peerCount = 100) => {
   const parts = new Parts()
   for (let i = 0; i < peerCount; i++) parts.meet(`p${String(i).padStart(3, '0')}`, { heartbeat: 1000 + i })

@@ -17,7 +17,7 @@ import { Deadlines } from '../../../../src/core/state/deadlines.js'
 import { Parts } from '../../support/context.js'
 import { deleted, delta, set } from '../../support/make.js'
 
-/** A node that holds three others, and columns that somebody sends who holds the same of them. */
+/** A node with three peers, and a positional digest with the same state. */
 const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) => {
   const parts = new Parts()
   Object.assign(parts.context.settings, { maxDigestPeers })
@@ -86,7 +86,7 @@ describe('the reply to a positional digest', () => {
 })
 
 describe('the reply about a heartbeat that is far ahead', () => {
-  /** What is said of b, whose heartbeat is so far ahead here: by position, and in rows. */
+  /** The increment and the rows for b, whose heartbeat is this far ahead. */
   const saidOfB = (lead: number, columnar: PositionalForm, maxDigestPeers = 128) => {
     const { read, peer, placeOf } = holding(columnar, maxDigestPeers)
     peer('b').heartbeat = 10 + lead

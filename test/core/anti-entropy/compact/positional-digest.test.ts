@@ -30,7 +30,7 @@ const bytesOf = (digest: Digest): number => {
   return `"k":${positionalDigestText(saidIn(digest).digest)},`.length + rows
 }
 
-/** Heartbeat, max and gc version that columns which begin with the first say of each. */
+/** The heartbeat, max version and gc version of each peer in a digest that starts at position 0. */
 const saidOf = ({ peers, own }: Parts, { heartbeats, digest }: SentPositionalDigest): Record<string, number[]> => {
   const { versions } = digest
   if (typeof versions === 'number') throw new Error('versions in one number')

@@ -2,10 +2,10 @@ import { resolvePositions, unknownSlot } from '../../../../src/core/anti-entropy
 import { Parts } from '../../support/context.js'
 
 /** What a node with so many peers reads of columns in two sections, whose sizes and fingerprints are its own but for these. */
-const read = ({ roster, sizes, fingerprints, start = 0, spare = 0 }: Parameters<typeof columnsOf>[1]) => {
+const read = ({ listFingerprint, sizes, fingerprints, start = 0, spare = 0 }: Parameters<typeof columnsOf>[1]) => {
   const parts = new Parts()
   for (let i = 0; i < 20; i++) parts.meet(`p${i}`)
-  const columns = columnsOf(parts, { roster, sizes, fingerprints, start, spare })
+  const columns = columnsOf(parts, { listFingerprint, sizes, fingerprints, start, spare })
   return {
     slots: parts.peers.store.membershipList.slots,
     reading: resolvePositions(columns, parts.peers.store.membershipList, parts.peers.digestView),
@@ -13,17 +13,20 @@ const read = ({ roster, sizes, fingerprints, start = 0, spare = 0 }: Parameters<
 }
 
 interface Said {
-  readonly roster?: number | undefined
+  readonly listFingerprint?: number | undefined
   readonly sizes?: readonly number[] | undefined
   readonly fingerprints?: ((own: readonly number[]) => readonly number[]) | undefined
   readonly start?: number
   readonly spare?: number
 }
 
-const columnsOf = ({ peers }: Parts, { roster, sizes, fingerprints = (own) => own, start = 0, spare = 0 }: Said) => {
+const columnsOf = (
+  { peers }: Parts,
+  { listFingerprint, sizes, fingerprints = (own) => own, start = 0, spare = 0 }: Said,
+) => {
   const own = [0, 1].map((index) => peers.store.membershipList.section(index, 2))
   return {
-    listFingerprint: roster ?? peers.store.membershipList.fingerprint,
+    listFingerprint: listFingerprint ?? peers.store.membershipList.fingerprint,
     firstPosition: start,
     heartbeats: new Array<number>(21 + spare).fill(7),
     versions: { max: [], gc: [] },
@@ -48,7 +51,10 @@ describe('digests with sections', () => {
   })
 
   it('are read except for a section of equal size with other peers', () => {
-    const { reading, slots } = read({ roster: 1, fingerprints: ([first = 0, second = 0]) => [first, second + 1] })
+    const { reading, slots } = read({
+      listFingerprint: 1,
+      fingerprints: ([first = 0, second = 0]) => [first, second + 1],
+    })
     expect(reading?.differentSections).toEqual([1])
     const known = reading!.slots.filter((slot) => slot !== unknownSlot)
     expect(known).toEqual(slots.slice(0, known.length))

@@ -57,7 +57,7 @@ describe('a heartbeat truncated to two digits', () => {
   })
 })
 
-/** Somebody who holds these heartbeats of as many peers, and how it reads columns that say others. */
+/** A node that knows these heartbeats, and reads digests with other ones. */
 const reader = (held: readonly number[]) => {
   const parts = new Parts()
   held.forEach((heartbeat, i) => parts.meet(`p${i}`, { heartbeat }))
