@@ -1,5 +1,4 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 
@@ -8,9 +7,12 @@ const script = fileURLToPath(new URL('node.mjs', import.meta.url))
 /** One node in a process of its own on one host, and what it has reported so far. */
 export class HostProcess {
   alive = []
-  failures = []
+  hosts = []
+  problems = []
+  peersWithOtherKeys = 0
+  startError = undefined
 
-  constructor(host, transport) {
+  constructor(host, transport, overrides = {}) {
     this.name = host.name
     const place = {
       name: host.name,
@@ -19,15 +21,22 @@ export class HostProcess {
       advertise: `${host.name}:7000`,
       seeds: ['cluster:7000'],
     }
-    const options = JSON.stringify({ cluster: 'hosts', ...place, transport, maxMessageBytes: 60_000 })
+    const options = JSON.stringify({ cluster: 'hosts', ...place, transport, maxMessageBytes: 60_000, ...overrides })
     const command = ['netns', 'exec', host.space, process.execPath, script, options]
-    this.process = spawn('ip', command, { stdio: ['ignore', 'pipe', 'inherit'] })
-    this.exited = once(this.process, 'exit')
+    this.process = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
     createInterface(this.process.stdout).on('line', (line) => {
-      const { kind, peer, alive } = JSON.parse(line)
-      if (kind === 'peers') this.alive = alive
-      if (kind === 'failed') this.failures.push(peer)
+      const { problem, state } = JSON.parse(line)
+      if (problem !== undefined) this.problems.push(`${this.name}: ${problem}`)
+      Object.assign(this, state)
     })
+  }
+
+  get hasExited() {
+    return this.process.exitCode === 0
+  }
+
+  command(command) {
+    this.process.stdin.write(`${JSON.stringify(command)}\n`)
   }
 
   /** Sends a signal. "ip netns exec" replaces itself by the command, so the process is the node. */

@@ -22,14 +22,18 @@ export const checkRequirements = () => {
 }
 
 export class Network {
-  #prefix = `grapevine-${process.pid}`
+  #prefix
   #hosts = []
 
-  constructor(count) {
+  constructor(name, count) {
+    this.#prefix = `grapevine-${process.pid}-${name}`
     const hub = `${this.#prefix}-hub`
     run('ip', 'netns', 'add', hub)
     run('ip', '-n', hub, 'link', 'add', 'bridge', 'type', 'bridge')
     run('ip', '-n', hub, 'link', 'set', 'bridge', 'up')
+    // The name server: its machine is there, and drops all queries.
+    run('ip', '-n', hub, 'addr', 'add', '10.77.0.200/24', 'dev', 'bridge')
+    this.#rule({ space: hub }, 'drop')
     for (let i = 1; i <= count; i++) {
       const host = { name: `h${i}`, ip: `10.77.0.${i}`, space: `${this.#prefix}-h${i}` }
       this.#hosts.push(host)
@@ -59,6 +63,13 @@ export class Network {
   /** Removes all names: lookups go to a name server that never answers. */
   removeNames(host) {
     writeFileSync(`/etc/netns/${host.space}/hosts`, '')
+  }
+
+  /** Gives the host another IP address, as a new DHCP lease does. */
+  move(host, ip) {
+    run('ip', '-n', host.space, 'addr', 'del', `${host.ip}/24`, 'dev', 'eth0')
+    run('ip', '-n', host.space, 'addr', 'add', `${ip}/24`, 'dev', 'eth0')
+    host.ip = ip
   }
 
   /** `host` receives nothing more from `others`. */

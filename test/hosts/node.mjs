@@ -1,16 +1,33 @@
 // One host's process. It gets its options as JSON, prints what it sees as JSON lines, and leaves on SIGTERM.
+// Each line of its input is a command in JSON.
+import { createInterface } from 'node:readline'
+import { clearInterval, setInterval } from 'node:timers'
 import { createGossip, nssocketTransport, udpTransport } from 'grapevine-rx'
+import { BehaviorSubject } from 'rxjs'
 
 const { transport, ...options } = JSON.parse(process.argv[2])
-const gossip = createGossip(options, { transport: transport === 'udp' ? udpTransport() : nssocketTransport() })
+const keys = new BehaviorSubject(['plain'])
+const gossip = createGossip(
+  { ...options, keys },
+  { transport: transport === 'udp' ? udpTransport() : nssocketTransport() },
+)
 const print = (line) => console.log(JSON.stringify(line))
 
-gossip.membership$.subscribe(({ kind, peer }) => print({ kind, peer }))
-gossip.peers$.subscribe((peers) =>
-  print({
-    kind: 'peers',
-    alive: [...peers.values()].filter(({ status }) => status === 'alive').map(({ name }) => name),
-  }),
-)
+gossip.failures$.subscribe(({ peer }) => print({ problem: `${peer} failed` }))
+gossip.diagnostics$.subscribe(({ kind, message }) => {
+  if (['other-key', 'refused-message', 'refused-by-peer'].includes(kind)) print({ problem: message })
+})
+gossip.otherKeys$.subscribe(({ size }) => print({ state: { peersWithOtherKeys: size } }))
+gossip.peers$.subscribe((peers) => {
+  const alive = [...peers.values()].filter(({ status }) => status === 'alive')
+  print({ state: { alive: alive.map(({ name }) => name), hosts: alive.map(({ address }) => address.host) } })
+})
+let writer
+createInterface(process.stdin.unref()).on('line', (line) => {
+  const command = JSON.parse(line)
+  if (command.keys !== undefined) keys.next(command.keys)
+  else if (command.isWriting) writer = setInterval(() => gossip.set('time', Date.now()), 100)
+  else clearInterval(writer)
+})
 process.once('SIGTERM', () => void gossip.leave())
-await gossip.start()
+await gossip.start().catch(({ name }) => print({ state: { startError: name } }))

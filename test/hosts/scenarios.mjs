@@ -1,0 +1,114 @@
+// Each scenario continues with the cluster that the one before it left behind.
+import { randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+
+const isWhole = (nodes) => nodes.every(({ alive }) => alive.length === nodes.length - 1)
+const halves = (list) => [list.slice(0, 2), list.slice(2)]
+const isSplit = (nodes) => halves(nodes).every(isWhole)
+
+const splitAtStart = async ({ network, hosts, nodes, spawn, until }) => {
+  for (const group of halves(hosts)) for (const host of group) network.setNames(host, group)
+  nodes.push(...hosts.map((host) => spawn(host)))
+  await until('two groups form, because DNS shows each host only a part', () => isSplit(nodes))
+  for (const host of hosts) network.setNames(host, hosts)
+  await until('they merge once DNS shows all hosts', () => isWhole(nodes), 10_000)
+}
+
+const dnsOutage = async ({ network, hosts, survives, dnsOutageMs }) => {
+  for (const host of hosts) network.removeNames(host)
+  await survives('a silent name server', () => delay(dnsOutageMs))
+  for (const host of hosts) network.setNames(host, hosts)
+}
+
+const badLinks = async ({ network, hosts, survives }) => {
+  for (const host of hosts) network.lose(host, 20)
+  await survives('20 % packet loss', () => delay(15_000))
+  network.heal()
+  network.cut(hosts[0], [hosts[1]])
+  await survives('a link that works in one direction only', () => delay(10_000))
+  network.heal()
+}
+
+const pause = ({ nodes, survives }) =>
+  survives('a process that pauses for 2 s', async () => {
+    nodes[4].kill('SIGSTOP')
+    await delay(2000)
+    nodes[4].kill('SIGCONT')
+    await delay(4000)
+  })
+
+const crash = async ({ hosts, nodes, spawn, until }) => {
+  nodes.pop().kill('SIGKILL')
+  await until('all see a killed process', () => isWhole(nodes), 15_000)
+  nodes.push(spawn(hosts[4]))
+  await until('all see its successor', () => isWhole(nodes), 15_000)
+}
+
+const duplicateName = ({ hosts, spawn, survives, waitFor }) =>
+  survives('a second process under a live name, which does not start', async () => {
+    const copy = spawn(hosts[1], { name: 'h1', port: 7001, advertise: undefined })
+    await waitFor('its start fails', () => copy.startError === 'NameConflictError' && copy.hasExited)
+  })
+
+const frozenAndReplaced = async ({ hosts, nodes, spawn, until }) => {
+  const frozen = nodes.pop()
+  frozen.kill('SIGSTOP')
+  const others = [...nodes]
+  nodes.push(spawn(hosts[4], { port: 7001, advertise: undefined }))
+  const isReplaced = () => isWhole(nodes) && others.every((node) => node.hosts.includes(hosts[4].ip))
+  await until('a replacement takes over the name of a frozen process', isReplaced)
+  frozen.kill('SIGCONT')
+  await until('the frozen process resumes and stops', () => frozen.hasExited && isReplaced())
+}
+
+const newAddress = async ({ network, hosts, nodes, until }) => {
+  network.move(hosts[4], '10.77.0.55')
+  const isKnown = () => nodes.slice(0, 4).every((node) => node.hosts.includes('10.77.0.55'))
+  await until('all learn the new address of a host', () => isKnown() && isWhole(nodes))
+}
+
+const partition = async ({ network, hosts, nodes, until }) => {
+  const [first, second] = halves(hosts)
+  for (const host of first) network.cut(host, second)
+  for (const host of second) network.cut(host, first)
+  await until('both sides of a partition notice it', () => isSplit(nodes))
+  network.heal()
+  await until('they find each other again', () => isWhole(nodes))
+}
+
+const keyRotation = ({ nodes, survives, waitFor }) =>
+  survives('from plain to a key, to another key and back, with 50 writes a second', async () => {
+    const [first, second] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')]
+    const stepsOf = (from, to) => [[from, to], [to, from], [to]]
+    for (const node of nodes) node.command({ isWriting: true })
+    for (const keys of [...stepsOf('plain', first), ...stepsOf(first, second), ...stepsOf(second, 'plain')]) {
+      for (const [index, node] of nodes.entries()) {
+        node.command({ keys })
+        const switched = index + 1
+        const sees = (one, i) => one.peersWithOtherKeys === (i < switched ? nodes.length - switched : switched)
+        await waitFor('all report which peers have switched', () => nodes.every(sees))
+      }
+    }
+    for (const node of nodes) node.command({ isWriting: false })
+  })
+
+const leaveWithoutDns = async ({ network, hosts, nodes, until }) => {
+  for (const host of hosts) network.removeNames(host)
+  await delay(3000)
+  nodes[0].kill('SIGTERM')
+  await until('a process exits after leave(), although the name server is silent', () => nodes[0].hasExited, 1000)
+}
+
+export const scenarios = [
+  splitAtStart,
+  dnsOutage,
+  keyRotation,
+  duplicateName,
+  pause,
+  badLinks,
+  crash,
+  partition,
+  frozenAndReplaced,
+  newAddress,
+  leaveWithoutDns,
+]
