@@ -19,6 +19,7 @@ import { StateMerger } from './membership/state-merger.js'
 import { ActiveView } from './membership/active-view.js'
 import { PeerTable } from './membership/peer-table.js'
 import { Reachability } from './failure-detection/reachability.js'
+import { RecoveryProbes } from './failure-detection/recovery-probes.js'
 import { Seeds } from './membership/seeds.js'
 import { SilentPeers } from './failure-detection/silent-peers.js'
 import { SuspicionBackoff } from './failure-detection/suspicion-backoff.js'
@@ -77,17 +78,7 @@ export const makeParts = (
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
-  const { connectivity } = localHealth
-  const detector = new FailureDetector(
-    context,
-    peers,
-    exchange,
-    connectivity,
-    activeView,
-    indirectProbes,
-    suspicions,
-    backoff,
-  )
+  const detector = new FailureDetector(context, peers, exchange, activeView, indirectProbes, suspicions, backoff)
   const reachability = new Reachability(context, exchange, detector, seeds)
   const evaluations = new EvaluationSchedule(context, reachability, detector)
   return {
@@ -108,6 +99,7 @@ export const makeParts = (
     indirectProbes,
     detector,
     advertisedAddress: new AdvertisedAddress(context),
+    recoveryProbes: new RecoveryProbes(context, peers),
     silentPeers: new SilentPeers(context, peers),
     reachability,
     evaluations,

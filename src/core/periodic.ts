@@ -40,6 +40,7 @@ export const beat = (parts: Parts): void => {
   reachability.forgetOld()
   advertisedAddress.heartbeat()
   for (const replica of silentPeers.next()) detector.probe(replica)
+  for (const replica of parts.recoveryProbes.next()) exchange.initiator.probe(replica)
   reportSlowResyncs(context, peers)
   peers.store.recentChanges.forgetUntil(now.monotonicMs - recentRounds * settings.roundIntervalMs)
   emit({ kind: 'heartbeat', heartbeat: { generation: own.generation, heartbeat: own.heartbeat } })

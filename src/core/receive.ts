@@ -21,7 +21,6 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
   }
   if (message.type === 'digest' && claim.refuses(sender)) return gate.refuseName(message, channel)
   if (sender.name !== own.name) claim.vacant(formatAddress(sender.address))
-  localHealth.received()
   advertisedAddress.heard(message)
   if (merger.updateAddress(sender)) context.emit({ kind: 'peers' })
   dispatch(parts, localHealth.trusted(message), channel)
@@ -42,7 +41,7 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       return exchange.receive(message, channel)
     case 'news':
       exchange.receive(message, channel)
-      for (const report of message.suspicions ?? []) suspicions.receive(report)
+      for (const report of message.suspicions ?? []) suspicions.receive(report, channel)
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
       if (message.probes !== undefined) detector.indirectResult()
   }

@@ -12,7 +12,7 @@ const fewSlots = 8
  * @example setTimeout(look, toSlot(6_000))
  */
 export const toSlot = (delayMs: number): number => {
-  if (delayMs < fewSlots * slotMs) return delayMs
+  if (delayMs < fewSlots * slotMs) return Math.max(0, delayMs) // Node 22 and later warn about a negative delay
   const nowMs = performance.now()
   return Math.round((nowMs + delayMs) / slotMs) * slotMs - nowMs
 }

@@ -3,7 +3,7 @@ import { Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import type { Message } from '../core/messages/message.js'
 import { BindError } from '../lib/errors.js'
-import type { Codec, Encoded, Received, Transport, TransportProblem, WireError } from '../transport/port.js'
+import type { Codec, Encoded, Received, Route, Transport, TransportProblem, WireError } from '../transport/port.js'
 import type { NodeTime } from './node-time.js'
 
 /** A message in transit. */
@@ -15,7 +15,7 @@ export interface Parcel {
   readonly to: Address
   /** Tells the sender that nobody was reached. */
   readonly unreachable: (why: 'refused' | 'timed-out') => void
-  /** Tells the sender that the receiver closed the connection; left out for an answer, which needs none of its own. */
+  /** Tells the sender that the receiver closed the connection; left out if the sender keeps no connection for this message. */
   readonly disconnected?: (() => void) | undefined
 }
 
@@ -59,14 +59,14 @@ export class SimulatedTransport implements Transport {
   // eslint-disable-next-line @typescript-eslint/require-await -- so that a refusal is a rejection, as it is with sockets
   readonly listen = async (codec: Codec, address: Address): Promise<Address> => this.bind(codec, address)
 
-  readonly send = (to: Address, message: Message): void => {
+  readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
     if (this.#closed) return
     if (this.#end === undefined) this.network.later(() => this.#unreachable(to, false, 'sent before listening'))
     else if (!isDialable(to)) this.network.later(() => this.#unreachable(to, false, 'no address that can be dialled'))
     else {
       const unreachable = (why: 'refused' | 'timed-out'): void =>
         this.#unreachable(to, why === 'refused', why === 'refused' ? 'nobody listens there' : 'no answer')
-      this.#carry(to, message, unreachable, () => this.#disconnected(to))
+      this.#carry(to, message, unreachable, route === 'any' ? () => this.#disconnected(to) : undefined)
     }
   }
 

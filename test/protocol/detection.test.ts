@@ -12,7 +12,7 @@ const beat = (heartbeat: number) => heard(digestFrom('b', { complete: false, row
 const beats = { n: heard(newsFrom('b', delta('b', 1))), 2: beat(2), 3: beat(3) }
 const events = { j: 'joined b', f: 'failed b', r: 'recovered b', s: 'restarted b' }
 
-const evidence = { unanswered: 4, refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] }
+const evidence = { unanswered: 5, refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] }
 const failure = { kind: 'failed', peer: 'b', address: at('b'), generation: firstRun }
 
 // Evaluations each quarter of a second, which is also how long an ack is awaited.
@@ -32,29 +32,29 @@ describe('a peer that answers nothing', () => {
       const heartbeats = heartbeatTicks(1000, time.scheduler)
       const sources = { heartbeats, received: time.hot('n', beats), rounds: time.hot('--r') }
       const played = play(time, nodeA({ ...pace, suspectPhi: 1.4, phiThreshold: 1.5 }), sources)
-      time.expectObservable(probes(played), '1100ms !').toBe('--p 249ms p 249ms p 249ms p')
+      time.expectObservable(probes(played), '1100ms !').toBe('--p 249ms p 249ms p 249ms p 249ms p')
       const failed$ = played.membership$.pipe(filter(({ kind }) => kind === 'failed'))
-      time.expectObservable(failed$, '5s !').toBe('4002ms f', {
-        f: { ...failure, at: epochMs + 4002, phi: expect.any(Number) as unknown, silentForMs: 4002, evidence },
+      time.expectObservable(failed$, '6s !').toBe('5002ms f', {
+        f: { ...failure, at: epochMs + 5002, phi: expect.any(Number) as unknown, silentForMs: 5002, evidence },
       })
     }))
 
-  test('is declared failed after 0.8 s where its machine refuses connections', () =>
+  test('is declared failed after 0.6 s where its machine refuses connections', () =>
     inVirtualTime((time) => {
       const sources = {
         received: time.hot('n', beats),
         problems: time.hot('--r', { r: refused }),
         rounds: time.hot('-r'),
       }
-      time.expectObservable(play(time, nodeA(pace), sources).events$, '5s !').toBe('j 801ms f', events)
+      time.expectObservable(play(time, nodeA(pace), sources).events$, '5s !').toBe('j 601ms f', events)
     }))
 })
 
 describe('a failed peer', () => {
-  // one refusal at 2 ms: failed at 802 ms, and heartbeats up to 7 may be older than that
+  // one refusal at 2 ms: failed at 602 ms, and heartbeats up to 7 may be older than that
   test.each([
-    { heartbeat: 4, expected: 'j 801ms f' },
-    { heartbeat: 9, expected: 'j 801ms f 199ms r' },
+    { heartbeat: 4, expected: 'j 601ms f' },
+    { heartbeat: 9, expected: 'j 601ms f 399ms r' },
   ])('recovers by a heartbeat that it cannot have sent before: $heartbeat', ({ heartbeat, expected }) =>
     inVirtualTime((time) => {
       const received = time.hot('n 1001ms b', { ...beats, b: beat(heartbeat) })
@@ -68,7 +68,7 @@ describe('a failed peer', () => {
       const later = heard(newsFrom('b', delta('b', 1, [], { generation: runOf(2000) })))
       const received = time.hot('n 1001ms l', { ...beats, l: later })
       const sources = { received, problems: time.hot('--r', { r: refused }), rounds: time.hot('-r') }
-      time.expectObservable(play(time, nodeA(pace), sources).events$, '3s !').toBe('j 801ms f 199ms s', events)
+      time.expectObservable(play(time, nodeA(pace), sources).events$, '3s !').toBe('j 601ms f 399ms s', events)
     }))
 })
 
@@ -93,7 +93,7 @@ describe('a pause of this node', () => {
       const reported = '         - 999ms - 999ms - 9999ms p      '
       const { events$, diagnostics$ } = playIn(pausing(time), received)
       const message =
-        'this node stood still for 9000 ms: that time counts against nobody; if it is frequent, look for what blocks the event loop'
+        'this node was paused for 9000 ms: no peer is blamed for that time; if it happens often, look for what blocks the event loop'
       time.expectObservable(events$, '13s !').toBe(expected, events)
       time.expectObservable(diagnostics$, until).toBe(reported, { p: { kind: 'own-pause', message } })
     }))
@@ -111,7 +111,7 @@ describe('a pause of this node', () => {
       const reported = '         - 999ms - 999ms - 9999ms p'
       const { events$, diagnostics$ } = playIn(new NodeTime(time.scheduler, 0, core), received)
       const message =
-        'this process has too much to do and is late by 9000 ms: that time counts against nobody; if it is frequent, give it more of a core'
+        'this process is overloaded and its timers are late by 9000 ms: no peer is blamed for that time; if it happens often, give it more CPU'
       time.expectObservable(events$, '13s !').toBe(expected, events)
       time.expectObservable(diagnostics$, until).toBe(reported, { p: { kind: 'own-pause', message } })
     }))

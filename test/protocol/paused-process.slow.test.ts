@@ -18,6 +18,8 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
   cluster.advanceBy(20_000)
   cluster.pause(still)
   cluster.advanceBy(5000)
+  cluster.gossip(dead).set('last', true) // all nodes learn its last heartbeat, so the paused one knows no newer one
+  cluster.advanceBy(100)
   cluster.crash(dead)
   cluster.advanceBy(failedGraceMs + 60_000)
   cluster.resume(still)

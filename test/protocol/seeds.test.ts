@@ -40,7 +40,7 @@ describe('a seed that does not answer', () => {
       const reported = '11751ms d'
       const { diagnostics$ } = playRefused(time, { rounds: eachSecond(time, 24) })
       const message =
-        'the seed s:9000 does not answer (refused): it is tried again for ever, ever more rarely; start it, or correct "seeds"'
+        'the seed s:9000 does not answer (refused): the node keeps trying it; start it, or correct "seeds"'
       time
         .expectObservable(diagnostics$, '20s !')
         .toBe(reported, { d: { kind: 'unreachable', message, address: 's:9000' } })

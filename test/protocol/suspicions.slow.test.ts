@@ -77,9 +77,8 @@ describe('a split that heals, among those whose digests hold a part of the other
     expect(log.of('failed').length).toBeGreaterThan(few * (count - few))
     log.seen.length = 0
     cluster.network.heal()
-    // such digests rarely tell of a peer whose refutation did not reach a node
     const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === count - 1)
-    expect(cluster.runUntil(isWhole, 90_000)).toBeDefined()
+    expect(cluster.runUntil(isWhole, 15_000)).toBeDefined()
     expect(log.of('failed')).toEqual([])
   })
 })

@@ -42,6 +42,6 @@ describe('a message that this node could not send', () => {
 
   test('is one if it was sent and lost', () =>
     inVirtualTime((time) => {
-      time.expectObservable(evidence(time, 'lost').unanswered$).toBe('5500ms z', { z: 12 })
+      time.expectObservable(evidence(time, 'lost').unanswered$).toBe('6750ms z', { z: 15 })
     }))
 })

@@ -1,9 +1,12 @@
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { BehaviorSubject, NEVER } from 'rxjs'
 import { createGossip, type Diagnostic, type Gossip, nssocketTransport, type TlsCredentials } from '../../src/index.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { transportConformance } from '../../src/testing/index.js'
 import { readCertificate } from '../../src/transport/tcp/tls/certificate.js'
 import { isNamed } from '../../src/api/certificate-names.js'
+import { jsonCodec } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
@@ -37,6 +40,17 @@ test('nodes with certificates of one authority meet', async () => {
   const met = next(first.membership$)
   await second.start()
   expect(await met).toMatchObject({ kind: 'joined', peer: 'b' })
+})
+
+test('a paused process is not unreachable, although its TLS handshake times out', async () => {
+  const paused = createServer({ pauseOnConnect: true }, (socket) => cleanUp(() => void socket.destroy()))
+  await once(paused.listen(0, '127.0.0.1'), 'listening')
+  const transport = nssocketTransport({ tls: a, connectTimeoutMs: 100 })
+  cleanUp(() => void paused.close())
+  cleanUp(() => transport.close())
+  await transport.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })
+  transport.send({ host: '127.0.0.1', port: (paused.address() as AddressInfo).port }, message(1))
+  expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
 })
 
 describe('is refused, and both sides say why:', () => {

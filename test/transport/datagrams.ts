@@ -55,12 +55,12 @@ export const answer = (exchange: number): Message => ({
 export const heardBy = (socket: Socket): Observable<string> =>
   fromEvent(socket, 'message', (datagram: Buffer) => datagram.toString())
 
-/** The next knock at a bare socket. */
-export const knockAt = (socket: Socket): Promise<string> => next(heardBy(socket), (text) => text === '\n')
+/** The next check at a bare socket. */
+export const portCheckAt = (socket: Socket): Promise<string> => next(heardBy(socket), (text) => text === '\n')
 
-/** How often somebody knocked so far. */
-export const knocksAt = (socket: Socket): (() => number) => {
-  let knocks = 0
-  heardBy(socket).subscribe((text) => (knocks += text === '\n' ? 1 : 0))
-  return () => knocks
+/** How often somebody checked so far. */
+export const portChecksAt = (socket: Socket): (() => number) => {
+  let checks = 0
+  heardBy(socket).subscribe((text) => (checks += text === '\n' ? 1 : 0))
+  return () => checks
 }

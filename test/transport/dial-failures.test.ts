@@ -24,11 +24,11 @@ const failure = async (codes: readonly string[]): Promise<DialFailure> => {
 }
 
 test.each([
-  [['ECONNREFUSED', 'ECONNREFUSED'], { refused: true, isOwn: false }],
-  [['ECONNREFUSED', 'ETIMEDOUT'], { refused: false, isOwn: false }],
-  [['EMFILE', 'EMFILE'], { refused: false, isOwn: true }],
-  [['EMFILE', 'ETIMEDOUT'], { refused: false, isOwn: false }],
-  [['EMFILE', 'ECONNREFUSED'], { refused: false, isOwn: false }],
+  [['ECONNREFUSED', 'ECONNREFUSED'], { refused: true, kind: 'unreachable' }],
+  [['ECONNREFUSED', 'ETIMEDOUT'], { refused: false, kind: 'unreachable' }],
+  [['EMFILE', 'EMFILE'], { refused: false, kind: 'not-sent' }],
+  [['EMFILE', 'ETIMEDOUT'], { refused: false, kind: 'unreachable' }],
+  [['EMFILE', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
 ])('of several addresses, which say %j, all have to agree', async (codes, told) => {
   expect(await failure(codes)).toEqual({ ...told, detail: codes.join('; ') })
 })

@@ -1,29 +1,13 @@
-import { type RemoteInfo, type Socket } from 'node:dgram'
+import type { RemoteInfo } from 'node:dgram'
 import { once } from 'node:events'
 import { fromEvent } from 'rxjs'
-import type { Address } from '../../src/core/lib/address.js'
 import type { DigestMessage, Message } from '../../src/core/messages/message.js'
-import { answer, heardBy, knockAt, knocksAt, listeningUdp, rawUdp } from './datagrams.js'
+import { answer, heardBy, portCheckAt, portChecksAt, listeningUdp, rawUdp } from './datagrams.js'
 import { jsonCodec } from './json-codec.js'
 import { message } from './messages.js'
-import { closeAll, next, type Node, problem, several } from './sockets.js'
+import { closeAll, next, problem, several } from './sockets.js'
 
 afterEach(closeAll)
-
-/** Somebody answers before each of five questions that are sent to an address, and not before the sixth, which is knocked. */
-const answersBeforeEach = async (node: Node, socket: Socket, to: Address): Promise<void> => {
-  for (let i = 0; i < 5; i++) {
-    const answered = next(node.transport.received$)
-    socket.send(JSON.stringify(answer(i)), node.address.port, node.address.host)
-    await answered
-    const question = next(heardBy(socket), (text) => text !== '\n')
-    node.transport.send(to, message(i))
-    await question
-  }
-  const last = knockAt(socket)
-  node.transport.send(to, message(6))
-  await last
-}
 
 describe('refusals', () => {
   test('a question to a port where nobody listens is refused', async () => {
@@ -44,44 +28,23 @@ describe('refusals', () => {
     expect(await told).toMatchObject({ address: `peer.test:${gone.address.port}`, refused: true })
   })
 
-  test('whoever answered the last question is not knocked at', async () => {
-    const node = await listeningUdp()
-    const { socket, address } = await rawUdp()
-    const knocks = knocksAt(socket)
-    const first = knockAt(socket)
-    node.transport.send(address, message(0))
-    await first
-    await answersBeforeEach(node, socket, address)
-    expect(knocks()).toBe(2)
-  })
-
-  test('nor is whoever answered knocked at by an address that the system writes in another way', async () => {
-    const node = await listeningUdp({}, jsonCodec(), { host: '::1', port: 0 })
-    const { socket, address } = await rawUdp('::1')
-    const knocks = knocksAt(socket)
-    const asAnotherWritesIt = { ...address, host: '0:0:0:0:0:0:0:1' }
-    await answersBeforeEach(node, socket, asAnotherWritesIt)
-    expect(knocks()).toBe(1)
-  })
-
-  test('of those who answered 64 are remembered, the last ones', async () => {
-    const node = await listeningUdp()
-    const peers = await Promise.all(Array.from({ length: 65 }, () => rawUdp()))
-    for (const { socket } of peers) {
-      const answered = next(node.transport.received$)
-      socket.send(JSON.stringify(answer(1)), node.address.port, node.address.host)
-      await answered
+  test.each([
+    ['127.0.0.1', '127.0.0.1'],
+    ['::1', '0:0:0:0:0:0:0:1'],
+  ])('a reply from %s ends the check of %s, so the next digest starts a new one', async (host, dialled) => {
+    const node = await listeningUdp({ refusalWaitMs: 60_000 }, jsonCodec(), { host, port: 0 })
+    const { socket, address } = await rawUdp(host)
+    const checks = portChecksAt(socket)
+    for (const exchange of [1, 2]) {
+      node.transport.send({ ...address, host: dialled }, message(exchange))
+      await portCheckAt(socket)
+      socket.send(JSON.stringify(answer(exchange)), node.address.port, host)
+      await next(node.transport.received$)
     }
-    const [forgotten, remembered] = [peers[0]!, peers[1]!]
-    const knocks = knocksAt(remembered.socket)
-    const knocked = knockAt(forgotten.socket)
-    node.transport.send(remembered.address, message(1))
-    node.transport.send(forgotten.address, message(1))
-    await knocked
-    expect(knocks()).toBe(0)
+    expect(checks()).toBe(2)
   })
 
-  test('a knock is not taken for a message', async () => {
+  test('a check is not taken for a message', async () => {
     const a = await listeningUdp()
     const b = await listeningUdp()
     const { socket } = await rawUdp()
@@ -96,43 +59,43 @@ describe('refusals', () => {
     }
   })
 
-  test('only questions knock, and none where it is not wanted', async () => {
+  test('only digests are followed by a check, and none if checks are disabled', async () => {
     const asking = await listeningUdp()
     const silent = await listeningUdp({ refusalWaitMs: 0 })
     const [first, second, third] = [await rawUdp(), await rawUdp(), await rawUdp()]
     const { cluster, sender } = message(1) as DigestMessage
     const news: Message = { type: 'news', cluster, sender, deltas: [] }
-    const knocks = [knocksAt(first.socket), knocksAt(second.socket)]
-    const knock = knockAt(third.socket)
+    const checks = [portChecksAt(first.socket), portChecksAt(second.socket)]
+    const check = portCheckAt(third.socket)
     silent.transport.send(first.address, message(1))
     asking.transport.send(second.address, news)
     asking.transport.send(third.address, message(1))
-    await knock
-    expect(knocks.map((count) => count())).toEqual([0, 0])
+    await check
+    expect(checks.map((count) => count())).toEqual([0, 0])
   })
 
-  test('one of the addresses of a name is not knocked at: its refusal would be taken for that of all', async () => {
+  test('one of the addresses of a name is not checked: its refusal would be taken for that of all', async () => {
     const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
     const node = await listeningUdp({ lookup, random: () => 0.99 }, jsonCodec(), { host: '::', port: 0 })
     const { socket, address } = await rawUdp()
     const other = await rawUdp()
-    const knocks = knocksAt(socket)
+    const checks = portChecksAt(socket)
     const question = next(heardBy(socket), (text) => text !== '\n')
     node.transport.send({ host: 'both.test', port: address.port }, message(1))
     await question
-    const knock = knockAt(other.socket)
+    const check = portCheckAt(other.socket)
     node.transport.send(other.address, message(2))
-    await knock
-    expect(knocks()).toBe(0)
+    await check
+    expect(checks()).toBe(0)
   })
 
-  test('of many that are asked at once 64 are knocked at', async () => {
+  test('of many that are asked at once 64 are checked', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const asked = await Promise.all(Array.from({ length: 80 }, () => rawUdp()))
-    const knocks = asked.map(({ socket }) => knocksAt(socket))
-    const knocked = Promise.all(asked.slice(0, 64).map(({ socket }) => knockAt(socket)))
+    const checks = asked.map(({ socket }) => portChecksAt(socket))
+    const checked = Promise.all(asked.slice(0, 64).map(({ socket }) => portCheckAt(socket)))
     for (const { address } of asked) node.transport.send(address, message(1))
-    await knocked
+    await checked
     // what was sent before this has arrived before this
     const others = asked.slice(64).map(({ socket, address }) => {
       const mark = next(heardBy(socket), (text) => text === 'mark')
@@ -140,18 +103,18 @@ describe('refusals', () => {
       return mark
     })
     await Promise.all(others)
-    expect(knocks.map((count) => count())).toEqual(asked.map((_, i) => (i < 64 ? 1 : 0)))
+    expect(checks.map((count) => count())).toEqual(asked.map((_, i) => (i < 64 ? 1 : 0)))
   })
 
   test('nothing is left of them after closing', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const { socket, address } = await rawUdp()
-    const knocked = next(
+    const checked = next(
       fromEvent(socket, 'message', (_: Buffer, { port }: RemoteInfo) => port),
       (port) => port !== node.address.port,
     )
     node.transport.send(address, message(1))
-    const port = await knocked
+    const port = await checked
     await node.transport.close()
     const refused = once(socket, 'error')
     socket.connect(port, '127.0.0.1', () => socket.send('anybody?'))

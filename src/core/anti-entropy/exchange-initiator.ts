@@ -42,6 +42,11 @@ export class ExchangeInitiator {
     return this.#send(replica.address, digest, replica.name, true)
   }
 
+  /** Probes a peer over a new connection. The machine of a paused process accepts it, and a vanished machine does not. */
+  probeOverNewConnection(replica: Replica): void {
+    this.#send(replica.address, this.digests.makeProbe(replica), replica.name, true, 'new')
+  }
+
   /** Probes the node at an address. */
   probeAddress(to: Address, digest = this.digests.makeOf([])): void {
     this.#send(to, digest, undefined, true)

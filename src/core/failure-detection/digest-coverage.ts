@@ -1,5 +1,5 @@
 /** Changes that are remembered: at one digest per round, longer than any silence of a live peer. */
-const mostRemembered = 64
+const maxRemembered = 64
 
 /** From `fromMs` on digests contained that share of the peers. `sumMs`: the shares of the time before, added up. */
 interface Period {
@@ -28,7 +28,7 @@ export class DigestCoverage {
     if (share === this.#newest.share) return
     this.#newest = { fromMs: nowMs, share, sumMs: this.#sumAt(nowMs) }
     this.#periods.push(this.#newest)
-    if (this.#periods.length > mostRemembered) this.#periods.shift()
+    if (this.#periods.length > maxRemembered) this.#periods.shift()
   }
 
   /** Whether digests were complete since then. */

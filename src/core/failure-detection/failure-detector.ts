@@ -8,13 +8,12 @@ import type { PeerName, ReplyMessage } from '../messages/message.js'
 import { Replica } from '../state/replica.js'
 import type { Channel, Context } from '../step.js'
 import type { FailedProbes } from './failed-probes.js'
-import type { Connectivity } from './connectivity.js'
 import type { IndirectProbes } from './indirect-probes.js'
 import { isSilent, phiOf, probesPhi, unreachedHeartbeat } from './phi-of-peer.js'
-import { isConfirmed, isShared, suspicionTimeoutMs } from './suspicion-timeout.js'
+import { isConfirmed, isShared, suspicionExpiresMs } from './suspicion-timeout.js'
 import type { SuspicionBackoff } from './suspicion-backoff.js'
 import type { Suspicions } from './suspicions.js'
-import { confirmPhi, mostProbesAtOnce, redialDelayMs } from './tuning.js'
+import { confirmPhi, maxProbesAtOnce, redialDelayMs } from './tuning.js'
 
 /**
  * The failure detector: SWIM, with phi in place of fixed numbers of attempts.
@@ -22,7 +21,7 @@ import { confirmPhi, mostProbesAtOnce, redialDelayMs } from './tuning.js'
  * 1. Each exchange of a round is a probe, and its reply the ack. Silent peers are probed as well (`SilentPeers`).
  * 2. A peer with a failed probe is probed again at each evaluation.
  * 3. Once phi of its silence and its failed probes reaches `phiThreshold`, other nodes probe it (`IndirectProbes`).
- * 4. If none of them has an ack, everybody is told of the suspicion (`Suspicions`).
+ * 4. If none of them has an ack, the suspicion is pushed to all nodes (`Suspicions`).
  * 5. If the peer does not refute it in time, it is declared failed.
  */
 export class FailureDetector {
@@ -37,8 +36,7 @@ export class FailureDetector {
     private readonly context: Context,
     private readonly peers: PeerTable,
     private readonly exchange: Exchange,
-    private readonly connectivity: Connectivity,
-    private readonly partners: ActiveView,
+    private readonly activeView: ActiveView,
     private readonly indirectProbes: IndirectProbes,
     private readonly suspicions: Suspicions,
     private readonly backoff: SuspicionBackoff,
@@ -51,7 +49,7 @@ export class FailureDetector {
     for (const { suspicion } of this.#inDoubt()) {
       nextMs = Math.min(nextMs, this.#probedMs + this.context.settings.evaluationIntervalMs)
       const expiresMs = suspicion === undefined ? Infinity : this.#expiresMs(suspicion)
-      // one that expired before the last evaluation waits until this node hears others again
+      // an expired suspicion without a confirmation waits for the peer to fall silent, and needs no timer
       if (expiresMs > this.#evaluatedMs) nextMs = Math.min(nextMs, expiresMs)
     }
     return nextMs
@@ -69,7 +67,7 @@ export class FailureDetector {
     if (!isProbing || inDoubt.length === 0) return
     this.#probedMs = now.monotonicMs
     const toProbe = inDoubt.filter((replica) => replica.status === 'alive' && this.#isProber(replica))
-    for (const replica of pickSome(random, toProbe, mostProbesAtOnce)) this.probe(replica)
+    for (const replica of pickSome(random, toProbe, maxProbesAtOnce)) this.probe(replica)
   }
 
   /** Probes a peer, unless the ack of another probe is still awaited. */
@@ -78,15 +76,13 @@ export class FailureDetector {
     if (replica.status === 'alive' && !initiator.pending.isAwaited(replica.name)) initiator.probe(replica)
   }
 
-  /** An exchange had no reply in time. A heartbeat that arrived since it began is a sign of life all the same. */
-  unanswered({ peer, isProbe, sinceMs }: PendingExchange): void {
+  /** An exchange had no reply in time. */
+  unanswered({ peer, isProbe }: PendingExchange): void {
     const replica = peer === undefined ? undefined : this.peers.get(peer)
     if (replica?.status !== 'alive') return
-    this.partners.remove(replica.name)
+    this.activeView.remove(replica.name)
     if (!isProbe) this.context.lossRate.unanswered()
-    this.indirectProbes.unanswered(replica)
-    if (replica.lastArrivalMs > sinceMs || !this.#counts(replica)) return
-    this.#failedProbes(replica).unanswered += 1
+    if (this.#counts(replica)) this.#failedProbes(replica).unanswered += 1
   }
 
   /**
@@ -98,7 +94,7 @@ export class FailureDetector {
     const replica = this.peers.get(sender.name)
     const isKnownRun = replica?.generation === sender.generation
     if (isKnownRun) {
-      this.suspicions.tell(replica, channel)
+      this.suspicions.notifySuspect(replica, channel)
       this.indirectProbes.conclude(replica, 'ack')
       this.backoff.end(sender.name)
     }
@@ -108,9 +104,9 @@ export class FailureDetector {
   /** No connection to the peer could be made: it was refused, or timed out. */
   unreachable(name: PeerName | undefined): void {
     const replica = name === undefined ? undefined : this.peers.get(name)
+    if (replica !== undefined) this.indirectProbes.conclude(replica, 'unreachable')
     if (replica?.status !== 'alive') return
-    this.partners.remove(replica.name)
-    this.indirectProbes.conclude(replica, 'unreachable')
+    this.activeView.remove(replica.name)
     if (!this.#counts(replica)) return
     this.#failedProbes(replica).unreachable += 1
     this.#isUrgent = true
@@ -137,7 +133,7 @@ export class FailureDetector {
     }
   }
 
-  /** The live peers that are suspected, failed a probe, or have failed as others say. */
+  /** The live peers that are suspected, failed a probe, or were reported as failed by another node. */
   *#inDoubt(): IterableIterator<Replica> {
     const { live, store } = this.peers
     for (const slot of store.unsettled) {
@@ -150,11 +146,9 @@ export class FailureDetector {
   #decide(replica: Replica): void {
     const { context, peers, suspicions } = this
     const { now, settings } = context
-    // a node that hears nobody knows nothing about any of them
-    if (peers.live.size > 1 && this.connectivity.isLost(now.monotonicMs)) return
     const { suspicion, failedProbes } = replica
     if (suspicion !== undefined) {
-      // a suspicion that nobody confirms may have reached nobody, the peer included: then its heartbeats must have stopped as well
+      // The peer may never have received a suspicion that no second node confirms. So its heartbeats must have stopped as well.
       const isCredible = isShared(peers.live, suspicion) || isSilent(context, replica)
       const isExpired = now.monotonicMs >= this.#expiresMs(suspicion)
       if (isExpired && isCredible) declareFailed(context, replica, phiOf(context, replica))
@@ -173,14 +167,14 @@ export class FailureDetector {
       indirectProbes.start(replica, failedProbes)
     }
     const { indirect } = failedProbes
-    if (indirect !== undefined && indirectProbes.areOver(indirect)) {
+    if (indirect !== undefined && indirectProbes.areOver(failedProbes)) {
       this.suspicions.report(replica, [...indirect.unreachableFrom])
     }
   }
 
   /**
-   * Whether a failed probe says anything. One on behalf of another node is for that node to judge, and during a backoff only the
-   * failed probes of a silent peer count.
+   * Whether a failed probe is evidence for this node. An indirect probe is evidence only for the node that requested it. During a backoff,
+   * a failed probe counts only if the peer is silent too.
    */
   #counts(replica: Replica): boolean {
     const { context, backoff, indirectProbes } = this
@@ -188,7 +182,7 @@ export class FailureDetector {
     return !backoff.isActive(replica.name, context.now.monotonicMs) || isSilent(context, replica)
   }
 
-  /** Other nodes probe the peer once they were asked to. A suspected peer is probed by a few nodes only, until they confirm it. */
+  /** Whether this node probes the peer again. It waits during indirect probes. About `probers` nodes probe an unconfirmed suspect. */
   #isProber({ suspicion, failedProbes }: Replica): boolean {
     if (suspicion === undefined) return failedProbes?.indirect === undefined
     const { random, settings } = this.context
@@ -197,7 +191,7 @@ export class FailureDetector {
   }
 
   #expiresMs(suspicion: NonNullable<Replica['suspicion']>): number {
-    return suspicion.sinceMs + suspicionTimeoutMs(this.context, this.peers.live, suspicion)
+    return suspicionExpiresMs(this.context, this.peers.live, suspicion)
   }
 
   #failedProbes(replica: Replica): FailedProbes {

@@ -6,16 +6,14 @@ import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../messages/
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { FailedProbes, IndirectProbing } from './failed-probes.js'
+import type { FailedProbes } from './failed-probes.js'
 import type { SuspicionBackoff } from './suspicion-backoff.js'
-import { indirectFailureRate, indirectTimeouts, leastHelpers, mostHelpers, mostRequests } from './tuning.js'
+import { indirectFailureRate, indirectTimeouts, minHelpers, maxHelpers, maxRequests } from './tuning.js'
 
 /** Other nodes asked this one to probe a peer. */
 interface Request {
   readonly atMs: number
   readonly askers: Map<PeerName, Address>
-  /** Whether the probe was lost once and sent again. */
-  isRepeated: boolean
 }
 
 /**
@@ -23,8 +21,8 @@ interface Request {
  * between the two that is broken. A helper reports an ack, and also that it could not connect either (Lifeguard's nack).
  */
 export class IndirectProbes {
-  /** What others asked this node to probe. */
-  readonly #requests = new BoundedMap<PeerName, Request>(mostRequests)
+  /** The requests of other nodes, by the peer to probe. */
+  readonly #requests = new BoundedMap<PeerName, Request>(maxRequests)
 
   constructor(
     private readonly context: Context,
@@ -34,19 +32,23 @@ export class IndirectProbes {
   ) {}
 
   /** Whether the helpers had the time to reach the peer, or enough of them say that they cannot connect to it. */
-  areOver(indirect: IndirectProbing): boolean {
-    const isUnreachable = indirect.unreachableFrom.size >= Math.min(leastHelpers, indirect.helpers.size)
+  areOver({ indirect, unreachable }: FailedProbes): boolean {
+    if (indirect === undefined) return false
+    const isUnreachable =
+      unreachable > 0 && indirect.unreachableFrom.size >= Math.min(minHelpers, indirect.helpers.size)
     return isUnreachable || this.context.now.monotonicMs - indirect.startedMs >= this.#timeoutMs
   }
 
-  /** Whether this node probes that peer for others lately: they draw the conclusions, else each helper would ask helpers of its own. */
+  /** Whether this node is a helper for that peer. A helper starts no indirect probes itself, or they would multiply. */
   isHelping(name: PeerName): boolean {
     const atMs = this.#requests.get(name)?.atMs ?? -Infinity
     return this.context.now.monotonicMs - atMs < 2 * this.#timeoutMs
   }
 
-  /** Asks others to probe a peer. */
-  start({ name, generation }: Replica, failedProbes: FailedProbes): void {
+  /** Asks other nodes to probe a peer. This node tries a new connection as well, unless one has failed already. */
+  start(replica: Replica, failedProbes: FailedProbes): void {
+    const { name, generation } = replica
+    if (failedProbes.unreachable === 0) this.exchange.initiator.probeOverNewConnection(replica)
     const { now, random } = this.context
     const count = this.#helpers
     const others = this.peers.live.pick(random, count + 1).filter((other) => other.name !== name)
@@ -75,7 +77,7 @@ export class IndirectProbes {
     this.backoff.begin(replica.name, monotonicMs)
   }
 
-  /** A probe of that peer was answered, or this node could not connect to it: the nodes that asked for the probe are told. */
+  /** Sends the result of a probe to the nodes that requested it. */
   conclude(replica: Replica, result: 'ack' | 'unreachable'): void {
     const request = this.#requests.get(replica.name)
     if (request === undefined || !this.isHelping(replica.name)) return
@@ -84,39 +86,29 @@ export class IndirectProbes {
     request.askers.clear()
   }
 
-  /** The probe for others had no ack in time: it may have been lost, so it is sent once more. */
-  unanswered(replica: Replica): void {
-    const request = this.#requests.get(replica.name)
-    if (request === undefined || request.askers.size === 0 || request.isRepeated) return
-    request.isRepeated = true
-    this.exchange.initiator.probe(replica)
-  }
-
   #help(replica: Replica, { name, address }: Sender): void {
     const { now, roundTrips } = this.context
-    if (replica.status === 'failed') {
-      return this.#send(address, { name: replica.name, generation: replica.generation, result: 'unreachable' })
-    }
-    if (replica.status !== 'alive') return
+    if (replica.status === 'left') return
     const request = this.#requests.get(replica.name)
-    const isUnderWay = request !== undefined && now.monotonicMs - request.atMs < roundTrips.timeoutMs
+    const isUnderWay =
+      request !== undefined && request.askers.size > 0 && now.monotonicMs - request.atMs < roundTrips.timeoutMs
     if (isUnderWay) {
-      if (request.askers.size < mostRequests) request.askers.set(name, address)
+      if (request.askers.size < maxRequests) request.askers.set(name, address)
       return
     }
-    this.#requests.set(replica.name, { atMs: now.monotonicMs, askers: new Map([[name, address]]), isRepeated: false })
-    this.exchange.initiator.probe(replica)
+    this.#requests.set(replica.name, { atMs: now.monotonicMs, askers: new Map([[name, address]]) })
+    this.exchange.initiator.probeOverNewConnection(replica)
   }
 
   get #timeoutMs(): number {
     return indirectTimeouts * this.context.roundTrips.timeoutMs
   }
 
-  /** A helper fails where the request, its probe, or one of the answers is lost: two exchanges. */
+  /** How many helpers to ask. Each needs two exchanges without loss: one with this node and one with the peer. */
   get #helpers(): number {
     const { rate } = this.context.lossRate.estimate
     const helpers = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - rate) ** 2))
-    return Math.max(leastHelpers, Math.min(mostHelpers, helpers))
+    return Math.max(minHelpers, Math.min(maxHelpers, helpers))
   }
 
   #send(to: Address, probe: IndirectProbe): void {

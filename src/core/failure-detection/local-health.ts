@@ -3,15 +3,13 @@ import type { Identity } from '../membership/identity.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Delta, Message } from '../messages/message.js'
 import type { Context, Input } from '../step.js'
-import { Connectivity } from './connectivity.js'
 import { PauseDetector } from './pause-detector.js'
 
 /**
- * Whether this node itself was able to judge others, as in Lifeguard. Time in which it was paused, overloaded or cut off is no silence of
- * any peer.
+ * Keeps a slow node from blaming its peers, as in Lifeguard. Time in which this node was paused or overloaded does not count as the
+ * silence of any peer.
  */
 export class LocalHealth {
-  readonly connectivity: Connectivity
   /** Until then a message may have been waiting since before a pause of this node. */
   #backlogUntilMs = -Infinity
   /** The last exchange begun before that pause. */
@@ -25,7 +23,6 @@ export class LocalHealth {
     private readonly identity: Identity,
   ) {
     const { settings, now } = context
-    this.connectivity = new Connectivity(settings.roundIntervalMs, now.monotonicMs)
     this.#pauses = new PauseDetector(settings, now.monotonicMs)
   }
 
@@ -41,15 +38,8 @@ export class LocalHealth {
       this.#lastBeforePause = this.pending.last
     }
     if (delay.newMs > 0) this.#discount(delay.newMs)
-    this.#report(delay.pausedMs, 'this node stood still for', 'look for what blocks the event loop')
-    this.#report(delay.lateMs, 'this process has too much to do and is late by', 'give it more of a core')
-  }
-
-  /** A message arrived: discounts the time in which none did. With a single peer that is just the peer's silence. */
-  received(): void {
-    const { monotonicMs } = this.context.now
-    const lostMs = this.connectivity.received(monotonicMs)
-    if (lostMs > 0 && this.peers.live.size > 1) this.peers.shiftArrivals(lostMs, monotonicMs)
+    this.#report(delay.pausedMs, 'this node was paused for', 'look for what blocks the event loop')
+    this.#report(delay.lateMs, 'this process is overloaded and its timers are late by', 'give it more CPU')
   }
 
   /**
@@ -67,18 +57,17 @@ export class LocalHealth {
     const nowMs = this.context.now.monotonicMs
     this.peers.shiftArrivals(ms, nowMs)
     this.pending.shift(ms, nowMs)
-    this.connectivity.shift(ms, nowMs)
     this.identity.shift(ms, nowMs)
   }
 
   #report(ms: number, reason: string, advice: string): void {
     if (ms < this.context.settings.heartbeatIntervalMs) return
-    const message = `${reason} ${Math.round(ms)} ms: that time counts against nobody; if it is frequent, ${advice}`
+    const message = `${reason} ${Math.round(ms)} ms: no peer is blamed for that time; if it happens often, ${advice}`
     this.context.report({ kind: 'own-pause', message })
   }
 }
 
-/** The delta up to its first entry that expires. What it says of the peer's life stays, as a goodbye may not be repeated. */
+/** The delta up to its first entry that expires. The peer's status stays, because a goodbye may not be repeated. */
 const untilOneExpires = (delta: Delta): Delta => {
   const index = delta.entries.findIndex(({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)
   const first = delta.entries[index]

@@ -3,7 +3,7 @@ const memory = 64
 /** The rate that is assumed at first, and how many exchanges this counts as. */
 const [priorRate, priorWeight] = [0.1, 4] as const
 /** No network is taken to be better or worse than that. */
-const [leastRate, greatestRate] = [0.02, 0.95] as const
+const [minRate, maxRate] = [0.02, 0.95] as const
 
 /** An estimate of how many exchanges with live peers fail. */
 export interface LossEstimate {
@@ -24,7 +24,7 @@ export class LossRate {
   #weight: number = priorWeight
 
   get estimate(): LossEstimate {
-    return { rate: Math.min(greatestRate, Math.max(leastRate, this.#rate)), weight: this.#weight }
+    return { rate: Math.min(maxRate, Math.max(minRate, this.#rate)), weight: this.#weight }
   }
 
   answered(): void {

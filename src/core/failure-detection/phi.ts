@@ -17,13 +17,13 @@ export interface PhiSettings {
  * The standard deviation is at least this share of the mean, as gossip delivers heartbeats by chance. Measured in simulated clusters at 0
  * to 25 % loss: with it, phi is right down to one in a hundred thousand, and a short window that happens to be regular does no harm.
  */
-const leastDeviation = 0.75
+const minDeviationShare = 0.75
 
 /** The greatest phi: a number that dashboards can draw. */
 export const maxPhi = 100
 
 const deviationOf = ({ meanMs, deviationMs }: IntervalEstimate, minDeviationMs: number): number =>
-  Math.max(deviationMs, minDeviationMs, leastDeviation * meanMs)
+  Math.max(deviationMs, minDeviationMs, minDeviationShare * meanMs)
 
 /**
  * Phi of a peer that has been silent for `silentMs`: -log10 of the probability that a live peer is silent for so long. 1 means one error

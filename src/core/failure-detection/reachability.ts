@@ -5,7 +5,7 @@ import type { Context } from '../step.js'
 import type { FailureDetector } from './failure-detector.js'
 import type { Seeds } from '../membership/seeds.js'
 
-/** What follows from an address at which somebody, nobody or this node itself was reached. */
+/** Passes exchanges that got no reply to the failure detector and to the seeds: timeouts, refusals and failed connections. */
 export class Reachability {
   constructor(
     private readonly context: Context,
@@ -15,12 +15,11 @@ export class Reachability {
   ) {}
 
   /**
-   * Whether a message is this node's own digest: one of the seeds is this node, or stands for it among others. It does not count as
-   * hearing from a peer.
+   * Ends the exchange if a message is this node's own digest, and returns whether it is. This happens when a seed leads to this node.
    */
-  handleEcho(said: InnerMessage): boolean {
-    if (said.type !== 'digest') return false
-    const { sender, to, exchange } = said
+  handleEcho(received: InnerMessage): boolean {
+    if (received.type !== 'digest') return false
+    const { sender, to, exchange } = received
     const { own, report } = this.context
     if (sender.name !== own.name || sender.generation !== own.generation) return false
     if (formatAddress(sender.address) !== formatAddress(own.address)) return false
@@ -33,7 +32,7 @@ export class Reachability {
     return true
   }
 
-  /** A node refused a question: the peer that this node looked for is not there. Returns whether this node had asked it. */
+  /** Ends an exchange that the other node refused. Returns whether this node had started it. */
   handleRefusal({ exchange }: RefusalMessage): boolean {
     const pending = exchange === undefined ? undefined : this.exchange.initiator.pending.settle(exchange)
     if (pending === undefined) return false
@@ -45,28 +44,27 @@ export class Reachability {
 
   /** No connection to that address could be made. */
   failed(address: string, detail: string): void {
-    const waiting = this.exchange.initiator.pending.settleAllTo(address).filter(({ isGivenUp }) => !isGivenUp)
-    if (waiting.length === 0) return
+    const waiting = this.exchange.initiator.pending.settleAllTo(address)
     // one failed attempt to connect, however many exchanges waited for it
     for (const name of new Set(waiting.map(({ peer }) => peer))) this.detector.unreachable(name)
-    this.#seedFailed(address, detail)
+    if (waiting.some(({ isGivenUp }) => !isGivenUp)) this.#seedFailed(address, detail)
   }
 
-  /** This node could not send to that address: nobody there is to be blamed for not answering. */
+  /** This node could not send to that address. That is a local problem and no failed probe. */
   unsent(address: string, detail: string): void {
     this.exchange.initiator.pending.settleAllTo(address)
     const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`
     this.context.report({ kind: 'transport', message, address })
   }
 
-  /** When the next question will be late or given up, as far as nobody answers; `Infinity` where nobody is waited for. */
+  /** When the next pending exchange becomes late or is given up; `Infinity` if none is pending. */
   get nextMs(): number {
     const { pending } = this.exchange.initiator
     const lateMs = pending.nextMs('isLate', this.context.roundTrips.timeoutMs)
-    return Math.min(lateMs, pending.nextMs('isGivenUp', this.#patienceMs))
+    return Math.min(lateMs, pending.nextMs('isGivenUp', this.#giveUpAfterMs))
   }
 
-  /** Who has not answered by now is late, and that counts against it. */
+  /** Counts each exchange with an overdue reply as a failed probe. */
   noticeLate(): void {
     const { now, roundTrips } = this.context
     const late = this.exchange.initiator.pending.mark('isLate', roundTrips.timeoutMs, now.monotonicMs)
@@ -75,26 +73,30 @@ export class Reachability {
 
   /** Gives up the exchanges that have waited for too long. */
   giveUp(): void {
-    const patienceMs = this.#patienceMs
-    for (const { to } of this.exchange.initiator.pending.mark('isGivenUp', patienceMs, this.context.now.monotonicMs)) {
-      this.#seedFailed(to, `no answer within ${Math.round(patienceMs)} ms`)
+    const giveUpAfterMs = this.#giveUpAfterMs
+    for (const { to } of this.exchange.initiator.pending.mark(
+      'isGivenUp',
+      giveUpAfterMs,
+      this.context.now.monotonicMs,
+    )) {
+      this.#seedFailed(to, `no answer within ${Math.round(giveUpAfterMs)} ms`)
     }
   }
 
-  /** To be called now and then: an answer to what was asked so long ago tells nothing any more. */
+  /** Forgets exchanges that are too old for their replies to be round-trip samples. Call it with each heartbeat. */
   forgetOld(): void {
     const { now, roundTrips } = this.context
-    this.exchange.initiator.pending.forget(now.monotonicMs - roundTrips.mostMs)
+    this.exchange.initiator.pending.forget(now.monotonicMs - roundTrips.maxMs)
   }
 
-  get #patienceMs(): number {
+  get #giveUpAfterMs(): number {
     const { settings, roundTrips } = this.context
     return Math.max(settings.exchangeTimeoutMs, roundTrips.timeoutMs)
   }
 
   #seedFailed(to: string, detail: string): void {
     if (!this.seeds.failed(to)) return
-    const message = `the seed ${to} does not answer (${detail}): it is tried again for ever, ever more rarely; start it, or correct "seeds"`
+    const message = `the seed ${to} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
     this.context.report({ kind: 'unreachable', message, address: to })
   }
 }

@@ -3,7 +3,7 @@ const remembered = 24
 /** An ack is overdue after twice the longest remembered time, of which this many are left out as outliers. */
 const [timeoutFactor, outliers] = [2, 3] as const
 /** An ack that takes this many times as long as `exchangeTimeoutMs` is as good as none. */
-const mostTimeouts = 8
+const maxTimeouts = 8
 
 /**
  * How long exchanges take from here: from that it follows when an ack is overdue, and how long a peer has to refute a suspicion.
@@ -21,18 +21,18 @@ export class RoundTripTimes {
   #medianMs = 0
 
   /** Acks are awaited for at most this long, and later ones teach nothing. */
-  readonly mostMs: number
+  readonly maxMs: number
 
   /**
-   * @param leastMs The shortest timeout, however fast the network is.
+   * @param minMs The shortest timeout, however fast the network is.
    * @param usualMs How long an exchange may take before it is given up.
    */
   constructor(
-    private readonly leastMs: number,
+    private readonly minMs: number,
     usualMs: number,
   ) {
-    this.mostMs = Math.max(leastMs, mostTimeouts * usualMs)
-    this.#timeoutMs = leastMs
+    this.maxMs = Math.max(minMs, maxTimeouts * usualMs)
+    this.#timeoutMs = minMs
   }
 
   /** An exchange was answered after that time. */
@@ -44,7 +44,7 @@ export class RoundTripTimes {
     const sorted = [...this.#times].sort((a, b) => a - b)
     this.#medianMs = sorted[Math.floor(sorted.length / 2)] as number
     const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] as number
-    this.#timeoutMs = Math.max(this.leastMs, Math.min(this.mostMs, timeoutFactor * longest))
+    this.#timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
   }
 
   /** An ack that takes longer is overdue. */

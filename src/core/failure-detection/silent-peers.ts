@@ -3,7 +3,7 @@ import { type Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import type { IntervalEstimate } from './heartbeat-intervals.js'
 import { silenceReaching } from './phi.js'
-import { mostProbesAtOnce, mostScanned } from './tuning.js'
+import { maxProbesAtOnce, maxScanned } from './tuning.js'
 
 /**
  * Finds live peers that are silent for longer than usual: phi of their silence is above `suspectPhi`. Together all nodes probe each of
@@ -25,9 +25,9 @@ export class SilentPeers {
   next(): Replica[] {
     const { random, settings } = this.context
     const { live } = this.peers
-    const scanned = Math.min(live.size, mostScanned)
+    const scanned = Math.min(live.size, maxScanned)
     const silent: Replica[] = []
-    for (let i = 0; i < scanned && silent.length < mostProbesAtOnce; i++) {
+    for (let i = 0; i < scanned && silent.length < maxProbesAtOnce; i++) {
       this.#place = (this.#place + 1) % live.size
       const replica = live.at(this.#place)
       if (this.#isSilent(replica) && random() < settings.probers / scanned) silent.push(replica)

@@ -1,7 +1,7 @@
 import { Backoff } from '../lib/backoff.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { PeerName } from '../messages/message.js'
-import { longestBackoffRounds, mostBackoffs, shortestBackoffRounds } from './tuning.js'
+import { maxBackoffRounds, maxBackoffs, minBackoffRounds } from './tuning.js'
 
 /**
  * Peers that turned out to be alive though they did not answer this node: perhaps only the link between the two is broken. For a while
@@ -9,7 +9,7 @@ import { longestBackoffRounds, mostBackoffs, shortestBackoffRounds } from './tun
  * doubles until the peer answers this node again.
  */
 export class SuspicionBackoff {
-  readonly #backoffs = new BoundedMap<PeerName, Backoff>(mostBackoffs)
+  readonly #backoffs = new BoundedMap<PeerName, Backoff>(maxBackoffs)
 
   constructor(private readonly roundIntervalMs: number) {}
 
@@ -22,8 +22,7 @@ export class SuspicionBackoff {
     if (this.isActive(name, nowMs)) return
     const { roundIntervalMs } = this
     const backoff =
-      this.#backoffs.get(name) ??
-      new Backoff(shortestBackoffRounds * roundIntervalMs, longestBackoffRounds * roundIntervalMs)
+      this.#backoffs.get(name) ?? new Backoff(minBackoffRounds * roundIntervalMs, maxBackoffRounds * roundIntervalMs)
     backoff.failed(nowMs)
     this.#backoffs.set(name, backoff)
   }

@@ -1,5 +1,5 @@
 import type { PeerName, SuspicionReport } from '../messages/message.js'
-import { mostReporters } from './tuning.js'
+import { maxReporters, unreachableQuorum } from './tuning.js'
 
 /**
  * The suspicion that a peer has failed, as in SWIM: nodes that cannot reach the peer report it to everybody. The peer refutes it by a
@@ -11,11 +11,9 @@ export class Suspicion {
   readonly #unansweredBy = new Set<PeerName>()
   readonly #unreachableFrom = new Set<PeerName>()
   /** When this node heard of the suspicion, on the monotonic clock. */
-  #sinceMs = -Infinity
-
-  get sinceMs(): number {
-    return this.#sinceMs
-  }
+  sinceMs = -Infinity
+  /** When this node heard of the second node that cannot connect to the peer; until then, of the first. */
+  unreachableSinceMs = -Infinity
 
   /** Nodes whose probes the peer did not answer. */
   get unansweredBy(): readonly PeerName[] {
@@ -51,21 +49,25 @@ export class Suspicion {
     const isHigher = heartbeat > this.heartbeat
     if (isHigher) {
       this.heartbeat = heartbeat
-      this.#sinceMs = nowMs
+      this.sinceMs = nowMs
     }
     const isConfirmed = addSome(this.#unansweredBy, unansweredBy)
-    return addSome(this.#unreachableFrom, unreachableFrom) || isConfirmed || isHigher
+    const hadQuorum = this.#unreachableFrom.size >= unreachableQuorum
+    const isUnreachable = addSome(this.#unreachableFrom, unreachableFrom)
+    if (isHigher || (isUnreachable && !hadQuorum)) this.unreachableSinceMs = nowMs
+    return isUnreachable || isConfirmed || isHigher
   }
 
-  /** This node itself was paused or late for that time: the peer gets as much more. */
+  /** Extends the timeout by the time for which this node was paused or overloaded. */
   shift(byMs: number, nowMs: number): void {
-    this.#sinceMs = Math.min(nowMs, this.#sinceMs + byMs)
+    this.sinceMs = Math.min(nowMs, this.sinceMs + byMs)
+    this.unreachableSinceMs = Math.min(nowMs, this.unreachableSinceMs + byMs)
   }
 }
 
 /** Returns whether any of them was new and had room. */
 const addSome = (reporters: Set<PeerName>, names: readonly PeerName[]): boolean => {
   const { size } = reporters
-  for (const name of names) if (reporters.size < mostReporters) reporters.add(name)
+  for (const name of names) if (reporters.size < maxReporters) reporters.add(name)
   return reporters.size > size
 }

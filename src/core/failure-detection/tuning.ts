@@ -10,8 +10,8 @@ export const unreachablePhi = 3
 export const confirmPhi = 1
 
 /** Nodes asked to probe a peer: at least 3, as in SWIM, and more on a network with loss. */
-export const leastHelpers = 3
-export const mostHelpers = 12
+export const minHelpers = 3
+export const maxHelpers = 12
 
 /** Indirect probes of a live peer that may all fail: one request in a thousand. It decides how many helpers are asked. */
 export const indirectFailureRate = 1 / 1000
@@ -20,13 +20,13 @@ export const indirectFailureRate = 1 / 1000
 export const indirectTimeouts = 4
 
 /** Most probes sent at one evaluation: when half the cluster is out of reach, probing more does not help. */
-export const mostProbesAtOnce = 8
+export const maxProbesAtOnce = 8
 
 /** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
-export const mostScanned = 256
+export const maxScanned = 256
 
 /** Reporters in a suspicion; more add nothing. */
-export const mostReporters = 3
+export const maxReporters = 3
 
 /** Two nodes that cannot connect to a peer rule out a mere pause. */
 export const unreachableQuorum = 2
@@ -37,21 +37,40 @@ export const unreachableQuorum = 2
  */
 export const redialDelayMs = 40
 
-/** A node that received nothing for this many rounds has lost contact: it declares nobody failed. */
-export const lostContactRounds = 2
+/**
+ * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`newsPauseMs`).
+ * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
+ *
+ * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.
+ * - `pause`: the peer does not answer. The probes take more than a second, so 3 s tolerate a pause of 4 s.
+ */
+export const timeToRefute = {
+  crash: { rounds: 0.6, roundTrips: 8, pushes: 12 },
+  pause: { rounds: 3, roundTrips: 16, pushes: 12 },
+} as const
 
-/** After this many rounds without a message a node is isolated. Then the others are out of reach, which is reported as such. */
-export const isolatedRounds = 7
+/** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
+export const unconfirmedFactor = 2
+
+/** A node does not repeat a refutation for this many push intervals, because it is still pushing the first one. */
+export const refutationPushes = 5
+
+/** A suspicion is ignored if its heartbeat is further ahead than this. No honest node lags by 18 hours of heartbeats. */
+export const maxHeartbeatsAhead = 65_536
 
 /** The first backoff of a peer whose failed probes do not count, and the longest. */
-export const shortestBackoffRounds = 8
-export const longestBackoffRounds = 64
+export const minBackoffRounds = 8
+export const maxBackoffRounds = 64
 
 /** Peers with a backoff that are remembered. In a larger cluster a node rarely probes the same peer twice. */
-export const mostBackoffs = 256
+export const maxBackoffs = 256
 
 /** Peers whose indirect probes for others are remembered. */
-export const mostRequests = 64
+export const maxRequests = 64
 
 /** Peers whose last connection to this node is remembered. Each node keeps a few connections to its gossip targets. */
-export const mostChannels = 32
+export const maxChannels = 32
+
+/** After a peer recovers, a node probes up to 4 other failed peers at each of the next 3 heartbeats. Some of them may really be dead. */
+export const maxRecoveryProbes = 4
+export const recoveryHeartbeats = 3

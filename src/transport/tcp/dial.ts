@@ -11,8 +11,8 @@ import type { NssocketTransportOptions } from './options.js'
 export interface DialFailure {
   /** Each address refused: the machine is there, and nobody listens. One that was not tried may be where somebody does. */
   readonly refused: boolean
-  /** Nothing was left here to try it with. */
-  readonly isOwn: boolean
+  /** Only `unreachable` is evidence of a crash. */
+  readonly kind: 'unreachable' | 'not-sent' | 'stalled'
   readonly detail: string
 }
 
@@ -51,7 +51,7 @@ export const dial = async (
 
 const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
   refused: untried === 0 && failures.every(({ code }) => code === 'ECONNREFUSED'),
-  isOwn: failures.every(isOwnFault),
+  kind: failures.every(isOwnFault) ? 'not-sent' : 'unreachable',
   detail: failures.map(({ message }) => message).join('; '),
 })
 

@@ -6,7 +6,7 @@ import type { Encoded, Route, TransportProblem, WireError } from '../port.js'
 import type { Context } from './context.js'
 import { dial, type Dialled, type DialFailure, ignoreError } from './dial.js'
 import { End } from './end.js'
-import { CertificateError } from './tls/tls-client.js'
+import { CertificateError, HandshakeTimeout } from './tls/tls-client.js'
 import type { Tls } from './tls/tls.js'
 
 /** A connection we dial: takes messages from the start and sends them when connected. */
@@ -103,7 +103,8 @@ export class Outbound extends End {
     if (isLeft(result)) {
       const detail = result.left.message
       if (result.left instanceof CertificateError) this.received(left({ kind: 'not-admitted', detail }))
-      this.#failed({ refused: false, isOwn: false, detail }, signal.aborted)
+      const kind = result.left instanceof HandshakeTimeout ? 'stalled' : 'unreachable'
+      this.#failed({ kind, refused: false, detail }, signal.aborted)
       return
     }
     this.certificate = result.right.certificate
@@ -126,9 +127,9 @@ export class Outbound extends End {
     if (this.#endWhenSent) connection.end('muted')
   }
 
-  #failed({ refused, isOwn, detail }: DialFailure, givenUp: boolean): void {
+  #failed({ kind, refused, detail }: DialFailure, givenUp: boolean): void {
     this.unusable()
-    if (!givenUp) this.problem(isOwn ? 'not-sent' : 'unreachable', detail, refused)
+    if (!givenUp) this.problem(kind, detail, refused)
     this.closed()
   }
 }

@@ -14,7 +14,7 @@ import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
 import { AddressValidation } from './address-validation.js'
 import { openSocket } from './bind.js'
 import { ExtraSockets } from './extra-sockets.js'
-import { isKnock, Knocks } from './knocks.js'
+import { isPortCheck, PortChecks } from './port-checks.js'
 import type { UdpTransportOptions } from './options.js'
 import { UnderWay } from './under-way.js'
 
@@ -35,7 +35,7 @@ export class Endpoint {
   readonly bound: Address
   readonly #reach: Reach
   readonly #underWay = new UnderWay()
-  readonly #knocks: Knocks
+  readonly #portChecks: PortChecks
   readonly #validation = new AddressValidation()
   readonly #unknown = new UnknownAddresses()
   readonly #extraSockets: ExtraSockets
@@ -52,7 +52,7 @@ export class Endpoint {
     const { port, address } = socket.address()
     this.bound = { host, port }
     this.#reach = reachOf(address)
-    this.#knocks = new Knocks(options.refusalWaitMs, (refusing) =>
+    this.#portChecks = new PortChecks(options.refusalWaitMs, (refusing) =>
       this.#report(refusing, 'unreachable', 'nobody listens there', true, true),
     )
     this.#extraSockets = new ExtraSockets(async () => this.#listenTo(await openSocket(address, 0)))
@@ -71,7 +71,7 @@ export class Endpoint {
       }
       const isSent = this.#sendTo({ socket, ip, port: to.port, address, datagram })
       // If one address of several refuses, that says nothing about the others.
-      if (isSent && isOnly && message.type === 'digest') this.#knocks.asked(ip, to.port, address)
+      if (isSent && isOnly && message.type === 'digest') this.#portChecks.asked(ip, to.port, address)
     }
     this.#underWay.begin()
     if (isIP(to.host) !== 0 && route === 'any') return sendTo(canonicalIp(to.host), true)
@@ -86,7 +86,7 @@ export class Endpoint {
   async close(flushMs: number): Promise<void> {
     await this.#underWay.settled(flushMs)
     this.#isOpen = false
-    this.#knocks.close()
+    this.#portChecks.close()
     this.#extraSockets.close()
     await new Promise<void>((resolve) => this.socket.close(resolve))
   }
@@ -106,7 +106,7 @@ export class Endpoint {
   }
 
   #receive(socket: Socket, datagram: Buffer, { address: ip, port }: RemoteInfo): void {
-    if (!this.#isOpen || isKnock(datagram)) return
+    if (!this.#isOpen || isPortCheck(datagram)) return
     const host = withoutMapping(ip)
     const from = formatAddress({ host, port })
     const answer = (bytes: Uint8Array): void => {
@@ -117,7 +117,7 @@ export class Endpoint {
     const content = decodeReceived(this.codec, right(datagram))
     if (isRight(content)) {
       this.#unknown.reached(from)
-      if (content.right.type === 'reply') this.#knocks.answered(host, port)
+      if (content.right.type === 'reply') this.#portChecks.answered(host, port)
     }
     const answerWithinLimit = this.#validation.limit(from, datagram.length, answer)
     const reply = (message: Message): void => {

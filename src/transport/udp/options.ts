@@ -35,9 +35,8 @@ export interface UdpTransportOptions {
    */
   readonly maxUnderWay: number
   /**
-   * For how long after a question a refusal is listened for: word from the other machine that nobody listens there, for which a
-   * socket is opened for a moment beside a question to somebody who did not answer the last one. Longer than a round trip is
-   * enough; 0 opens none, and a death is then found by silence alone, a second later.
+   * How long a port check waits for a refusal (ICMP port unreachable). The transport makes such a check when a digest gets no quick
+   * reply. One round trip is enough. 0 disables the checks; a crash then takes about 5 s to detect.
    */
   readonly refusalWaitMs: number
   /** What `close` waits at most for messages under way when it is not told. */

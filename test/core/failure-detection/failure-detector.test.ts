@@ -3,7 +3,7 @@ import type { IndirectProbe } from '../../../src/core/messages/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
-import { membershipOf, takeSent } from '../support/membership.js'
+import { channel, membershipOf, takeSent } from '../support/membership.js'
 
 /** A node that holds the peer `p` and so many others, on a network that loses nothing. */
 const among = (others: number, settings: Partial<Settings> = {}) => {
@@ -13,11 +13,10 @@ const among = (others: number, settings: Partial<Settings> = {}) => {
   for (let i = 0; i < others; i++) parts.meet(`n${i}`)
   for (let i = 0; i < 100; i++) parts.context.lossRate.answered()
   const members = membershipOf(parts)
-  const { detector, exchange, connectivity, indirectProbes, news } = members
+  const { detector, exchange, indirectProbes, news } = members
   /** Lets time pass, in which others are heard, and evaluates. Returns what was sent: to whom, and what it is. */
   const after = (ms: number): string[] => {
     parts.nowMs += ms
-    connectivity.received(parts.nowMs)
     for (const late of exchange.initiator.pending.mark('isLate', 250, parts.nowMs)) detector.unanswered(late)
     detector.evaluate()
     news.push()
@@ -91,15 +90,6 @@ describe('a peer that does not answer', () => {
     detector.unreachable('p')
     expect(p.failedProbes?.unreachable).toBe(1)
   })
-
-  it('has not failed the probe if a heartbeat of it arrived meanwhile', () => {
-    const { p, parts, detector, after } = among(3)
-    detector.probe(p)
-    parts.nowMs += 100
-    p.heartbeatArrived(parts.nowMs)
-    after(150)
-    expect(p.failedProbes).toBeUndefined()
-  })
 })
 
 describe('a peer to which no connection can be made', () => {
@@ -114,13 +104,13 @@ describe('a peer to which no connection can be made', () => {
     expect(after(20)[0]).toBe('suspect p by | me n0 n1')
   })
 
-  it('is declared failed 0.8 s after that, and the event explains why', () => {
+  it('is declared failed 0.6 s after that, and the event explains why', () => {
     const { parts, detector, after, tell, failures } = among(3)
     detector.unreachable('p')
     after(0)
     for (const helper of ['n0', 'n1', 'n2']) tell(helper, 'unreachable')
     after(2)
-    const expiresMs = parts.nowMs + 800
+    const expiresMs = parts.nowMs + 600
     const evaluated: number[] = []
     while (failures().length === 0 && parts.nowMs < 5000) {
       evaluated.push(detector.nextMs)
@@ -137,7 +127,7 @@ describe('a peer to which no connection can be made', () => {
     detector.unreachable('p')
     after(0)
     expect(p.suspicion?.unreachableFrom).toEqual(['me'])
-    after(799)
+    after(599)
     expect(p.status).toBe('alive')
     after(1)
     expect([p.status, parts.peers.live.size]).toEqual(['failed', 0])
@@ -165,13 +155,15 @@ describe('a suspicion that other nodes report', () => {
   const suspected = (unansweredBy: readonly string[], unreachableFrom: readonly string[] = []) => {
     const all = among(5)
     all.parts.nowMs += 1000
-    all.suspicions.receive({ name: 'p', generation: all.p.generation, heartbeat: 50, unansweredBy, unreachableFrom })
+    all.suspicions.receive(
+      { name: 'p', generation: all.p.generation, heartbeat: 50, unansweredBy, unreachableFrom },
+      channel,
+    )
     const failsAfter = ({ isHeard = false } = {}): number => {
       let ms = 0
       for (; all.p.status === 'alive' && ms < 10_000; ms += 100) {
         // p answers nobody, and this node never probes it
         all.parts.nowMs += 100
-        all.connectivity.received(all.parts.nowMs)
         if (isHeard && ms % 1000 === 0) all.p.heartbeatArrived(all.parts.nowMs)
         all.detector.evaluate()
         takeSent(all.parts)
@@ -187,7 +179,7 @@ describe('a suspicion that other nodes report', () => {
     [['n0', 'n1'], [], 4200],
     [['n0', 'n1', 'n2'], [], 3000],
     [['n0'], ['n1'], 4200],
-    [[], ['n0', 'n1'], 800],
+    [[], ['n0', 'n1'], 600],
   ])('expires the sooner the more confirm it: %j, %j after %d ms', (unansweredBy, unreachableFrom, ms) => {
     expect(suspected(unansweredBy, unreachableFrom).failsAfter()).toBe(ms)
   })
@@ -202,15 +194,6 @@ describe('a suspicion that other nodes report', () => {
     detector.probe(p)
     after(250)
     expect(p.suspicion?.unansweredBy).toEqual(['n0', 'me'])
-  })
-
-  it('does not expire while this node hears nobody', () => {
-    const { parts, p, detector } = suspected(['n0', 'n1', 'n2'])
-    parts.nowMs = 4000
-    detector.evaluate()
-    expect(p.status).toBe('alive')
-    // nor does it wake this node again and again
-    expect(detector.nextMs).toBeGreaterThan(parts.nowMs)
   })
 
   it('is over once the peer refutes it', () => {

@@ -36,11 +36,12 @@ describe('a node that cannot reach a peer', () => {
     const { parts, p, indirectProbes, probe, sender } = node()
     const failed = p.addFailedProbes(0)
     indirectProbes.start(p, failed)
+    failed.unreachable = 1
     const indirect = failed.indirect!
     parts.nowMs = 999
-    expect(indirectProbes.areOver(indirect)).toBe(false)
+    expect(indirectProbes.areOver(failed)).toBe(false)
     for (const helper of indirect.helpers) indirectProbes.receive(probe('unreachable'), sender(helper))
-    expect(indirectProbes.areOver(indirect)).toBe(true)
+    expect(indirectProbes.areOver(failed)).toBe(true)
   })
 
   it('takes no result of a node that it did not ask', () => {
@@ -68,11 +69,13 @@ describe('a node that is asked to probe a peer', () => {
     expect(results(parts)).toEqual([])
   })
 
-  it('says at once that it has declared the peer failed', () => {
+  it('probes again for a node that asks just after the result was sent', () => {
     const { parts, p, indirectProbes, probe, sender } = node()
-    p.fail(0)
     indirectProbes.receive(probe(undefined), sender('n1'))
-    expect(results(parts)).toEqual([['n1', 'unreachable']])
+    indirectProbes.conclude(p, 'unreachable')
+    takeSent(parts)
+    indirectProbes.receive(probe(undefined), sender('n2'))
+    expect(takeSent(parts)).toMatchObject([{ to: 'p' }])
   })
 
   it('leaves the conclusions to those who asked, for a while', () => {

@@ -83,19 +83,6 @@ describe('a node that', () => {
     input(3 * heartbeatIntervalMs + evaluationIntervalMs, 'message') // late, but heard meanwhile
     expect(believes(news)).toEqual([lease])
   })
-
-  it('heard nobody for a while counts that against nobody, unless there is but one other', () => {
-    const silenceAfter = (names: readonly string[]): number => {
-      const { parts, localHealth } = node()
-      for (const name of names) parts.meet(name)
-      parts.nowMs = 5 * parts.context.settings.roundIntervalMs
-      localHealth.received()
-      return parts.nowMs - parts.peers.get('a')!.lastArrivalMs
-    }
-    const roundMs = new Parts().context.settings.roundIntervalMs
-    expect(silenceAfter(['a'])).toBe(5 * roundMs)
-    expect(silenceAfter(['a', 'b'])).toBe(2 * roundMs)
-  })
 })
 
 describe('the time for which a node stood still', () => {
@@ -106,14 +93,6 @@ describe('the time for which a node stood still', () => {
     input(pauseMs)
     expect(pending.mark('isLate', heartbeatIntervalMs + 1, pauseMs)).toEqual([])
     expect(pending.mark('isLate', heartbeatIntervalMs, pauseMs)).toHaveLength(1)
-  })
-
-  it('is no deafness', () => {
-    const { localHealth, input } = node()
-    const { roundIntervalMs } = new Parts().context.settings
-    // as long as would be deafness, and no isolation yet
-    input(4 * roundIntervalMs)
-    expect(localHealth.connectivity.isLost(4 * roundIntervalMs)).toBe(false)
   })
 
   it('is no time in which another of its name was watched', () => {
@@ -128,14 +107,12 @@ describe('the time for which a node stood still', () => {
   it('is told of, and so is by how much a process is late for all it does', () => {
     const { parts, input } = node()
     input(pauseMs)
-    expect(parts.diagnostics.map(({ message }) => message)).toEqual([
-      expect.stringContaining('stood still for 29000 ms'),
-    ])
+    expect(parts.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('paused for 29000 ms')])
     const startMs = pauseMs + heartbeatIntervalMs
     for (let ms = 100; ms <= 5000; ms += 100) input(startMs + ms, 'message')
     input(startMs + 5000)
     expect(parts.diagnostics.slice(1).map(({ kind }) => kind)).toEqual(['own-pause'])
-    expect(parts.diagnostics.at(-1)?.message).toContain('is late by 5000 ms')
+    expect(parts.diagnostics.at(-1)?.message).toContain('are late by 5000 ms')
   })
 })
 

@@ -100,8 +100,8 @@ describe('a digest that came back', () => {
   }
   const outcome = (said: (parts: Parts) => Partial<DigestMessage>) => {
     const { parts, reachability, reported } = asking()
-    const handleEcho = reachability.handleEcho(digest(parts, said(parts)))
-    return [handleEcho, reported().join()]
+    const isEcho = reachability.handleEcho(digest(parts, said(parts)))
+    return [isEcho, reported().join()]
   }
 
   it('is an echo: the seed is this node', () => {

@@ -1,7 +1,6 @@
 import type { RumorMessage, SuspicionReport } from '../../../src/core/messages/message.js'
-import type { Channel } from '../../../src/core/step.js'
 import { Parts } from '../support/context.js'
-import { membershipOf, takeNews } from '../support/membership.js'
+import { channel, membershipOf, takeNews } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
 const generation = generationAt(0)
@@ -30,11 +29,11 @@ const node = () => {
 describe('a suspicion of a peer', () => {
   it('is passed on when it says more than was known, and not else', () => {
     const { suspicions, pushed } = node()
-    suspicions.receive(ofP())
+    suspicions.receive(ofP(), channel)
     expect(pushed()).toEqual([ofP()])
-    suspicions.receive(ofP())
+    suspicions.receive(ofP(), channel)
     expect(pushed()).toEqual([])
-    suspicions.receive(ofP({ unansweredBy: ['r'], unreachableFrom: ['s'] }))
+    suspicions.receive(ofP({ unansweredBy: ['r'], unreachableFrom: ['s'] }), channel)
     expect(pushed()).toEqual([ofP({ unansweredBy: ['q', 'r'], unreachableFrom: ['s'] })])
   })
 
@@ -45,7 +44,7 @@ describe('a suspicion of a peer', () => {
     ['that this node does not know', { name: 'x' }],
   ])('%s is ignored', (_, parts) => {
     const { p, suspicions, pushed } = node()
-    suspicions.receive(ofP(parts))
+    suspicions.receive(ofP(parts), channel)
     expect([p.suspicion, pushed()]).toEqual([undefined, []])
   })
 
@@ -59,10 +58,9 @@ describe('a suspicion of a peer', () => {
 
   it('is told to the peer over the connection that it opened, at once and whenever it speaks', () => {
     const { p, suspicions, replies } = node()
-    const channel: Channel = { from: 'p:1', reply: () => undefined }
     suspicions.heard(p, channel)
     expect(replies()).toEqual([])
-    suspicions.receive(ofP())
+    suspicions.receive(ofP(), channel)
     expect(replies()).toMatchObject([{ suspicions: [ofP()] }])
     suspicions.heard(p, channel)
     expect(replies()).toHaveLength(1)
@@ -73,7 +71,7 @@ describe('a refutation', () => {
   it('is pushed by a node that hears of a suspicion of itself, with a higher heartbeat', () => {
     const { parts, suspicions, news } = node()
     const { own } = parts
-    suspicions.receive(ofP({ name: 'me', heartbeat: own.heartbeat + 20 }))
+    suspicions.receive(ofP({ name: 'me', heartbeat: own.heartbeat + 20 }), channel)
     const refuted = own.heartbeat
     expect(refuted).toBe(22)
     parts.nowMs = news.nextPushMs
@@ -81,16 +79,25 @@ describe('a refutation', () => {
     expect(takeNews(parts)[0]?.said.deltas).toMatchObject([{ name: 'me', heartbeat: refuted }])
   })
 
+  it.each([
+    ['this node', { name: 'me', heartbeat: 20 }, { name: 'me', heartbeat: 21 }],
+    ['a peer', { heartbeat: 9 }, { name: 'p', heartbeat: 10 }],
+  ])('is the reply to a refuted suspicion of %s', (_, report, refutation) => {
+    const { suspicions, replies } = node()
+    suspicions.receive(ofP(report), channel)
+    expect(replies()).toMatchObject([{ deltas: [refutation] }])
+  })
+
   it('is not repeated for the same suspicion while it is being pushed', () => {
     const { parts, suspicions } = node()
     const report = ofP({ name: 'me', heartbeat: 20 })
-    for (const _ of [1, 2, 3]) suspicions.receive(report)
+    for (const _ of [1, 2, 3]) suspicions.receive(report, channel)
     expect(parts.effects.filter(({ kind }) => kind === 'heartbeat')).toHaveLength(1)
   })
 
   it.each([Number.MAX_SAFE_INTEGER, 70_000])('is not given for an absurd heartbeat: %d', (heartbeat) => {
     const { parts, suspicions } = node()
-    suspicions.receive(ofP({ name: 'me', heartbeat }))
+    suspicions.receive(ofP({ name: 'me', heartbeat }), channel)
     expect(parts.own.heartbeat).toBe(1)
   })
 })

@@ -165,8 +165,9 @@ describe('a failure', () => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     lab.reaches = (_, to) => to !== a
-    lab.run(3000)
+    lab.run(1000)
     const { heartbeat, generation } = c.node.own
+    expect(a.node.peers.get('c')?.heartbeat).toBeLessThan(heartbeat)
     c.stop()
     lab.reaches = () => true
     const isAlive = delta({ name: 'b', address: b.node.own.address, generation: b.node.own.generation, heartbeat: 1 })
@@ -189,8 +190,8 @@ describe('a failure', () => {
     expect(afterPause(pauseMs)).toEqual(['joined', 'failed'])
   })
 
-  // It is isolated after 7 rounds. A suspicion that begins then expires after 6 s, as nobody can confirm it.
-  it('waits for the isolation timeout, even if the node reaches itself through a seed', () => {
+  // The probes take more than a second. The suspicion then expires after 6 s, because no other node can confirm it.
+  it('takes longer at an isolated node, even if the node reaches itself through a seed', () => {
     for (let seed = 1; seed <= 20; seed++) {
       const lab = new Lab({}, seed * 1000)
       const a = lab.add('a', { seeds: ['a', 'b'] })

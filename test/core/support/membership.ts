@@ -1,5 +1,4 @@
 import { makeIdentity } from './context.js'
-import { Connectivity } from '../../../src/core/failure-detection/connectivity.js'
 import { FailureDetector } from '../../../src/core/failure-detection/failure-detector.js'
 import { IndirectProbes } from '../../../src/core/failure-detection/indirect-probes.js'
 import { StateMerger } from '../../../src/core/membership/state-merger.js'
@@ -22,18 +21,8 @@ export const membershipOf = ({ context, peers }: Parts) => {
   const exchange = new Exchange(context, peers, learning, makeIdentity(context), new Seeds([], 1000, 1000))
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const partners = new ActiveView(context, peers)
-  const connectivity = new Connectivity(context.settings.roundIntervalMs, 0)
-  const detector = new FailureDetector(
-    context,
-    peers,
-    exchange,
-    connectivity,
-    partners,
-    indirectProbes,
-    suspicions,
-    backoff,
-  )
-  return { news, suspicions, learning, exchange, indirectProbes, partners, connectivity, detector, backoff }
+  const detector = new FailureDetector(context, peers, exchange, partners, indirectProbes, suspicions, backoff)
+  return { news, suspicions, learning, exchange, indirectProbes, partners, detector, backoff }
 }
 
 /** What was sent since this was last called: to whom, and the message. */
@@ -43,3 +32,6 @@ export const takeSent = ({ effects }: Parts) =>
 /** The same of news alone. */
 export const takeNews = (parts: Parts): { to: string; said: RumorMessage }[] =>
   takeSent(parts).flatMap(({ to, said }) => (said.type === 'news' ? [{ to, said }] : []))
+
+/** The connection over which a message arrives. Replies show up as effects. */
+export const channel = { from: 'p:1', reply: (): void => undefined }

@@ -13,6 +13,9 @@ export interface Secured {
 /** The certificate of the server is not accepted. */
 export class CertificateError extends Error {}
 
+/** The machine accepted the connection, but its process did not answer. The process may only be paused. */
+export class HandshakeTimeout extends Error {}
+
 /** Makes the client's side of TLS connections out of connected sockets. */
 export class TlsClient {
   // Made once: it takes longer than the rest of a connection.
@@ -33,7 +36,7 @@ export class TlsClient {
       // The name of the peer is checked with each of its messages: addresses may change, names may not.
       const checks = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
       const secured = connect({ socket, secureContext: this.#context, ...checks })
-      const callOff = patience(timeoutMs, () => fail(new Error(`no TLS handshake in ${timeoutMs} ms`)))
+      const callOff = patience(timeoutMs, () => fail(new HandshakeTimeout(`no TLS handshake in ${timeoutMs} ms`)))
       const settle = (result: Either<Error, Secured>): void => {
         callOff()
         signal.removeEventListener('abort', abort)

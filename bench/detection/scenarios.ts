@@ -1,0 +1,88 @@
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { median } from '../stats.js'
+
+/** The time from a fault until half of the other nodes, and all of them, have reported the failure. */
+export interface Detection {
+  readonly halfMs: number
+  readonly allMs: number
+}
+
+/** A simulated cluster with default options whose nodes know each other, and the faults that test its failure detector. */
+export class Scenarios {
+  readonly cluster: SimulatedCluster
+  /** Reports of a failure about a node that runs and has a network. Each observer counts. */
+  falseFailures = 0
+  /** For each victim, the times at which other nodes reported its failure. */
+  readonly #reportsMs = new Map<string, number[]>()
+
+  constructor(size: number, seed: number, loss = 0) {
+    const cluster = (this.cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1, loss } }))
+    for (let i = 0; i < size; i++) {
+      const name = `n${i}`
+      cluster.start(name, { seeds: [], options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
+      cluster.advanceBy(Math.round((2000 * cluster.random()) / size)) // real nodes do not have their rounds at the same moment
+    }
+    cluster.introduce()
+    cluster.advanceBy(20_000)
+  }
+
+  /** Kills a process. Its machine closes the connections and refuses new ones. */
+  kill(): Detection {
+    return this.#detect((victim) => this.cluster.crash(victim))
+  }
+
+  /** Switches a machine off. Nothing answers at its address. */
+  vanish(): Detection {
+    return this.#detect((victim) => {
+      this.cluster.network.partition([...this.#reportsMs.keys()])
+      this.cluster.crash(victim)
+    })
+  }
+
+  /** Pauses a tenth of the processes, at least one and at most ten. */
+  pause(ms: number): void {
+    const { cluster } = this
+    const count = Math.min(10, Math.ceil(cluster.names.length / 10))
+    const paused = new Set(Array.from({ length: count }, () => this.#pick()))
+    for (const name of paused) cluster.pause(name)
+    cluster.advanceBy(ms)
+    for (const name of paused) cluster.resume(name)
+    cluster.advanceBy(6000)
+  }
+
+  /** Cuts a share of the links in both directions. The links of one path through all nodes stay, so that no node is isolated. */
+  cutLinks(share: number, ms: number): void {
+    const { names, network, random } = this.cluster
+    for (const [i, from] of names.entries()) {
+      for (const to of names.slice(i + 2).filter(() => random() < share)) {
+        network.cut(from, to)
+        network.cut(to, from)
+      }
+    }
+    this.cluster.advanceBy(ms)
+  }
+
+  #detect(fault: (victim: string) => void): Detection {
+    const { cluster } = this
+    cluster.advanceBy(Math.round(7000 + 1000 * cluster.random())) // the connections that the last failure opened become idle
+    const victim = this.#pick()
+    const reportsMs: number[] = []
+    const startMs = cluster.scheduler.now()
+    this.#reportsMs.set(victim, reportsMs)
+    fault(victim)
+    const observers = cluster.names.length
+    cluster.runUntil(() => reportsMs.length >= observers, 60_000)
+    return { halfMs: median(reportsMs) - startMs, allMs: (reportsMs[observers - 1] ?? Infinity) - startMs }
+  }
+
+  #record(observer: string, peer: string): void {
+    const reportsMs = this.#reportsMs.get(peer)
+    if (reportsMs !== undefined) reportsMs.push(this.cluster.scheduler.now())
+    else if (!this.#reportsMs.has(observer)) this.falseFailures += 1
+  }
+
+  #pick(): string {
+    const { names, random } = this.cluster
+    return names[Math.floor(random() * names.length)]!
+  }
+}
