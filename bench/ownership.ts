@@ -37,6 +37,13 @@ const ownersOf = (cluster: SimulatedCluster): string[][] => {
   return keys.map((key) => nodes.filter((node) => node.owner(key) === node.name).map(({ name }) => name))
 }
 
+/** Everything that decides about owners. Comparing it is much cheaper than asking each node about each key. */
+const viewsOf = (cluster: SimulatedCluster): string =>
+  cluster.names
+    .map((name) => cluster.gossip(name))
+    .map(({ status, peers }) => status.kind + [...peers.values()].map((peer) => peer.name + peer.status).join())
+    .join()
+
 const measure = (size: number, seed: number, disturb: Disturb): Disagreement => {
   const cluster = new SimulatedCluster({ seed, link: { latencyMs: 1 } })
   const names = Array.from({ length: size }, (_, i) => `node-${i}`)
@@ -46,15 +53,16 @@ const measure = (size: number, seed: number, disturb: Disturb): Disagreement => 
   disturb(cluster, names)
   const startMs = cluster.scheduler.now()
   let [noneMs, twoMs] = [0, 0]
+  let [views, owners] = ['', before]
   // until there was nothing to see for long: a crash takes seconds to be noticed
   for (let afterMs = 0; afterMs < Math.max(noneMs, twoMs) + quietMs;) {
     cluster.advanceBy(stepMs)
     afterMs = cluster.scheduler.now() - startMs
-    const owners = ownersOf(cluster)
+    if (viewsOf(cluster) !== views) [views, owners] = [viewsOf(cluster), ownersOf(cluster)]
     if (owners.some(({ length }) => length === 0)) noneMs = afterMs
     if (owners.some(({ length }) => length > 1)) twoMs = afterMs
   }
-  const moved = ownersOf(cluster).filter((owners, i) => owners[0] !== before[i]![0]).length
+  const moved = owners.filter(([owner], i) => owner !== before[i]![0]).length
   return { noneMs, twoMs, moved }
 }
 
