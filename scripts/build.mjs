@@ -1,22 +1,23 @@
 // Bundles the entry points of package.json (`exports` and `bin`) into dist/, with their declarations.
 //
 // The entry point `grapevine-rx/NAME` lives in src/NAME/index.ts. Entry points share their common code as chunks.
-// The code exists once, as CommonJS in dist/cjs; the ES modules in dist/esm re-export it. So `import` and `require` get the
-// same classes, and the package has half the size. Entry points without `require` are for browsers: they are ES modules with
-// the code, in dist/browser.
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join, relative, sep } from 'node:path'
+// The code for Node exists once, as CommonJS in dist/cjs, with named exports that ES modules can import. So `import` and `require`
+// get the same classes. Entry points for browsers are ES modules in dist/browser.
+import { readFileSync, rmSync } from 'node:fs'
+import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'tsdown'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
 const { exports, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
-/** `./dist/cjs/testing/index.js` is built from src/testing/index.ts. */
-const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|esm|browser)\//, '').replace(/\.js$/, '')
-const library = Object.values(exports).flatMap((target) => (target.require ? nameOf(target.require.default) : []))
+/** `./dist/cjs/testing/index.cjs` is built from src/testing/index.ts. */
+const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|browser)\//, '').replace(/\.c?js$/, '')
+const entryPointsIn = (folder) =>
+  Object.values(exports).flatMap(({ default: file }) => (file?.startsWith(`./dist/${folder}/`) ? nameOf(file) : []))
+const library = entryPointsIn('cjs')
+const browser = entryPointsIn('browser')
 const commands = Object.values(bin).map(nameOf)
-const browser = Object.values(exports).flatMap(({ default: file }) => (file ? nameOf(file) : []))
 
 /**
  * These libraries are large, and ours uses a few functions of each: bundling those saves most of the time that an import takes.
@@ -32,16 +33,16 @@ const isShared = (id) =>
 
 const outDir = join(root, 'dist')
 // The dashboard stays until it is replaced: a running inspector reads its files from here.
-for (const folder of ['cjs', 'esm', 'browser']) rmSync(join(outDir, folder), { recursive: true, force: true })
+for (const folder of ['cjs', 'browser']) rmSync(join(outDir, folder), { recursive: true, force: true })
 
-const [{ chunks }] = await build({
+await build({
   cwd: root,
   config: false,
   tsconfig: 'tsconfig.build.json',
   entry: Object.fromEntries([...library, ...commands].map((name) => [name, join(root, 'src', `${name}.ts`)])),
   format: 'cjs',
   outDir: join(outDir, 'cjs'),
-  outExtensions: () => ({ js: '.js', dts: '.d.ts' }),
+  outExtensions: () => ({ js: '.cjs', dts: '.d.cts' }),
   dts: true,
   hash: false,
   platform: 'node',
@@ -57,29 +58,27 @@ const [{ chunks }] = await build({
   },
   // Editors show the documentation from the declarations.
   outputOptions: {
-    // Apart from the entry points: the chunk of shared declarations is called `index`, too.
-    chunkFileNames: 'shared/[name].js',
+    chunkFileNames: 'shared/[name].cjs',
     comments: { annotation: true, jsdoc: false, legal: true },
     // One chunk for all that is not in the folder of an entry point. The entry point `grapevine-rx` is then a short list of
     // exports: when an ES module imports CommonJS, Node searches the text of that file for the names of its exports.
-    codeSplitting: { groups: [{ name: 'library', test: isShared }] },
+    codeSplitting: {
+      groups: [
+        { name: 'library', test: isShared },
+        // The declarations of messages are separate, because only they need the types of Node.
+        {
+          name: 'types.d',
+          test: (id) => id.endsWith('.d.ts') && !id.startsWith(join(root, 'src/messages')),
+          minShareCount: 2,
+        },
+        { name: 'messages.d', test: /\.d\.ts$/, minShareCount: 2 },
+      ],
+    },
   },
 })
 
 // Nobody imports a command.
-for (const name of commands) rmSync(join(outDir, 'cjs', `${name}.d.ts`))
-
-// Node reads the `.js` files next to this file as CommonJS, although the package itself is `"type": "module"`.
-writeFileSync(join(outDir, 'cjs/package.json'), '{"type":"commonjs"}\n')
-
-for (const name of library) {
-  const file = join(outDir, 'esm', `${name}.js`)
-  const source = relative(dirname(file), join(outDir, 'cjs', `${name}.js`))
-  const { exports: names } = chunks.find(({ fileName }) => fileName === `${name}.js`)
-  mkdirSync(dirname(file), { recursive: true })
-  writeFileSync(file, `export { ${names.join(', ')} } from '${source}'\n`)
-  writeFileSync(file.replace(/\.js$/, '.d.ts'), `export * from '${source}'\n`)
-}
+for (const name of commands) rmSync(join(outDir, 'cjs', `${name}.d.cts`))
 
 await build({
   cwd: root,

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const maxFiles = 100
+const maxFiles = 60
 const maxUnpackedBytes = 1_500_000
 /** CPU time of `import 'grapevine-rx'` after rxjs is loaded, as a share of the CPU time of `import 'rxjs'`. */
 const maxImportCost = 0.45
@@ -21,7 +21,7 @@ const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 /** `{ name: 'grapevine-rx/testing', dual: true }` for `./testing`; `dual` entry points can also be required. */
 const entryPoints = Object.entries(manifest.exports)
   .filter(([, target]) => typeof target === 'object')
-  .map(([path, target]) => ({ name: manifest.name + path.slice(1), dual: 'require' in target }))
+  .map(([path, target]) => ({ name: manifest.name + path.slice(1), dual: target.default.startsWith('./dist/cjs/') }))
 
 const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-package-'))
 process.on('exit', () => rmSync(temp, { recursive: true, force: true }))
