@@ -11,7 +11,7 @@ import { GossipService } from './gossip.service.js'
 /**
  * Starts the node with the application and lets it leave the cluster when the application shuts down.
  *
- * The node leaves before the server closes: that completes the node's streams and with them the open `@Sse` roundTrips,
+ * The node leaves before the server closes: that completes the node's streams and with them the open `@Sse` responses,
  * which the server would otherwise wait for.
  */
 @Injectable()

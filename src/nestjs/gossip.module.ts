@@ -1,4 +1,4 @@
-import { type DynamicModule, type FactoryProvider, Module, type ModuleMetadata } from '@nestjs/common'
+import { type DynamicModule, type FactoryProvider, Module, type ModuleMetadata, type Type } from '@nestjs/common'
 import { DiscoveryModule } from '@nestjs/core'
 import { createGossip, type GossipEnvironment, type GossipOptions, type Schema } from '../index.js'
 import { GossipHandlers } from './handlers.js'
@@ -40,20 +40,23 @@ export class GossipModule {
     inject = [],
     useFactory,
   }: GossipModuleAsyncOptions<S>): DynamicModule {
-    const node: FactoryProvider = {
-      provide: GossipService,
-      inject,
-      useFactory: async (...dependencies: unknown[]) => {
-        const { environment, ...options } = await useFactory(...dependencies)
-        return createGossip(options as GossipOptions<S>, environment)
-      },
+    const createNode = async (...dependencies: unknown[]) => {
+      const { environment, ...options } = await useFactory(...dependencies)
+      return createGossip(options as GossipOptions<S>, environment)
     }
-    return {
-      module: GossipModule,
-      global: true,
-      imports: [DiscoveryModule, ...imports],
-      providers: [node, GossipHandlers, GossipLifecycle, GossipHealthIndicator],
-      exports: [GossipService, GossipHealthIndicator],
-    }
+    return moduleWithNode(GossipModule, { inject, useFactory: createNode }, imports)
   }
 }
+
+/** The providers around a node, whichever factory creates it. */
+export const moduleWithNode = (
+  module: Type,
+  node: Omit<FactoryProvider, 'provide'>,
+  imports: ModuleMetadata['imports'] = [],
+): DynamicModule => ({
+  module,
+  global: true,
+  imports: [DiscoveryModule, ...imports],
+  providers: [{ provide: GossipService, ...node }, GossipHandlers, GossipLifecycle, GossipHealthIndicator],
+  exports: [GossipService, GossipHealthIndicator],
+})

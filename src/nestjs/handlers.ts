@@ -40,10 +40,11 @@ export class GossipHandlers implements OnModuleInit {
   ) {}
 
   onModuleInit(): void {
-    for (const wrapper of [...this.discovery.getProviders(), ...this.discovery.getControllers()]) {
-      const instance = wrapper.instance as Record<string, unknown> | null | undefined
-      // Nest creates an instance of a request-scoped class for each request: there is none to call here.
-      if (typeof instance !== 'object' || instance === null || !wrapper.isDependencyTreeStatic()) continue
+    const wrappers = [...this.discovery.getProviders(), ...this.discovery.getControllers()]
+    // A request-scoped class has no instance to call. An instance with several tokens is connected once.
+    const singletons = wrappers.filter((wrapper) => wrapper.isDependencyTreeStatic())
+    for (const instance of new Set(singletons.map((wrapper) => wrapper.instance as Record<string, unknown> | null))) {
+      if (typeof instance !== 'object' || instance === null) continue
       for (const method of this.scanner.getAllMethodNames(Object.getPrototypeOf(instance) as object)) {
         this.#connect(instance, method)
       }

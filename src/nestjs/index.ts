@@ -5,6 +5,7 @@
  */
 
 export { GossipModule, type GossipModuleAsyncOptions, type GossipModuleOptions } from './gossip.module.js'
+export { GossipTestingModule } from './gossip-testing.module.js'
 export { GossipService } from './gossip.service.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate } from './handlers.js'

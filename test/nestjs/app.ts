@@ -1,5 +1,5 @@
-// A NestJS application as a team would write it. `nestjs.test.ts` runs two of them as processes of their own.
-// node --import tsx test/nestjs/app.ts NAME SEED-PORT|0
+// A NestJS application as a team would write it. `nestjs.slow.test.ts` runs two of them as processes of their own.
+// Arguments: NAME SEED-PORT|0
 import 'reflect-metadata'
 import { Controller, Get, Inject, Injectable, type MessageEvent, Module, Param, Put, Sse } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'

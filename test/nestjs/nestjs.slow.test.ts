@@ -1,8 +1,12 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { buildSync } from 'esbuild'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ClusterFeedMessage } from '../../src/index.js'
+import { install } from '../support/install.js'
 
 interface App {
   readonly process: ChildProcess
@@ -14,9 +18,9 @@ interface App {
 const running: ChildProcess[] = []
 
 /** Starts the application in `app.ts` and waits until it listens. */
-const startApp = async (name: string, seedPort: number): Promise<App> => {
-  const script = join(__dirname, 'app.ts')
-  const child = spawn(process.execPath, ['--import', 'tsx', script, name, String(seedPort)], { stdio: 'pipe' })
+const startApp = async (folder: string, name: string, seedPort: number): Promise<App> => {
+  const script = join(folder, 'app.mjs')
+  const child = spawn(process.execPath, [script, name, String(seedPort)], { stdio: 'pipe' })
   running.push(child)
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
@@ -42,10 +46,32 @@ const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Pr
 
 afterAll(() => running.forEach((child) => child.kill('SIGKILL')))
 
-describe('two NestJS applications in one cluster', () => {
-  it('share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {
-    const ada = await startApp('ada', 0)
-    const bob = await startApp('bob', ada.port)
+describe.each([11, 12])('NestJS %i', (major) => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
+  afterAll(() => rmSync(folder, { recursive: true }))
+  beforeAll(() => {
+    const nest = ['common', 'core', 'platform-express', 'terminus', 'testing'].map((name) => `@nestjs/${name}@${major}`)
+    if (major === 12) symlinkSync(join(__dirname, '../../node_modules'), join(folder, 'node_modules'))
+    else install(folder, [...nest, 'nssocket@0.6.0'])
+    buildSync({
+      entryPoints: [join(__dirname, 'app.ts'), join(__dirname, 'simulated.ts')],
+      outdir: folder,
+      outExtension: { '.js': '.mjs' },
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket'],
+    })
+  }, 240_000)
+
+  it('runs an application in a simulated cluster', () => {
+    const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8' })
+    expect(output).toBe('other:7000 joined\nother:7000 failed\nclosed\n'.repeat(2))
+  })
+
+  it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {
+    const ada = await startApp(folder, 'ada', 0)
+    const bob = await startApp(folder, 'bob', ada.port)
 
     const ready = (await until(
       () => getJson(`${bob.url}/ready`),
@@ -56,7 +82,7 @@ describe('two NestJS applications in one cluster', () => {
     await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
     const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>
     expect(await until(journal, (lines) => lines.length === 2)).toEqual(['bob joined', 'bob load 13'])
-    expect(ada.output()).toContain('the handler onLoad failed')
+    while (!ada.output().includes('the handler onLoad failed')) await delay(20)
     await fetch(`${bob.url}/load/0.5`, { method: 'PUT' })
     expect(await until(journal, (lines) => lines.length === 3)).toContain('bob load 0.5')
 

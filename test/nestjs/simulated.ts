@@ -1,0 +1,37 @@
+// The two ways to test an application with a simulated cluster. Prints what the handlers saw.
+import 'reflect-metadata'
+import { Injectable } from '@nestjs/common'
+import { Test, type TestingModuleBuilder } from '@nestjs/testing'
+import type { MembershipEvent } from 'grapevine-rx'
+import { GossipModule, GossipService, GossipTestingModule, OnMembership } from 'grapevine-rx/nestjs'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+
+@Injectable()
+class Journal {
+  @OnMembership()
+  onMembership({ peer, kind }: MembershipEvent): void {
+    console.log(peer, kind)
+  }
+}
+
+// A second token for the same instance must not call its handlers twice.
+const providers = [Journal, { provide: 'alias', useExisting: Journal }]
+
+const play = async (build: (cluster: SimulatedCluster) => TestingModuleBuilder): Promise<void> => {
+  const cluster = new SimulatedCluster()
+  cluster.start('other')
+  const module = await build(cluster).compile()
+  await module.init()
+  cluster.advanceBy(5000)
+  cluster.crash('other')
+  cluster.advanceBy(30_000)
+  await module.close()
+  console.log('closed')
+}
+
+await play((cluster) => Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)], providers }))
+await play((cluster) =>
+  Test.createTestingModule({ imports: [GossipModule.forRoot({ cluster: 'real' })], providers })
+    .overrideProvider(GossipService)
+    .useValue(cluster.start('app')),
+)
