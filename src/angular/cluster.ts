@@ -6,6 +6,7 @@ import {
   inject,
   InjectionToken,
   makeEnvironmentProviders,
+  NgZone,
   PLATFORM_ID,
   type Signal,
   signal,
@@ -76,7 +77,10 @@ const connect = <V extends object>({ url }: GossipFeedOptions): Cluster<V> => {
   // A server that renders the page sends it without members; the browser fills them in.
   if (isPlatformBrowser(inject(PLATFORM_ID))) {
     const onConnection = (isOpen: boolean): void => connection.set(isOpen ? 'open' : 'lost')
-    const subscription = serverSentEvents<ClusterFeedMessage<V>>(url, silenceMs, onConnection).subscribe(take)
+    const messages$ = serverSentEvents<ClusterFeedMessage<V>>(url, silenceMs, onConnection)
+    // With zone.js, the timers of the connection would keep the application from becoming stable, which hydration waits for.
+    const zone = inject(NgZone)
+    const subscription = zone.runOutsideAngular(() => messages$.subscribe((message) => zone.run(() => take(message))))
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
   }
   const live = computed(() =>

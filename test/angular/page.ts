@@ -1,7 +1,12 @@
-// The page of the browser test: a zoneless Angular application that shows a cluster.
+// The page of the browser test: an Angular application that shows a cluster. A server renders it, and the browser hydrates it.
 import '@angular/compiler'
-import { Component, provideZonelessChangeDetection } from '@angular/core'
-import { bootstrapApplication } from '@angular/platform-browser'
+import {
+  Component,
+  type EnvironmentProviders,
+  provideZoneChangeDetection,
+  provideZonelessChangeDetection,
+} from '@angular/core'
+import { bootstrapApplication, type BootstrapContext, provideClientHydration } from '@angular/platform-browser'
 import { injectCluster, provideGossip } from 'grapevine-rx/angular'
 
 @Component({
@@ -25,4 +30,8 @@ class Page {
   readonly loads = this.cluster.values('load')
 }
 
-void bootstrapApplication(Page, { providers: [provideZonelessChangeDetection(), provideGossip({ url: '/cluster' })] })
+export const bootstrap = (serverProviders: EnvironmentProviders[] = [], context?: BootstrapContext) => {
+  const changeDetection = 'Zone' in globalThis ? provideZoneChangeDetection() : provideZonelessChangeDetection()
+  const providers = [changeDetection, provideClientHydration(), provideGossip({ url: '/cluster' }), ...serverProviders]
+  return bootstrapApplication(Page, { providers }, context)
+}
