@@ -23,7 +23,7 @@ import { Ring } from './ring.js'
         }
       </dl>
     </header>
-    <main>
+    <main [class.outdated]="cluster.connection() === 'lost'">
       <section aria-labelledby="ring">
         <h2 id="ring">Cluster</h2>
         <cluster-ring />
@@ -32,13 +32,13 @@ import { Ring } from './ring.js'
         <h2 id="phi">Suspicion (phi)</h2>
         <phi-chart />
       </section>
+      <section aria-labelledby="events" class="events">
+        <h2 id="events">Events</h2>
+        <event-list />
+      </section>
       <section aria-labelledby="members" class="wide">
         <h2 id="members">Members</h2>
         <member-table />
-      </section>
-      <section aria-labelledby="events" class="wide">
-        <h2 id="events">Events</h2>
-        <event-list />
       </section>
     </main>
   `,

@@ -1,16 +1,23 @@
 import { Component, computed, inject, signal } from '@angular/core'
 import { injectCluster } from '../src/angular/index.js'
+import { byName } from './by-name.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'
+
+/** Failed members come first. */
+const rank = { failed: 0, alive: 1, left: 2 }
 
 /** All members with their values, with a search. */
 @Component({
   selector: 'member-table',
   template: `
-    <label>
-      Search
-      <input type="search" placeholder="name, address, status or value" (input)="search.set(field.value)" #field />
-    </label>
+    <input
+      type="search"
+      aria-label="Search"
+      placeholder="Search names and values"
+      (input)="search.set(field.value)"
+      #field
+    />
     <div class="scroll" tabindex="0" role="region" aria-label="Members">
       <table>
         <thead>
@@ -37,7 +44,11 @@ import { Selection } from './selection.js'
               <td [class]="row.status">{{ row.status }}</td>
               <td>{{ row.address }}</td>
               <td class="number">{{ phi()[row.name]?.toFixed(1) }}</td>
-              <td class="values">{{ row.values }}</td>
+              <td class="values">
+                @for (value of row.values; track $index) {
+                  <code>{{ value }}</code>
+                }
+              </td>
             </tr>
           } @empty {
             <tr>
@@ -58,16 +69,20 @@ export class Members {
 
   readonly #all = computed(() =>
     [...this.#members().values()]
-      .sort((one, other) => one.name.localeCompare(other.name, undefined, { numeric: true }))
-      .map(({ name, status, address, values }) => ({ name, status, address, values: textOf(values) })),
+      .sort((one, other) => rank[one.status] - rank[other.status] || byName(one, other))
+      .map(({ name, status, address, values }) => ({ name, status, address, values: textsOf(values) })),
   )
   readonly rows = computed(() => {
     const wanted = this.search().toLowerCase()
-    return this.#all().filter((row) => Object.values(row).some((text) => text.toLowerCase().includes(wanted)))
+    return this.#all().filter((row) =>
+      Object.values(row)
+        .flat()
+        .some((text) => text.toLowerCase().includes(wanted)),
+    )
   })
 }
 
-const textOf = (values: object): string =>
+const textsOf = (values: object): string[] =>
   Object.entries(values)
     .map(([key, value]) => `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`)
-    .join(', ')
+    .sort()

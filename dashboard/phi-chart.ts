@@ -1,24 +1,28 @@
-import { afterRenderEffect, Component, computed, type ElementRef, inject, viewChild } from '@angular/core'
+import { afterRenderEffect, Component, computed, type ElementRef, inject, untracked, viewChild } from '@angular/core'
+import { injectCluster } from '../src/angular/index.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'
 
-/** The scale reaches at least this value, so that a quiet cluster looks quiet. */
-const leastTop = 6
-/** Lines across the chart. 3 is the default `phiThreshold`. */
-const marks = [3, 6, 12]
-const shownSeconds = 120
+/** The scale is fixed, so that a quiet cluster looks quiet. Higher values are drawn at the top. */
+const topPhi = 8
+const phiMarks = [0, 2, 4, 6, 8]
+/** The time axis grows with the history. */
+const spansSeconds = [30, 60, 120]
+/** Room for the labels of the axes. */
+const marginPx = 18
 
 /** Phi of each live peer over the last two minutes. */
 @Component({
   selector: 'phi-chart',
   template: `
     <canvas #canvas role="img" [attr.aria-label]="summary()"></canvas>
-    <p>{{ summary() }}. By default, a peer with 3 or more is suspected, and other nodes probe it.</p>
+    <p>{{ summary() }}.</p>
   `,
 })
 export class PhiChart {
   private readonly canvas = viewChild.required<ElementRef<HTMLCanvasElement>>('canvas')
   readonly #history = inject(MeasurementHistory).all
+  readonly #members = injectCluster().members
   readonly #selected = inject(Selection).name
 
   readonly summary = computed(() => {
@@ -42,29 +46,31 @@ export class PhiChart {
     const context = canvas.getContext('2d')
     const latest = history.at(-1)
     if (context === null || latest === undefined) return
-    const { color, accentColor } = getComputedStyle(canvas)
-    const top = Math.max(leastTop, ...history.flatMap(({ phi }) => Object.values(phi)))
-    const x = (at: number): number => width - ((latest.at - at) / 1000 / shownSeconds) * width
-    const y = (phi: number): number => height - 1 - (phi / top) * (height - 2)
+    const { color, accentColor, outlineColor: failedColor } = getComputedStyle(canvas)
+    const seconds = spansSeconds.find((span) => span >= history.length) ?? history.length
+    const x = (at: number): number => width - ((latest.at - at) / 1000 / seconds) * (width - marginPx)
+    const y = (phi: number): number => height - marginPx - Math.min(1, phi / topPhi) * (height - 2 * marginPx)
 
     context.scale(scale, scale)
-    Object.assign(context, { font: '11px system-ui', fillStyle: color, strokeStyle: color })
-    for (const phi of marks.filter((value) => value <= top)) {
-      context.globalAlpha = 0.15
-      context.strokeRect(0, y(phi), width, 0)
-      context.globalAlpha = 0.7
-      context.fillText(String(phi), 2, y(phi) + 12)
-    }
-    const names = new Set(history.flatMap(({ phi }) => Object.keys(phi)))
-    for (const name of names) {
-      const isSelected = name === selected
-      context.globalAlpha = isSelected || selected === undefined ? 0.8 : 0.2
-      context.strokeStyle = isSelected ? accentColor : color
-      context.lineWidth = isSelected ? 3 : 1
+    Object.assign(context, { font: '11px system-ui', fillStyle: color, lineJoin: 'round' })
+    for (const phi of phiMarks) context.fillText(String(phi), 0, y(phi) + 4)
+    context.fillText(`${seconds} s ago`, marginPx, height - 3)
+    context.fillText('now', width - context.measureText('now').width, height - 3)
+    context.globalAlpha = 0.2
+    for (const phi of phiMarks) context.fillRect(marginPx, y(phi), width, 1)
+
+    // The chart follows the measurements, not each change of a value.
+    for (const { name, status } of untracked(this.#members).values()) {
+      const isMarked = name === selected || status === 'failed'
+      context.globalAlpha = isMarked ? 1 : selected === undefined ? 0.5 : 0.15
+      context.strokeStyle = status === 'failed' ? failedColor : accentColor
+      context.lineWidth = isMarked ? 2 : 1
       context.beginPath()
-      for (const { at, phi } of history) {
+      for (const [i, { at, phi }] of history.entries()) {
         const value = phi[name]
-        if (value !== undefined) context.lineTo(x(at), y(value))
+        if (value === undefined) continue
+        if (history[i - 1]?.phi[name] === undefined) context.moveTo(x(at), y(value))
+        else context.lineTo(x(at), y(value))
       }
       context.stroke()
     }

@@ -1,17 +1,20 @@
 import { Component, computed, inject } from '@angular/core'
 import { injectCluster } from '../src/angular/index.js'
+import { byName } from './by-name.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'
 
 /** The names of more members would overlap. */
-const mostNames = 24
-const radius = 100
+const mostNames = 16
+const radius = 90
+/** The lines show the contacts of so many measurements. */
+const recentSeconds = 10
 
 /** The members on a circle, with a line from the inspected node to each peer that it has just contacted. */
 @Component({
   selector: 'cluster-ring',
   template: `
-    <svg viewBox="-165 -125 330 250" role="img" [attr.aria-label]="summary()">
+    <svg viewBox="-170 -118 340 236" role="img" [attr.aria-label]="summary()">
       @for (line of lines(); track line.name) {
         <line [attr.x1]="line.from.x" [attr.y1]="line.from.y" [attr.x2]="line.to.x" [attr.y2]="line.to.y" />
       }
@@ -22,16 +25,17 @@ const radius = 100
           </circle>
           @if (hasNames() || node.name === selection.name()) {
             <text
-              [attr.x]="node.x * 1.12"
-              [attr.y]="node.y * 1.12 + 3"
-              [attr.text-anchor]="node.x < 0 ? 'end' : 'start'"
+              [attr.x]="node.x * 1.17"
+              [attr.y]="node.y * 1.17 + 3"
+              [attr.text-anchor]="node.x === 0 ? 'middle' : node.x < 0 ? 'end' : 'start'"
             >
-              {{ node.name }}
+              {{ node.label }}
             </text>
           }
         </g>
       }
     </svg>
+    <p>Lines: contacts of this node in the last ${recentSeconds} s.</p>
   `,
 })
 export class Ring {
@@ -43,10 +47,16 @@ export class Ring {
   readonly hasNames = computed(() => this.#members().size <= mostNames)
   readonly size = computed(() => Math.max(1.5, Math.min(7, 250 / this.#members().size)))
   readonly nodes = computed(() => {
-    const members = [...this.#members().values()].sort((one, other) => (one.name < other.name ? -1 : 1))
+    const members = [...this.#members().values()].sort(byName)
     return members.map(({ name, status }, i) => {
       const angle = (2 * Math.PI * i) / members.length - Math.PI / 2
-      return { name, status, x: round(radius * Math.cos(angle)), y: round(radius * Math.sin(angle)) }
+      return {
+        name,
+        label: shorten(name),
+        status,
+        x: round(radius * Math.cos(angle)),
+        y: round(radius * Math.sin(angle)),
+      }
     })
   })
   readonly #places = computed(() => new Map(this.nodes().map((node) => [node.name, node])))
@@ -54,7 +64,8 @@ export class Ring {
     const latest = this.#history().at(-1)
     const from = this.#places().get(latest?.node ?? '')
     if (latest === undefined || from === undefined) return []
-    return latest.contacted.flatMap((name) => {
+    const recent = this.#history().slice(-recentSeconds)
+    return [...new Set(recent.flatMap(({ contacted }) => contacted))].flatMap((name) => {
       const to = this.#places().get(name)
       return to === undefined ? [] : [{ name, from, to }]
     })
@@ -68,3 +79,6 @@ export class Ring {
 }
 
 const round = (length: number): number => Math.round(length * 10) / 10
+
+/** Names of pods and addresses differ at their end. */
+const shorten = (name: string): string => (name.length > 10 ? `…${name.slice(-9)}` : name)

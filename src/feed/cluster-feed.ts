@@ -82,13 +82,13 @@ class Differences<V extends object> {
     return { kind, members: changed, forgotten, events: this.events.splice(0) }
   }
 
-  #changed({ name, address, generation, status, since }: Peer): MemberView<V> | undefined {
+  #changed({ name, address, generation, status, since, lastFailure }: Peer): MemberView<V> | undefined {
     const entries = [...this.gossip.entries(name)].filter(([key]) => this.keys?.includes(key) !== false)
     const values = Object.fromEntries(entries) as Partial<V>
     // `since` is left out: it is computed from two clocks and varies by a millisecond.
-    const text = JSON.stringify([address, generation, status, values])
+    const text = JSON.stringify([address, generation, status, lastFailure?.at, values])
     if (this.#sent.get(name) === text) return undefined
     this.#sent.set(name, text)
-    return { name, address: formatAddress(address), status, since, values }
+    return { name, address: formatAddress(address), status, since, lastFailure, values }
   }
 }

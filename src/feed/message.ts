@@ -1,4 +1,4 @@
-import type { MembershipEvent } from '../core/events.js'
+import type { Failure, MembershipEvent } from '../core/events.js'
 import type { Json } from '../core/lib/json.js'
 import type { Status } from '../core/messages/message.js'
 
@@ -10,6 +10,8 @@ export interface MemberView<V extends object = Record<string, Json>> {
   readonly status: Status
   /** Since when the member has this status, in Unix ms by the clock of the node that serves the feed. */
   readonly since: number
+  /** The last failure that the serving node saw, also from before the page was opened. */
+  readonly lastFailure?: Failure | undefined
   readonly values: Readonly<Partial<V>>
 }
 

@@ -57,7 +57,10 @@ it('shows values and a failure with its reasons on a phone, and returns after a 
   await page.getByRole('button', { name: 'bob', pressed: true }).waitFor()
 
   await bob.stop()
-  await page.getByText(/bob failed silent for .* s, phi/).waitFor()
+  const reason = page.getByText(/It was silent for .* ada could not connect/)
+  await reason.waitFor()
+  await page.reload() // a page that opens after the failure shows it, too
+  await reason.waitFor()
   await page.getByRole('row', { name: /bob failed/ }).waitFor()
 
   await inspector.close()
@@ -87,11 +90,11 @@ it('stays responsive with 300 peers', async () => {
     return metrics.find(({ name }) => name === 'TaskDuration')!.value
   }
   const client = await page.context().newCDPSession(page)
-  await client.send('Performance.enable')
+  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
   const [before, beginMs] = [await busySeconds(), Date.now()]
   await page.waitForTimeout(5000)
   const share = ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
-  expect(share).toBeLessThan(0.5)
+  expect(share).toBeLessThan(0.2)
   expect(errors).toEqual([])
   clearInterval(time)
   await inspector.close()
