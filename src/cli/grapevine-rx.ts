@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { createRequire } from 'node:module'
+import manifest from '../../package.json' with { type: 'json' }
 import { runCommand } from './run-command.js'
 import { missingFlags, respawn } from './simulate/index.js'
 
@@ -14,13 +14,11 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
 })
 process.stderr.on('error', () => undefined) // there is no other place to report it
 
-const { version } = createRequire(import.meta.url)('grapevine-rx/package.json') as { version: string }
-
 /** The first signal lets the command end cleanly: an agent leaves its cluster. A second one does not wait for it. */
 const run = (argv: readonly string[]): Promise<number> => {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interruption.abort())
   const { stdin, stdout, stderr } = process
-  return runCommand(argv, { version, stdin, stdout, stderr, signal: interruption.signal })
+  return runCommand(argv, { version: manifest.version, stdin, stdout, stderr, signal: interruption.signal })
 }
 
 const argv = process.argv.slice(2)
