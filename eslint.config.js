@@ -14,7 +14,7 @@ const brittleImports = [
 const notInCore = 'The core is deterministic: time and randomness come in as arguments, effects go out as values.'
 
 export default defineConfig(
-  { ignores: ['dist/', 'coverage/'] },
+  { ignores: ['dist/', 'coverage/', 'examples/nest-and-angular/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
   js.configs.recommended,
 

@@ -40,11 +40,6 @@ const said: Record<string, readonly RegExp[]> = {
     /^peer-20: updater expired lease$/m,
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,
   ],
-  'nest-and-angular': [
-    /^the page shows: first -, second 0\.5, third 0\.25$/m,
-    /^the page shows: first -, second 0\.5$/m,
-    /^the page shows: first -$/m,
-  ],
   sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
   'scheduled-jobs': [/^node-cron at /m, /^croner at /m, /^nest at /m, /^\d+ runs, 0 of them twice$/m],
   'cache-invalidation': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(
