@@ -33,7 +33,7 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
     case 'digest':
       suspicions.heard(sender, channel)
       exchange.reply(message, channel)
-      return activeView.addNewcomer(sender.name)
+      return activeView.contactedBy(sender.name)
     case 'reply':
       detector.replied(message, channel)
       return exchange.finish(message, channel)

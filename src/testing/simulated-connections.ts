@@ -1,37 +1,53 @@
 import { type Address, formatAddress } from '../core/lib/address.js'
 
-/** A connection is closed after this time without a message, as by the TCP transport. */
+/** As in the TCP transport, a connection closes after 6 s without a message, unless it is one of the 8 that were used last. */
 const idleTimeoutMs = 6000
+const maxIdle = 8
 
 interface Connection {
   readonly dialler: Address
   readonly usedMs: number
+  /** When the first message was lost since the last one arrived. */
+  lostMs: number
   /** Tells the dialler that the other side closed the connection. */
   readonly disconnected: () => void
 }
 
-/** The connections that ends of a simulated network keep to each other, as the TCP transport does. */
+/** The connections that the transports of a simulated network keep to each other. */
 export class SimulatedConnections {
-  /** By the address that was dialled, then by that of the dialler. */
-  readonly #connections = new Map<string, Map<string, Connection>>()
+  /** By the address of the dialler, then by the dialled address in the order of use. */
+  readonly #pools = new Map<string, Map<string, Connection>>()
 
   /** A message arrived over the connection. */
   used(dialler: Address, dialled: Address, nowMs: number, disconnected: () => void): void {
-    const key = formatAddress(dialled)
-    const connections = this.#connections.get(key) ?? new Map<string, Connection>()
-    this.#connections.set(key, connections.set(formatAddress(dialler), { dialler, usedMs: nowMs, disconnected }))
+    const [from, to] = [formatAddress(dialler), formatAddress(dialled)]
+    const pool = this.#pools.get(from) ?? new Map<string, Connection>()
+    pool.delete(to)
+    this.#pools.set(from, pool.set(to, { dialler, usedMs: nowMs, lostMs: Infinity, disconnected }))
+    for (const [address, { usedMs }] of pool) {
+      if (pool.size <= maxIdle || nowMs - usedMs < idleTimeoutMs) break
+      pool.delete(address)
+    }
   }
 
-  isOpen(dialler: Address, dialled: Address, nowMs: number): boolean {
-    const connection = this.#connections.get(formatAddress(dialled))?.get(formatAddress(dialler))
-    return connection !== undefined && nowMs - connection.usedMs < idleTimeoutMs
+  /** Loses a message on a cut link. Returns whether an open connection accepted it, so that the sender notices nothing. */
+  lose(dialler: Address, dialled: Address, nowMs: number): boolean {
+    const connection = this.#pools.get(formatAddress(dialler))?.get(formatAddress(dialled))
+    if (connection === undefined) return false
+    connection.lostMs = Math.min(connection.lostMs, nowMs)
+    return isOpen(connection, nowMs)
   }
 
   /** The process at that address ended. Returns the connections to it that were open. */
-  close(dialled: Address, nowMs: number): readonly Connection[] {
-    const key = formatAddress(dialled)
-    const connections = [...(this.#connections.get(key)?.values() ?? [])]
-    this.#connections.delete(key)
-    return connections.filter(({ usedMs }) => nowMs - usedMs < idleTimeoutMs)
+  close(address: Address, nowMs: number): readonly Connection[] {
+    const key = formatAddress(address)
+    this.#pools.delete(key)
+    return [...this.#pools.values()].flatMap((pool) => {
+      const connection = pool.get(key)
+      pool.delete(key)
+      return connection !== undefined && isOpen(connection, nowMs) ? [connection] : []
+    })
   }
 }
+
+const isOpen = ({ lostMs }: Connection, nowMs: number): boolean => nowMs - lostMs < idleTimeoutMs

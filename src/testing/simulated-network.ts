@@ -150,7 +150,7 @@ export class SimulatedNetwork implements Carrier {
     if (!this.connects(from.host, to.host)) {
       this.traffic.cutOff += 1
       // an open connection accepts messages for a while, although they never arrive
-      if (parcel.disconnected !== undefined && this.#connections.isOpen(from, to, this.options.scheduler.now())) return
+      if (parcel.disconnected !== undefined && this.#connections.lose(from, to, this.options.scheduler.now())) return
       return this.later(() => parcel.unreachable('timed-out'), this.options.connectTimeoutMs ?? 2000)
     }
     const rule = this.#ruleOf(from.host, to.host)

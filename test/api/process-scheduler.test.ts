@@ -1,5 +1,5 @@
 import { processScheduler } from '../../src/api/process-scheduler.js'
-import { slotMs } from '../../src/lib/timer-slots.js'
+import { slotMs, toSlot } from '../../src/lib/timer-slots.js'
 
 beforeEach(() => jest.useFakeTimers({ now: 0 }))
 afterEach(() => jest.useRealTimers())
@@ -19,6 +19,10 @@ test('a short delay is exact', () => {
   })
   expect(times).toEqual({ 'at once': [expect.any(Number)], soon: [20] })
   expect(times['at once']![0]).toBeLessThanOrEqual(1)
+})
+
+test('a delay is never negative, because newer Node versions would print a warning', () => {
+  expect(toSlot(-2)).toBe(0)
 })
 
 test('long delays of different beginnings end together, at most half a slot from when they were due', () => {

@@ -68,9 +68,9 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     const before = rounds(4).flat()
     parts.nowMs = 60_000
     parts.meet('newcomer')
-    partners.addNewcomer('newcomer')
-    partners.addNewcomer('p99')
-    partners.addNewcomer('unknown')
+    partners.contactedBy('newcomer')
+    partners.contactedBy('p99')
+    partners.contactedBy('unknown')
     rounds(1) // of a growing cluster: with a stranger
     Object.assign(parts.context, { random: () => 0.5 }) // nobody gives way
     const next = rounds(4).flat()
@@ -84,7 +84,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     rounds(4)
     for (const name of ['x', 'y', 'z', 'u', 'v', 'w']) {
       parts.meet(name)
-      partners.addNewcomer(name)
+      partners.contactedBy(name)
     }
     rounds(1) // of a growing cluster: with a stranger
     Object.assign(parts.context, { random: () => 0.5 }) // nobody gives way

@@ -3,7 +3,8 @@ import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { PeerSample } from './peer-sample.js'
 import type { PeerTable } from './peer-table.js'
-import { contactsPerReplacement, newPeerRounds } from './tuning.js'
+import { RoundRobin } from './round-robin.js'
+import { contactsPerReplacement, newPeerRounds, roundsUntilRest } from './tuning.js'
 
 /**
  * The active view: the few live peers with which this node gossips in turn (HyParView, Leitão et al. 2007).
@@ -14,6 +15,7 @@ import { contactsPerReplacement, newPeerRounds } from './tuning.js'
  */
 export class ActiveView {
   readonly #sample: PeerSample
+  readonly #roundRobin: RoundRobin
   /** How many peers were alive in the last round. */
   #liveBefore = 0
 
@@ -22,6 +24,7 @@ export class ActiveView {
     private readonly peers: PeerTable,
   ) {
     this.#sample = new PeerSample(context, peers)
+    this.#roundRobin = new RoundRobin(context, peers)
   }
 
   /** The peers to contact in this round. */
@@ -31,6 +34,11 @@ export class ActiveView {
     // when the cluster grows, new peers get the same chance as the first ones
     const keptShare = this.#liveBefore / live.size
     this.#liveBefore = live.size
+    if (this.#isSmallCluster && this.#isAtRest) {
+      const due = this.#roundRobin.next()
+      return due === undefined ? [] : [due]
+    }
+    this.#roundRobin.reset()
     if (settings.partners === 0 || this.#isSmallCluster) return live.pick(random, settings.fanout)
     this.#sample.removeGone(() => keptShare >= 1 || random() < keptShare)
     return Array.from({ length: settings.fanout }, () => this.#next())
@@ -40,7 +48,8 @@ export class ActiveView {
    * A peer started an exchange with this node. If it is new here, it joins the active view: until some node contacts it, it learns
    * only half as fast.
    */
-  addNewcomer(name: PeerName): void {
+  contactedBy(name: PeerName): void {
+    this.#roundRobin.contactedBy(name)
     const { now, settings } = this.context
     const replica = this.peers.get(name)
     if (replica?.status !== 'alive' || settings.partners === 0 || this.#isSmallCluster) return
@@ -56,11 +65,18 @@ export class ActiveView {
   }
 
   /**
-   * In a small cluster each contact is random. A view would hold nearly all peers, so a peer that did not answer and was removed would
+   * A small cluster uses no view. A view would hold nearly all peers, so a peer that did not answer and was removed would
    * soon be contacted again.
    */
   get #isSmallCluster(): boolean {
     return this.peers.live.size <= 2 * this.#maxSize
+  }
+
+  /** Whether no value and no status has changed lately. */
+  get #isAtRest(): boolean {
+    const { now, own, settings } = this.context
+    const changedMs = Math.max(own.changedMs, this.peers.store.recentChanges.lastMs)
+    return now.monotonicMs - changedMs > roundsUntilRest * settings.roundIntervalMs
   }
 
   get #maxSize(): number {

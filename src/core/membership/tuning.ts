@@ -15,3 +15,6 @@ export const maxDeclinedRounds = 16
 
 /** A node that gossips peers which were forgotten here is expected to have forgotten them after this many rounds. */
 export const outdatedRounds = 16
+
+/** A cluster is at rest after this many rounds without a change. By then the rounds have repaired the losses of the last push. */
+export const roundsUntilRest = 16

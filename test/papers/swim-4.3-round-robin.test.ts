@@ -1,0 +1,23 @@
+import { SimulatedCluster } from '../../src/testing/index.js'
+
+/** The exchanges that each of five nodes starts per round, while `eachSecond` happens. */
+const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void): number => {
+  const cluster = new SimulatedCluster()
+  cluster.startMany(['a', 'b', 'c', 'd', 'e'])
+  cluster.advanceBy(30_000)
+  let digests = 0
+  cluster.network.tap(({ type }) => void (digests += type === 'digest' ? 1 : 0))
+  for (let second = 0; second < 60; second++) {
+    eachSecond(cluster, second)
+    cluster.advanceBy(1000)
+  }
+  return digests / 5 / 60
+}
+
+test('the nodes of a small cluster at rest skip about half of their rounds', () => {
+  expect(exchangesPerRound(() => undefined)).toBeCloseTo(0.53, 1)
+})
+
+test('they skip no round while values change', () => {
+  expect(exchangesPerRound((cluster, second) => cluster.gossip('a').set('second', second))).toBeGreaterThan(0.98)
+})
