@@ -1,5 +1,4 @@
 import * as t from 'io-ts'
-import { of } from 'rxjs'
 import { isOneLine } from '../wire/codecs/text.js'
 import { portsDescription, portsOf } from '../lib/ports.js'
 

@@ -36,10 +36,10 @@ export function gossipRounds(
   random: Random,
   scheduler: SchedulerLike = asyncScheduler,
 ): Observable<Input> {
-  const randomTimer = (minMs: number, maxMs: number): Observable<unknown> =>
+  const randomTimer$ = (minMs: number, maxMs: number): Observable<unknown> =>
     defer(() => timer(minMs + randomBelow(random, maxMs - minMs + 1), scheduler))
-  const first$ = randomTimer(0, roundJitterMs)
-  const later$ = randomTimer(roundIntervalMs - roundJitterMs, roundIntervalMs + roundJitterMs).pipe(repeat())
+  const first$ = randomTimer$(0, roundJitterMs)
+  const later$ = randomTimer$(roundIntervalMs - roundJitterMs, roundIntervalMs + roundJitterMs).pipe(repeat())
   return concat(first$, later$).pipe(map(() => ({ kind: 'round' })))
 }
 
@@ -91,7 +91,7 @@ function atDeadlines(
   monotonicMs: () => number,
   scheduler: SchedulerLike,
 ): Observable<unknown> {
-  const at = (deadlineMs: number): Observable<unknown> =>
+  const at$ = (deadlineMs: number): Observable<unknown> =>
     defer(() => timer(Math.min(maxDelayMs, Math.ceil(deadlineMs - monotonicMs())), scheduler)).pipe(
       repeat(), // a timer may fire before the deadline
       filter(() => monotonicMs() >= deadlineMs),
@@ -99,6 +99,6 @@ function atDeadlines(
     )
   return deadlineMs$.pipe(
     distinctUntilChanged(),
-    switchMap((deadlineMs) => (deadlineMs === Infinity ? EMPTY : at(deadlineMs))),
+    switchMap((deadlineMs) => (deadlineMs === Infinity ? EMPTY : at$(deadlineMs))),
   )
 }
