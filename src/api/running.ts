@@ -100,6 +100,9 @@ export class Running implements Stepper {
   perform(effect: Effect): void {
     if (effect.kind === 'send') this.environment.transport.send(effect.to, effect.message, effect.route)
     else if (effect.kind === 'reply') effect.channel.reply(effect.message)
+    else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
+      this.environment.transport.prefetch?.(effect.event.address.host)
+    }
   }
 
   /** Completes the effects after all earlier inputs have been handled. */

@@ -1,9 +1,10 @@
 import { isIP } from 'node:net'
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Lookup } from './lookup.js'
 import { patience } from './patience.js'
 
-/** How many names are remembered; the one that was added first goes first. */
-const maxNames = 1024
+/** As many as a node has peers at most, by default. */
+const maxNames = 16_384
 
 /** How long a caller waits for a new lookup of a name whose addresses are known. DNS usually answers in a few milliseconds. */
 const refreshWaitMs = 50
@@ -37,8 +38,9 @@ interface HostName {
  */
 export class HostNames {
   readonly #options: HostNamesOptions
-  readonly #names = new Map<string, HostName>()
+  readonly #names = new BoundedMap<string, HostName>(maxNames)
   readonly #closing = new AbortController()
+  readonly #toPrefetch = new Set<string>()
   #queue: Promise<void> = Promise.resolve()
 
   constructor(options: HostNamesOptions) {
@@ -63,16 +65,31 @@ export class HostNames {
       : new Error(`${host} did not resolve in ${lookupTimeoutMs} ms`)
   }
 
+  /** Resolves a name in the background, so that it has addresses if DNS fails before its first use. */
+  prefetch(host: string): void {
+    if (isIP(host) !== 0 || this.#toPrefetch.size >= maxNames) return
+    const isIdle = this.#toPrefetch.size === 0
+    this.#toPrefetch.add(host)
+    if (isIdle) void this.#prefetchAll()
+  }
+
   /** Cancels lookups. Whatever waits for one is rejected. */
   close(): void {
     this.#closing.abort(new Error('the transport is closed'))
   }
 
+  /** Queues one name at a time, so that a message waits for at most one of these lookups. */
+  async #prefetchAll(): Promise<void> {
+    for (const host of this.#toPrefetch) {
+      const name = this.#nameOf(host)
+      await (name.lookup ??= this.#enqueue(host, name))
+      this.#toPrefetch.delete(host)
+    }
+  }
+
   #nameOf(host: string): HostName {
     const known = this.#names.get(host)
     if (known !== undefined) return known
-    const [first] = this.#names.keys()
-    if (first !== undefined && this.#names.size >= maxNames) this.#names.delete(first)
     const added = { addresses: [], freshUntilMs: -Infinity, lookup: undefined, error: undefined, isFailing: false }
     this.#names.set(host, added)
     return added

@@ -26,6 +26,7 @@ export const expectResponse = async (
   signal: AbortSignal,
   resolver = new Resolver({ timeout: 2000, tries: 2 }),
 ): Promise<void> => {
+  signal.throwIfAborted()
   const cancel = (): void => resolver.cancel()
   signal.addEventListener('abort', cancel)
   try {
@@ -45,5 +46,5 @@ const hostsFile =
 
 const isInHostsFile = async (host: string): Promise<boolean> => {
   const text = await readFile(hostsFile, 'utf8').catch(() => '')
-  return text.toLowerCase().split(/\s+/).includes(host.toLowerCase())
+  return text.replace(/#.*/g, '').toLowerCase().split(/\s+/).includes(host.toLowerCase())
 }

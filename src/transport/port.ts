@@ -60,6 +60,8 @@ export interface Transport {
   readonly listen: (codec: Codec, bind: Address) => Promise<Address>
   /** Sends, or loses. Never throws and never waits. `route` is `any` unless given. */
   readonly send: (to: Address, message: Message, route?: Route) => void
+  /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
+  readonly prefetch?: (host: string) => void
   /** What came in, whether it could be decoded or not. */
   readonly received$: Observable<Received>
   /** What could not be sent, and what was dropped. */

@@ -18,12 +18,12 @@ test('100 nodes with 50 writes a second rotate a key: no failure, no refused mes
   }
   let written = 0
   for (const step of [[oldKey, newKey], [newKey, oldKey], [newKey]]) {
+    cluster.advanceBy(1000)
     for (const keys of keysOf) {
       keys.next(step)
       gossips[++written % 100]!.set('count', written)
       cluster.advanceBy(20)
     }
-    cluster.advanceBy(1000)
   }
   const agree = (): boolean =>
     gossips.every((one) =>

@@ -114,6 +114,8 @@ class NssocketTransport implements Transport {
     else this.#node.pool.send(to, out.encoded, route)
   }
 
+  readonly prefetch = (host: string): void => this.#names.prefetch(host)
+
   readonly close = (flushMs: number = this.#options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
   readonly #tlsOwner: TlsOwner = {

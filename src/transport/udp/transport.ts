@@ -64,6 +64,8 @@ class UdpTransport implements Transport {
     this.#outlets.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
   }
 
+  readonly prefetch = (host: string): void => this.#names.prefetch(host)
+
   readonly close = (flushMs: number = this.#options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
   async #bind(codec: Codec, bind: Address): Promise<Endpoint> {
