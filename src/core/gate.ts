@@ -1,5 +1,5 @@
 import type { Diagnostic } from './events.js'
-import { type Address, formatAddress, hostOf, isDialable } from './lib/address.js'
+import { formatAddress, hostOf } from './lib/address.js'
 import { sharedAddressMessage } from './membership/shared-address.js'
 import { BoundedMap } from './lib/bounded-map.js'
 import { OnceAMinute } from './lib/once-a-minute.js'
@@ -36,7 +36,7 @@ const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, strin
   'refused-key': refusalAdvice.key,
   'not-admitted': 'if it belongs to the cluster, correct its certificate or the option "admit"',
   forged: unknownSender,
-  stale: 'if a clock is wrong, set it; this node asks the sender whether it is there',
+  stale: 'the sender answers no probe, so check its clock and its option "advertise"',
 }
 
 /** The kind of diagnostic, if it is not `refused-message`. */
@@ -57,8 +57,6 @@ export class Gate {
   readonly #refusals = new OnceAMinute()
   /** Throttles reports of refusals that it receives. */
   readonly #keyRefusals = new OnceAMinute()
-  /** Throttles probes of the senders of stale messages. */
-  readonly #probes = new OnceAMinute()
 
   constructor(
     private readonly context: Context,
@@ -122,12 +120,6 @@ export class Gate {
     if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) {
       this.#answer(refusal, channel)
     }
-  }
-
-  /** Returns whether to probe the sender of a message that may be a replay, and records the probe. The limit is one a minute. */
-  tryProbe(sender: Address | undefined): sender is Address {
-    if (sender === undefined || !isDialable(sender)) return false
-    return this.#probes.tryAcquire(formatAddress(sender), this.context.now.monotonicMs)
   }
 
   #reportConflict(name: PeerName, keeps: string, loses: string): void {

@@ -49,7 +49,5 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
 
 /** Reports data that the codec refused. */
 export const receiveUndecodable = (parts: Parts, error: WireError, channel: Channel): void => {
-  const { gate, exchange } = parts
-  gate.refuse(error, channel)
-  if (gate.tryProbe(error.sender)) exchange.initiator.probeAddress(error.sender)
+  if (error.sender === undefined || parts.staleSenders.verify(error.sender)) parts.gate.refuse(error, channel)
 }

@@ -23,8 +23,9 @@ export class OwnExchanges {
     return message.type === 'reply' && (message.exchange < this.#first || message.exchange > this.#last)
   }
 
-  /** Only a reply to a recent exchange proves that its sender runs now: over weeks, the numbers of different runs overlap. */
-  isRecentReply(message: Message): boolean {
-    return message.type === 'reply' && !this.isForeignReply(message) && this.#last - message.exchange < recentExchanges
+  /** Only the answer to a recent exchange proves that its sender runs now: over weeks, the numbers of different runs overlap. */
+  isRecentAnswer(message: Message): boolean {
+    const exchange = message.type === 'reply' || message.type === 'refusal' ? message.exchange : undefined
+    return exchange !== undefined && exchange <= this.#last && exchange >= Math.max(this.#first, this.#last - recentExchanges + 1)
   }
 }

@@ -94,7 +94,7 @@ export class SealingCodec implements Codec {
     if (isLeft(message)) return message
     if (this.#exchanges.isForeignReply(message.right)) return left(repeated)
     if (run !== undefined) return message
-    const isFresh = this.#runs.isFresh(counter) || this.#exchanges.isRecentReply(message.right)
+    const isFresh = this.#runs.isFresh(counter) || this.#exchanges.isRecentAnswer(message.right)
     if (!isFresh) return left({ ...stale, sender: message.right.sender.address })
     this.#runs.add(runId, key, secret, counter)
     return message

@@ -35,7 +35,7 @@ class Scene {
     const sends: Codec = { ...codec, encode: () => this.#toSend }
     this.#transport.bind(sends, attacker)
     this.#transport.received$.subscribe(({ content }) => {
-      this.isRead ||= isRight(content) && content.right.type === 'reply' && content.right.deltas.length > 0
+      this.isRead ||= isRight(content) && 'deltas' in content.right && content.right.deltas.length > 0
     })
   }
 
@@ -108,6 +108,18 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
       }
     },
   ],
+  [
+    'forges a heartbeat, which makes the peer seem to restart',
+    (scene) => scene.forge('c', { heartbeat: 1_000_000 }),
+  ],
+  [
+    'forges the address of a peer, to get its messages',
+    (scene) => {
+      scene.say({ type: 'deltas', cluster: 'simulation', sender: { ...scene.sender('b'), address: attacker }, deltas: [] })
+      scene.cluster.advanceBy(5)
+      scene.cluster.gossip('a').set('secret', 1)
+    },
+  ],
   ['forges a goodbye', (scene) => scene.forge('b', { status: 'left' })],
   [
     'forges a write',
@@ -132,8 +144,11 @@ describe.each(attacks)('somebody on the network who %s', (_, attack) => {
   })
 })
 
-test('somebody who claims a later run of every name, and answers for it, takes none over from a cluster with keys', () => {
-  const scene = new Scene([generateKey()])
+test.each([
+['stops nodes without keys: the control', undefined, false],
+['fails with a key', [generateKey()], true],
+])('somebody who claims a later run of every name, and answers for it, %s', (_, keys, isUnharmed) => {
+  const scene = new Scene(keys)
   const claimed = names.map((host) => {
     const { name, generation } = scene.sender(host)
     return { name, address: attacker, generation: generation + 60_000 * 1024 }
@@ -142,7 +157,8 @@ test('somebody who claims a later run of every name, and answers for it, takes n
   scene.answerAs((exchange) =>
     claimed.map((sender) => ({ type: 'reply', cluster, sender, exchange, rows: [], deltas: [] })),
   )
-  for (let i = 0; i < 30; i++) {
+  for (const sender of claimed) scene.forge('a', { ...sender, heartbeat: 1 }, sender)
+  for (let i = 0; i < 30 && scene.cluster.names.length === 3; i++) {
     for (const sender of claimed) {
       const { name, generation } = sender
       const versions = { maxVersion: 0, gcVersion: 0, ageMs: 0 }
@@ -151,7 +167,8 @@ test('somebody who claims a later run of every name, and answers for it, takes n
     }
     scene.cluster.advanceBy(500)
   }
-  expect(scene.isUnharmed).toBe(true)
+  expect(scene.cluster.names.length === 3).toBe(isUnharmed)
+  if (isUnharmed) expect(scene.isUnharmed).toBe(true)
 })
 
 describe('somebody who records messages and repeats them', () => {
@@ -160,6 +177,18 @@ describe('somebody who records messages and repeats them', () => {
     const answers: unknown[] = []
     scene.cluster.network.tap((message, _from, to) => to.host === attacker.host && answers.push(message))
     for (const { encoded } of scene.recorded.slice(0, 300)) scene.send(encoded)
+    scene.cluster.advanceBy(1000)
+    expect(answers).toEqual([])
+    expect(scene.isUnharmed).toBe(true)
+  })
+
+  test('has no effect and gets no answer with a flipped bit', () => {
+    const scene = new Scene([generateKey()])
+    const answers: unknown[] = []
+    scene.cluster.network.tap((message, _from, to) => to.host === attacker.host && answers.push(message))
+    const original = Buffer.from(scene.recorded.at(-1)!.encoded)
+    // A change in the first five bytes names another key, which gets the refusal of 9 bytes.
+    for (let at = 5; at < original.length; at++) scene.send(original.map((byte, i) => (i === at ? byte ^ 1 : byte)))
     scene.cluster.advanceBy(1000)
     expect(answers).toEqual([])
     expect(scene.isUnharmed).toBe(true)

@@ -1,0 +1,35 @@
+// Replay protection compares clocks. A wrong clock must cost no more than a probe.
+import { generateKey } from '../../src/security/key.js'
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+
+const hourMs = 3_600_000
+let cluster: SimulatedCluster
+let reported: string[]
+
+beforeEach(() => {
+  cluster = new SimulatedCluster({ options: { keys: [generateKey()] } })
+  reported = []
+  for (const node of cluster.startMany(['a', 'b'])) node.diagnostics$.subscribe(({ kind }) => reported.push(kind))
+  cluster.advanceBy(5000)
+})
+
+test('a second process under a live name loses although its clock is ahead', () => {
+  cluster.start('copy', { clockOffsetMs: hourMs, options: { name: 'b:7000' } })
+  cluster.advanceBy(30_000)
+  expect(cluster.names).toEqual(['a', 'b'])
+})
+
+test('a node whose clock is behind joins after each restart, without a warning', () => {
+  cluster.start('c', { clockOffsetMs: -hourMs })
+  cluster.advanceBy(3000)
+  const restarted = cluster.restart('c', -hourMs)
+  cluster.advanceBy(3000)
+  expect(restarted.peers.size).toBe(2)
+  expect(reported).toEqual([])
+})
+
+test('old messages are reported if their sender never answers a probe', () => {
+  cluster.start('c', { clockOffsetMs: -hourMs, options: { advertise: 'nowhere:7000' } })
+  cluster.advanceBy(10_000)
+  expect(reported).toEqual(['refused-message'])
+})
