@@ -2,10 +2,10 @@ import { type KeyId, keyIdBytes } from './key.js'
 import { plain } from './key-list.js'
 
 /**
- * "I cannot read what you sent": the only thing that a node with keys says unencrypted, as the other side could not read it
- * otherwise. 9 bytes: 0xe2, the id of the key that the refusing node uses, and the id of the key that it was given.
+ * Tells a sender that its key is not accepted. It is the only message that a node with keys sends unencrypted. It has 9
+ * bytes: 0xe2, the id of the expected key, and the id of the received one.
  *
- * Anybody can send it, so it never changes the state of a node: it is only reported.
+ * Anybody can forge it, so a node only reports it.
  */
 export interface KeyRefusal {
   readonly expected: KeyId
@@ -24,7 +24,7 @@ const fromWire = (id: string): KeyId => (id === plainId ? plain : id)
 export const writeKeyRefusal = ({ expected, received }: KeyRefusal): Buffer =>
   Buffer.from(refusalMark.toString(16) + toWire(expected) + toWire(received), 'hex')
 
-/** `undefined` where the bytes are no refusal. */
+/** `undefined` if the bytes are not a refusal. */
 export const readKeyRefusal = (bytes: Buffer): KeyRefusal | undefined =>
   bytes.length === refusalBytes && bytes[0] === refusalMark
     ? {

@@ -4,14 +4,14 @@ import { counterAt } from './message-counter.js'
 import { ReplayWindow } from './replay-window.js'
 
 /** How many runs are remembered: more than a cluster has nodes, so that only ended runs are dropped. */
-const mostRuns = 32_768
+const maxRuns = 32_768
 
 /** A run of another node, from which messages arrived. */
 export interface KnownRun {
   readonly window: ReplayWindow
   /** The key of its latest message. */
   key: ClusterKey
-  /** What that run encrypts with under the key. */
+  /** The secret of the run under that key. */
   secret: KeyObject
 }
 
@@ -43,7 +43,7 @@ export class KnownRuns {
   add(runId: string, key: ClusterKey, secret: KeyObject, counter: number): void {
     const window = new ReplayWindow(Math.min(this.#oldestFresh, counter) - 1)
     window.tryAccept(counter)
-    if (this.#runs.size >= mostRuns) this.#dropOldest()
+    if (this.#runs.size >= maxRuns) this.#dropOldest()
     this.#runs.set(runId, { key, secret, window })
   }
 

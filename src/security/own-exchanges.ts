@@ -26,6 +26,10 @@ export class OwnExchanges {
   /** Only the answer to a recent exchange proves that its sender runs now: over weeks, the numbers of different runs overlap. */
   isRecentAnswer(message: Message): boolean {
     const exchange = message.type === 'reply' || message.type === 'refusal' ? message.exchange : undefined
-    return exchange !== undefined && exchange <= this.#last && exchange >= Math.max(this.#first, this.#last - recentExchanges + 1)
+    return (
+      exchange !== undefined &&
+      exchange <= this.#last &&
+      exchange >= Math.max(this.#first, this.#last - recentExchanges + 1)
+    )
   }
 }

@@ -5,7 +5,7 @@ import { plain } from './key-list.js'
 import { readKeyRefusal, refusalMark, writeKeyRefusal } from './key-refusal.js'
 import { sealedMark } from './sealed-frame.js'
 
-/** The codec of a node without keys: it says so to nodes that have some, and understands when they refuse it. */
+/** The codec of a node without keys. It refuses encrypted messages with the reason, and reads the refusals of other nodes. */
 export const plainCodec = (json: Codec): Codec => ({
   maxMessageBytes: json.maxMessageBytes,
   encode: (message) =>
@@ -20,7 +20,7 @@ export const plainCodec = (json: Codec): Codec => ({
   },
 })
 
-/** The bytes of a message that is no text. */
+/** The bytes of an encrypted message or a key refusal; `undefined` for text. */
 export const binary = (data: Encoded): Buffer | undefined => {
   if (typeof data === 'string' || (data[0] !== sealedMark && data[0] !== refusalMark)) return undefined
   return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength)

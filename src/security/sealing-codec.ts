@@ -32,7 +32,7 @@ export class SealingCodec implements Codec {
   readonly #counter = new MessageCounter()
   readonly #exchanges = new OwnExchanges()
   readonly #runs: KnownRuns
-  /** What this run encrypts with, under the key that it used last. */
+  /** The key that this run used last, and the secret derived from it. */
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
 
   /** @param wallMs Reads the wall clock. */
@@ -45,7 +45,7 @@ export class SealingCodec implements Codec {
     this.#runs = new KnownRuns(wallMs())
   }
 
-  // Arrow functions, as with every codec: transports may hand them around.
+  // Arrow functions, so that a wrapper can copy them from the codec.
   readonly encode = (message: Message): Encoded => {
     if (message.type === 'refusal' && message.reason === 'key') return writeKeyRefusal(message)
     this.#exchanges.sent(message)

@@ -2,7 +2,7 @@ import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import type { Message } from '../core/messages/message.js'
 import type { Codec, Encoded, WireError } from './port.js'
 
-/** What arrived, decoded. A codec must not throw; if one does, that counts as a fault of the message. */
+/** Decodes received data. A codec must not throw; if one does, the message counts as invalid. */
 export const decodeReceived = (codec: Codec, received: Either<WireError, Encoded>): Either<WireError, Message> => {
   try {
     return isLeft(received) ? received : codec.decode(received.right)

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Lookup } from './lookup.js'
-import { patience } from './patience.js'
+import { setIoTimeout } from './io-timeout.js'
 
 /** As many as a node has peers at most, by default. */
 const maxNames = 16_384
@@ -136,7 +136,7 @@ const isSettledIn = (ms: number, work: Promise<void>, signal?: AbortSignal): Pro
       resolve(isSettled)
     }
     const giveUp = (): void => settle(false)
-    const cancel = patience(ms, giveUp, { keepsAlive: false })
+    const cancel = setIoTimeout(ms, giveUp, { keepsAlive: false })
     signal?.addEventListener('abort', giveUp)
     void work.then(() => settle(true))
   })

@@ -3,16 +3,16 @@ import type { Overrides } from '../lib/overrides.js'
 import { didYouMean } from '../lib/nearest.js'
 import { show } from '../lib/show.js'
 
-/** What a number may be. */
+/** The valid values of a numeric option. */
 export interface Range {
-  readonly least: number
-  readonly most: number
+  readonly min: number
+  readonly max: number
 }
 
 /** Node fires a longer timer at once. */
 export const longestTimerMs = 2 ** 31 - 1
 
-/** The defaults of a transport with `given` over them; throws a `ConfigError` that names the option and what it may be. */
+/** Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values. */
 export const completeOptions = <T extends object>(
   transport: string,
   defaults: T,
@@ -35,8 +35,8 @@ export const completeOptions = <T extends object>(
   return { ...defaults, ...Object.fromEntries(set) }
 }
 
-const wantedInstead = (value: unknown, standard: unknown, { least, most }: Range): string | undefined => {
+const wantedInstead = (value: unknown, standard: unknown, { min, max }: Range): string | undefined => {
   if (typeof standard === 'function') return typeof value === 'function' ? undefined : 'a function'
-  const fits = typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most
-  return fits ? undefined : `a whole number from ${least} to ${most}`
+  const fits = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
+  return fits ? undefined : `a whole number from ${min} to ${max}`
 }

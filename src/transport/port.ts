@@ -6,15 +6,15 @@ import type { Message } from '../core/messages/message.js'
 
 export type { Codec, Encoded, WireError }
 
-/** What came in, with the way back. */
+/** A received message, with a function to answer it. */
 export interface Received {
-  /** Who sent it, as the network sees it (`host:port`): for diagnostics, not the peer's advertised address. */
+  /** The source `host:port` on the network. It may differ from the address that the peer advertises. */
   readonly from: string
-  /** A message that the codec took, or why it took none. */
+  /** The decoded message, or why it is invalid. */
   readonly content: Either<WireError, Message>
-  /** For whom the certificate of the sender was issued. Left out if the transport knows no certificates. */
+  /** The names in the sender's certificate. Left out if the transport uses no certificates. */
   readonly names?: readonly string[] | undefined
-  /** Answers the way it came. Does nothing when that way is closed. */
+  /** Sends a message back over the same connection. Does nothing if that is closed. */
   readonly reply: (message: Message) => void
 }
 
@@ -27,45 +27,45 @@ export interface Received {
  */
 export type Route = 'any' | 'new'
 
-/** What went wrong on the way, told rather than thrown. */
+/** A problem that a transport reports. Transports never throw at a sender. */
 export interface TransportProblem {
   readonly kind:
     | 'unreachable' // could not connect: refused, timed out, name unknown
     | 'disconnected' // the other side closed a connection that this side had dialled: its process may have ended
-    | 'not-sent' // this side could not: no descriptor, port, buffer or connection is left; tells nothing about the other
-    | 'slow-reader' // the other side does not read; dropped
+    | 'not-sent' // this side has no descriptor, port, buffer or connection left; says nothing about the peer
+    | 'slow-reader' // the other side does not read, so the connection was closed
     | 'oversized' // more bytes than a message may have
-    | 'stalled' // connected or half a message sent, and then nothing, or the end
-    | 'too-many-connections' // more were dialled to this side than it takes; turned away
+    | 'stalled' // the other side connected or sent part of a message, and did not continue
+    | 'too-many-connections' // an inbound connection was refused because of a limit
     | 'socket-error'
-    | 'credentials' // new ones cannot be used: those from before stay in use
+    | 'credentials' // this node's certificate is not valid now, or a new one cannot be used
   /** The address dialled, or for an inbound connection the remote end, as `host:port`. */
   readonly address: string
   /** Whether this side dialled. */
   readonly outbound: boolean
   /** Whether the other end actively refused: nobody listens there now. */
   readonly refused: boolean
-  /** What happened, in words fit for a log. */
+  /** What happened, for a log. */
   readonly detail: string
 }
 
 /**
- * A way for messages to travel, as narrow as datagrams: they may be lost, repeated, delayed and reordered, and arrive
- * whole or not at all. Constructing one opens nothing. The streams are hot, never error, and complete on `close`.
+ * Carries messages with the guarantees of datagrams: they may be lost, repeated, delayed and reordered, but never cut. A
+ * transport opens nothing before `listen`. Its streams are hot, never error, and complete on `close`.
  */
 export interface Transport {
-  /** Whether nobody else can read or change what it carries: because it encrypts, or as nothing leaves the process. */
+  /** Whether the transport encrypts its traffic or keeps it inside the process. */
   readonly isProtected?: boolean
   /** Binds. Rejects with a `BindError` when it cannot. Resolves to the address bound (port 0 becomes a real one). */
   readonly listen: (codec: Codec, bind: Address) => Promise<Address>
-  /** Sends, or loses. Never throws and never waits. `route` is `any` unless given. */
+  /** Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. */
   readonly send: (to: Address, message: Message, route?: Route) => void
   /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
   readonly prefetch?: (host: string) => void
-  /** What came in, whether it could be decoded or not. */
+  /** All received messages, the invalid ones included. */
   readonly received$: Observable<Received>
-  /** What could not be sent, and what was dropped. */
+  /** Messages that could not be sent, and connections that were dropped. */
   readonly problems$: Observable<TransportProblem>
-  /** Hands what was sent to the network for at most `flushMs`, then closes everything. Idempotent. */
+  /** Waits at most `flushMs` for queued messages, then closes all sockets. Idempotent. */
   readonly close: (flushMs?: number) => Promise<void>
 }

@@ -108,16 +108,20 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
       }
     },
   ],
-  [
-    'forges a heartbeat, which makes the peer seem to restart',
-    (scene) => scene.forge('c', { heartbeat: 1_000_000 }),
-  ],
+  ['forges a heartbeat, which makes the peer seem to restart', (scene) => scene.forge('c', { heartbeat: 1_000_000 })],
   [
     'forges the address of a peer, to get its messages',
     (scene) => {
-      scene.say({ type: 'deltas', cluster: 'simulation', sender: { ...scene.sender('b'), address: attacker }, deltas: [] })
-      scene.cluster.advanceBy(5)
-      scene.cluster.gossip('a').set('secret', 1)
+      for (let i = 0; i < 20; i++) {
+        scene.say({
+          type: 'deltas',
+          cluster: 'simulation',
+          sender: { ...scene.sender('b'), address: attacker },
+          deltas: [],
+        })
+        scene.cluster.advanceBy(20)
+        scene.cluster.gossip('a').set('secret', i)
+      }
     },
   ],
   ['forges a goodbye', (scene) => scene.forge('b', { status: 'left' })],
@@ -145,8 +149,8 @@ describe.each(attacks)('somebody on the network who %s', (_, attack) => {
 })
 
 test.each([
-['stops nodes without keys: the control', undefined, false],
-['fails with a key', [generateKey()], true],
+  ['stops nodes without keys: the control', undefined, false],
+  ['fails with a key', [generateKey()], true],
 ])('somebody who claims a later run of every name, and answers for it, %s', (_, keys, isUnharmed) => {
   const scene = new Scene(keys)
   const claimed = names.map((host) => {

@@ -2,7 +2,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
 import { HostNames } from '../../src/transport/host-names.js'
 import { dial, type DialFailure } from '../../src/transport/tcp/dial.js'
-import { isOwnFault } from '../../src/transport/own-fault.js'
+import { isOutOfResources } from '../../src/transport/resource-errors.js'
 
 afterEach(() => jest.restoreAllMocks())
 
@@ -45,6 +45,6 @@ test('that three of many refuse says nothing of the others', async () => {
 
 test('of what a connection or a datagram fails for, only want of something here is our own fault', () => {
   const codes = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL', 'ECONNREFUSED', 'ETIMEDOUT', 'ENETUNREACH']
-  const own = codes.filter((code) => isOwnFault(Object.assign(new Error(code), { code })))
+  const own = codes.filter((code) => isOutOfResources(Object.assign(new Error(code), { code })))
   expect(own).toEqual(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])
 })

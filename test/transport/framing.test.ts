@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { isRight } from 'fp-ts/lib/Either.js'
 import { frame, framed, unframe } from '../../src/transport/tcp/frame.js'
-import { Lines } from '../../src/transport/tcp/lines.js'
+import { FrameReader } from '../../src/transport/tcp/frame-reader.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, rawClient, rawServer, several } from './sockets.js'
 
@@ -64,7 +64,7 @@ describe('frames', () => {
 
 describe('lines', () => {
   /** Each of the lines that those chunks make, or nothing when one is longer than allowed. */
-  const cut = (lines: Lines, chunks: readonly string[]): string[] | undefined => {
+  const cut = (lines: FrameReader, chunks: readonly string[]): string[] | undefined => {
     const told: string[] = []
     const tell = (line: string | Buffer): boolean => told.push(String(line)) > 0
     return chunks.every((chunk) => lines.take(Buffer.from(chunk), tell)) ? told : undefined
@@ -74,7 +74,7 @@ describe('lines', () => {
     const limit = 8
     fc.assert(
       fc.property(fc.array(fc.stringMatching(/^[a-c\n]{0,20}$/), { minLength: 1, maxLength: 8 }), (chunks) => {
-        const lines = new Lines(limit)
+        const lines = new FrameReader(limit)
         const told = cut(lines, chunks)
         const all = chunks.join('').split('\n')
         expect(told !== undefined).toBe(all.every((line) => line.length <= limit))
@@ -92,7 +92,7 @@ describe('lines', () => {
     fc.assert(
       fc.property(fc.array(message, { minLength: 1 }), fc.integer({ min: 1, max: 20 }), (messages, chunkBytes) => {
         const bytes = Buffer.concat(messages.map((one) => Buffer.from(framed(one))))
-        const lines = new Lines(30)
+        const lines = new FrameReader(30)
         const told: (string | Buffer)[] = []
         for (let i = 0; i < bytes.length; i += chunkBytes) {
           const chunk = bytes.subarray(i, i + chunkBytes)
@@ -106,13 +106,13 @@ describe('lines', () => {
 
   test('a frame of bytes that announces more than is allowed is refused before it has come', () => {
     const announced = framed(new Uint8Array(1000)) as Buffer
-    expect(new Lines(100).take(announced.subarray(0, 6), () => true)).toBe(false)
+    expect(new FrameReader(100).take(announced.subarray(0, 6), () => true)).toBe(false)
   })
 
   test('stop when the consumer declines more', () => {
     const told: string[] = []
     expect(
-      new Lines(8).take(Buffer.from('a\nb\nc\nfar too long a line\n'), (line) => told.push(String(line)) < 2),
+      new FrameReader(8).take(Buffer.from('a\nb\nc\nfar too long a line\n'), (line) => told.push(String(line)) < 2),
     ).toBe(true)
     expect(told).toEqual(['a', 'b'])
   })
@@ -120,7 +120,7 @@ describe('lines', () => {
   test('of many pieces are copied a few times, and no piece is kept', () => {
     const allocate = jest.spyOn(Buffer, 'allocUnsafeSlow')
     try {
-      const lines = new Lines(100_000)
+      const lines = new FrameReader(100_000)
       const byte = Buffer.of(0x78)
       let taken = 0
       while (taken < 100_000 && lines.take(byte, () => true)) taken++

@@ -6,37 +6,39 @@ import type { Context } from '../step.js'
 import type { NameClaim } from './name-claim.js'
 import { sharedAddressMessage } from './shared-address.js'
 
-/** More outbids of later runs than this in a minute mean that somebody outbids back: two processes share the name. */
+/** If the node must outbid later runs more often, another process with its name outbids it in turn. */
 const maxOutbidsPerMinute = 3
-/** For how many heartbeats a later run at another address is watched before it is believed or outbid. */
+/** For this many heartbeats the node watches a later run at another address. Then it stops, or outbids that run. */
 export const watchedBeats = 12
-/** One that rises all through so many watches lives, though it does not answer. */
-const mostWatches = 5
+/** A run that never answers counts as alive if its heartbeat rises during this many watches. */
+const maxWatches = 5
 
 interface Watch {
   readonly generation: number
   sinceMs: number
   heartbeat: number
   lastRiseMs: number
-  /** Where it is said to be; rows do not tell. */
+  /** `undefined` while the run is known from digest rows only. */
   address: Address | undefined
-  /** When it last answered a question of this node's. */
+  /** When the run last answered a probe of this node. */
   answeredMs: number
-  /** Watches before this one at the end of which its heartbeat rose. */
+  /** The number of earlier watches in which its heartbeat rose. */
   readonly risen: number
 }
 
 /**
- * What this node does when it hears its own name.
+ * Handles gossip about this node's own name.
  *
- * Most of it is echo: others repeat what it said. Anything newer than what it said was not this run: a former one whose
- * clock was ahead, or another process with the same name. A former run is outbid by a later generation. Another process is
- * told from a former run's remains by asking it. Its heartbeat alone is no proof: the last of a former run's may come late,
- * from somebody who was cut off.
+ * Usually peers repeat what this node sent. Anything newer comes from an earlier process whose clock was ahead, or from a
+ * live process with the same name. The node outbids an earlier process: it takes a later generation. It yields to a live
+ * one.
+ *
+ * A probe distinguishes the two. A rising heartbeat is no proof, because the last heartbeats of an ended run may arrive
+ * late.
  */
 export class Identity {
   #outbidsMs: number[] = []
-  /** In which step that was last done: what one message says is outbid once. */
+  /** The step of the last outbid. One message causes at most one. */
   #outbidAt: Instant | undefined
   #watch: Watch | undefined
   #yielded = false
@@ -52,22 +54,22 @@ export class Identity {
   }
 
   /** Takes a row or delta that carries this node's name. Rows have no address, so a later run in one waits for its delta. */
-  heard(said: DigestRow | Delta): void {
+  heard(state: DigestRow | Delta): void {
     const { own } = this.context
     if (own.status === 'left') return
-    if (said.generation < own.generation) {
-      if ('address' in said) this.claim.earlierRun(said)
+    if (state.generation < own.generation) {
+      if ('address' in state) this.claim.earlierRun(state)
       return
     }
-    if (said.generation === own.generation) {
-      if (this.#wasNotUs(said)) this.#outbid(said.generation)
-    } else if ('address' in said) this.#laterRun(said)
-    else this.#observe(said)
+    if (state.generation === own.generation) {
+      if (this.#exceedsOwnRun(state)) this.#outbid(state.generation)
+    } else if ('address' in state) this.#laterRun(state)
+    else this.#observe(state)
   }
 
   /**
-   * This node has a new address. It goes on as a later run of its name: so everybody takes in the new address, also from third nodes,
-   * whose word does not count for a run that is known.
+   * This node has a new address. It continues as a later run, because peers accept the address of a known run only from the
+   * node itself.
    */
   moveTo(address: Address): void {
     const { own, now, random, report } = this.context
@@ -78,7 +80,7 @@ export class Identity {
     report({ kind: 'address-changed', message, address: current ?? '' })
   }
 
-  /** This node stood still or was late for that time: what it watches did not. */
+  /** This node was paused for `byMs`. That time does not count against the watched run. */
   shift(byMs: number, nowMs: number): void {
     if (this.#watch === undefined) return
     for (const when of ['sinceMs', 'lastRiseMs', 'answeredMs'] as const) {
@@ -91,48 +93,49 @@ export class Identity {
     if (this.claim.yieldsTo(rival)) this.#yield(rival.address)
   }
 
-  /** A process of this node's name answered a question. */
+  /** A process of this node's name answered a probe. */
   answered({ generation }: Sender): void {
     if (this.#watch?.generation === generation) this.#watch.answeredMs = this.context.now.monotonicMs
   }
 
   /**
-   * To be called with each heartbeat: settles what has been watched for long enough. Returns the address of one that is
-   * being watched, to be asked for a sign of life. `isBelieved`: whether others would believe a generation beyond that one,
-   * as far as is known by now.
+   * Call it with each heartbeat. It decides about the watched run when its time is over, and returns the address to probe
+   * until then.
+   *
+   * @param isPlausible Whether peers would accept a generation after the given one.
    */
-  tick(isBelieved: (generation: number) => boolean): Address | undefined {
+  tick(isPlausible: (generation: number) => boolean): Address | undefined {
     const watch = this.#watch
     const { now, settings, own } = this.context
     const watchMs = watchedBeats * settings.heartbeatIntervalMs
     if (watch === undefined || now.monotonicMs - watch.sinceMs < watchMs) return watch?.address
     this.#watch = undefined
-    if (watch.generation <= own.generation || !isBelieved(watch.generation)) return undefined
+    if (watch.generation <= own.generation || !isPlausible(watch.generation)) return undefined
     const halfMs = watch.sinceMs + watchMs / 2
     const rose = watch.lastRiseMs > halfMs
-    if (watch.answeredMs > halfMs || (rose && watch.risen + 1 >= mostWatches)) this.#yield(watch.address)
+    if (watch.answeredMs > halfMs || (rose && watch.risen + 1 >= maxWatches)) this.#yield(watch.address)
     else if (rose) this.#watch = { ...watch, sinceMs: now.monotonicMs, risen: watch.risen + 1 }
     else this.#outbid(watch.generation)
     return undefined
   }
 
   /**
-   * Whether somebody knows more of this generation than was ever said in it. The gc column is held against the own max
-   * version: a peer that resyncs this node's map shows its goal there, which is an honest echo.
+   * Whether a peer claims more for this run than the run has published. The gc version may equal the max version: a peer
+   * shows the goal of a resync there.
    */
-  #wasNotUs(said: DigestRow | Delta): boolean {
+  #exceedsOwnRun(state: DigestRow | Delta): boolean {
     const { own } = this.context
-    const claims = Math.max(claimedMax(said), said.gcVersion)
-    return said.heartbeat > own.heartbeat || claims > own.maxVersion || said.status === 'left'
+    const claims = Math.max(claimedMax(state), state.gcVersion)
+    return state.heartbeat > own.heartbeat || claims > own.maxVersion || state.status === 'left'
   }
 
-  #laterRun(said: Delta): void {
-    if (isSameAddress(said.address, this.context.own.address)) this.#outbid(said.generation)
-    else this.#observe(said)
+  #laterRun(state: Delta): void {
+    if (isSameAddress(state.address, this.context.own.address)) this.#outbid(state.generation)
+    else this.#observe(state)
   }
 
-  #observe(said: DigestRow | Delta): void {
-    const { generation, heartbeat, status } = said
+  #observe(state: DigestRow | Delta): void {
+    const { generation, heartbeat, status } = state
     const nowMs = this.context.now.monotonicMs
     if (this.#watch !== undefined && this.#watch.generation > generation) return
     if (this.#watch?.generation !== generation) {
@@ -142,7 +145,7 @@ export class Identity {
       this.#watch.heartbeat = heartbeat
       this.#watch.lastRiseMs = nowMs
     }
-    if ('address' in said) this.#watch.address = said.address
+    if ('address' in state) this.#watch.address = state.address
   }
 
   #outbid(generation: number): void {
@@ -151,7 +154,7 @@ export class Identity {
     if (this.#outbidAt === now) return
     this.#outbidsMs = this.#outbidsMs.filter((at) => now.monotonicMs - at < 60_000)
     if (this.#outbidsMs.length >= maxOutbidsPerMinute) {
-      // who claims too much of this very run is mistaken, and no rival: nobody else takes that generation
+      // a false claim about this run is a peer's mistake: no other process has this generation
       if (generation > own.generation) this.#yield(own.address)
       return
     }
@@ -177,4 +180,5 @@ export class Identity {
   }
 }
 
-const claimedMax = (said: DigestRow | Delta): number => ('address' in said ? said.senderMaxVersion : said.maxVersion)
+const claimedMax = (state: DigestRow | Delta): number =>
+  'address' in state ? state.senderMaxVersion : state.maxVersion

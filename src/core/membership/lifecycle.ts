@@ -50,8 +50,8 @@ export const heartbeatArrived = (context: Context, replica: Replica): void => {
 export const emitUpdates = ({ now, emit }: Context, replica: Replica, changes: readonly Change[]): void => {
   if (!replica.announced) return
   const peer = replica.name
-  for (const { key, kind, value: said, previous, version, deadlineMs } of changes) {
-    const value = kind === 'set' ? said : undefined
+  for (const { key, kind, value: written, previous, version, deadlineMs } of changes) {
+    const value = kind === 'set' ? written : undefined
     const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
     emit({ kind: 'update', update: { peer, key, kind, value, previous, version, expiresAt } })
   }
@@ -99,11 +99,11 @@ export const introduceGone = (
   context: Context,
   replica: Replica,
   { status, ageMs }: { readonly status: 'failed' | 'left'; readonly ageMs: number },
-  teller: PeerName,
+  sender: PeerName,
 ): void => {
   const nowMs = context.now.monotonicMs
   if (status === 'left') return declareLeft(context, replica, nowMs - ageMs)
-  replica.addFailedProbes(replica.heartbeat).reportedFailedBy.add(teller)
+  replica.addFailedProbes(replica.heartbeat).reportedFailedBy.add(sender)
   const silence = phi(replica.expectedIntervals(nowMs), ageMs, context.settings.phi)
   declareFailed(context, replica, phiOf(context, replica, silence), ageMs)
   replica.statusSinceMs = nowMs - ageMs

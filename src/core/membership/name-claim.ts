@@ -2,8 +2,8 @@ import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
 import type { Delta, Sender } from '../messages/message.js'
 import type { Context } from '../step.js'
 
-/** So many questions must remain unanswered before this node takes a name over: one of them, or its answer, may get lost. */
-const questionsBeforeTakeover = 4
+/** This many probes must remain unanswered before this node takes a name over: one of them, or its answer, may get lost. */
+const probesBeforeTakeover = 4
 
 /**
  * This node's claim to its name.
@@ -36,7 +36,7 @@ export class NameClaim {
     return this.#holder !== undefined
   }
 
-  /** When the next question is due, on the monotonic clock; `Infinity` if none is. */
+  /** When the next probe is due, on the monotonic clock; `Infinity` if none is. */
   get nextMs(): number {
     return this.#nextMs
   }
@@ -58,7 +58,7 @@ export class NameClaim {
   /** Asks again when it is time. Returns whether this node takes the name over now, because nobody has answered. */
   tryTakeOver(): boolean {
     if (this.context.now.monotonicMs < this.#nextMs) return false
-    if (this.#asked < questionsBeforeTakeover) this.#askAgain()
+    if (this.#asked < probesBeforeTakeover) this.#askAgain()
     else this.#takeOver()
     return !this.isContested
   }
@@ -66,7 +66,7 @@ export class NameClaim {
   /** No process of this name is at an address (`host:port`): nobody can be reached there, or a peer of another name answers. */
   vacant(address: string): void {
     if (this.#holder === undefined || formatAddress(this.#holder) !== address) return
-    this.#asked = questionsBeforeTakeover
+    this.#asked = probesBeforeTakeover
     this.#nextMs = -Infinity
   }
 

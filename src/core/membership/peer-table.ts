@@ -9,10 +9,8 @@ import { ForgottenPeers } from './forgotten-peers.js'
 import { BackPressure } from './back-pressure.js'
 import { DiscoveryPolicy } from './discovery-policy.js'
 import { PeerGroup } from './peer-group.js'
+import { maxRequested } from './tuning.js'
 import { WallClocks } from './wall-clocks.js'
-
-/** How many names met in rows and still unknown are kept, to be asked for. */
-const maxRequested = 1024
 
 /** All peers that this node knows, has forgotten, or knows by name only. */
 export class PeerTable {
@@ -153,7 +151,6 @@ export class PeerTable {
     for (const slot of this.store.unsettled) this.store.optional[slot]?.suspicion?.shift(byMs, nowMs)
   }
 
-  /** Notes a name from a digest, to request the state of the peer. */
   /** Notes a name from a digest, to request the state of the peer. */
   request(name: PeerName): void {
     if (this.#requested.size < maxRequested) this.#requested.add(name)

@@ -17,13 +17,13 @@ const reportedAfterMs = 10_000
 interface Seed {
   readonly address: Address
   askedMs: number
-  /** How many questions it left unanswered in a row. */
+  /** How many digests it left unanswered in a row. */
   unanswered: number
   notBeforeMs: number
   /** The peer whose own address this is, as it said when it answered. */
   peer: PeerName | undefined
   /** Whether it led to no other node the last time. */
-  isFruitless: boolean
+  foundNobody: boolean
   selfReported: boolean
   /** Since when it has not answered; `undefined` while it answers. */
   silentSinceMs: number | undefined
@@ -50,7 +50,7 @@ export class Seeds {
       unanswered: 0,
       notBeforeMs: -Infinity,
       peer: undefined,
-      isFruitless: false,
+      foundNobody: false,
       selfReported: false,
       silentSinceMs: undefined,
       failureReported: false,
@@ -59,7 +59,7 @@ export class Seeds {
 
   /** Whether each seed has been tried and led to no other node. True without seeds. */
   get noneAnswers(): boolean {
-    return this.#seeds.every(({ isFruitless }) => isFruitless)
+    return this.#seeds.every(({ foundNobody }) => foundNobody)
   }
 
   /** When a node that knows no live peer should ask the next seed, on the monotonic clock. Its first round asks the first one. */
@@ -82,7 +82,7 @@ export class Seeds {
     return pickOne(random, longest)?.address
   }
 
-  /** To be called for each question to a seed. */
+  /** A digest was sent to a seed. */
   asked(address: string, nowMs: number): void {
     const seed = this.#find(address)
     if (seed === undefined) return
@@ -98,7 +98,7 @@ export class Seeds {
     seed.unanswered = 0
     seed.notBeforeMs = -Infinity
     seed.peer = isSameAddress(sender.address, seed.address) ? sender.name : undefined
-    seed.isFruitless = false
+    seed.foundNobody = false
     seed.silentSinceMs = undefined
     seed.failureReported = false
   }
@@ -107,7 +107,7 @@ export class Seeds {
   failed(address: string): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
-    seed.isFruitless = true
+    seed.foundNobody = true
     seed.silentSinceMs ??= seed.askedMs
     if (seed.failureReported || seed.askedMs - seed.silentSinceMs < reportedAfterMs) return false
     seed.failureReported = true
@@ -119,7 +119,7 @@ export class Seeds {
     const seed = this.#find(address)
     if (seed === undefined) return false
     const isFirst = !seed.selfReported
-    seed.isFruitless = true
+    seed.foundNobody = true
     seed.unanswered = Math.min(seed.unanswered, maxSelfDoublings)
     seed.selfReported = true
     return isFirst

@@ -39,12 +39,12 @@ export class StateMerger {
   }
 
   /** Merges heartbeat, status and age of a row. Returns the peer, if this node knows it. */
-  mergeRow(row: DigestRow, teller: PeerName): Replica | undefined {
+  mergeRow(row: DigestRow, sender: PeerName): Replica | undefined {
     const { peers } = this
     const replica = peers.get(row.name)
-    if (row.generation === 0 || this.#admission.skipLongGone(row, replica, teller)) return replica
-    if (replica?.generation === row.generation) this.#mergeLifecycle(replica, row, teller)
-    else if (this.#admission.acceptRow(row, replica, teller)) peers.request(row.name)
+    if (row.generation === 0 || this.#admission.skipLongGone(row, replica, sender)) return replica
+    if (replica?.generation === row.generation) this.#mergeLifecycle(replica, row, sender)
+    else if (this.#admission.acceptRow(row, replica, sender)) peers.request(row.name)
     return replica
   }
 
@@ -61,7 +61,7 @@ export class StateMerger {
     heartbeatArrived(context, replica)
   }
 
-  /** Its heartbeat rose: above the one of a suspicion it refutes it. */
+  /** A heartbeat above that of the suspicion refutes it. */
   #refuteSuspicion(replica: Replica): void {
     if (replica.suspicion?.isRefutedBy(replica.heartbeat) !== true) return
     replica.clearSuspicion()
@@ -84,22 +84,22 @@ export class StateMerger {
    * Merges a delta. New writes in a rumor, or from the peer itself, become a rumor here as well. Returns whether to fetch the rest of a cut
    * delta at once.
    */
-  mergeDelta(delta: Delta, teller: PeerName, isNews: boolean): boolean {
+  mergeDelta(delta: Delta, sender: PeerName, isRumor: boolean): boolean {
     const { peers, context } = this
     const held = peers.get(delta.name)
-    if (!this.#admission.acceptDelta(delta, held, teller)) return false
+    if (!this.#admission.acceptDelta(delta, held, sender)) return false
     const thisRun = held?.generation === delta.generation ? held : undefined
     const known = { version: thisRun?.maxVersion ?? 0, status: thisRun?.status }
     const isCut = delta.toVersion < delta.senderMaxVersion
     const isOld = isCut || (thisRun !== undefined && this.#isCatchingUp(thisRun))
-    const replica = thisRun ?? this.#introduce(delta, held, teller)
-    if (thisRun !== undefined) this.#mergeLifecycle(thisRun, delta, teller)
+    const replica = thisRun ?? this.#introduce(delta, held, sender)
+    if (thisRun !== undefined) this.#mergeLifecycle(thisRun, delta, sender)
     const applied = applyDelta(context, peers, this.deadlines, replica, delta)
     const isFurther = replica.maxVersion > known.version
     if (applied === undefined || applied.overKeyLimit) peers.backPressure.decline(delta.name, context.now.monotonicMs)
     else if (isFurther) peers.backPressure.accept(delta.name)
-    const isNew = (isFurther && (isNews || !isOld)) || hasTurned(known.status, replica.status)
-    if (isNew && (isNews || teller === delta.name)) {
+    const isNew = (isFurther && (isRumor || !isOld)) || isStatusRumor(known.status, replica.status)
+    if (isNew && (isRumor || sender === delta.name)) {
       // a peer sends its departure only once, so it does not wait for other rumors
       if (isFurther || known.status === undefined || replica.status === 'left') {
         this.news.spread(delta.name, known.version)
@@ -118,7 +118,7 @@ export class StateMerger {
   }
 
   /** Adds a new peer, or a later run of a known one. */
-  #introduce(delta: Delta, former: Replica | undefined, teller: PeerName): Replica {
+  #introduce(delta: Delta, former: Replica | undefined, sender: PeerName): Replica {
     const { context, peers } = this
     const wasAnnounced = former?.announced === true
     if (former === undefined && peers.isTaken) evictOneGone(context, peers)
@@ -132,13 +132,13 @@ export class StateMerger {
       emitMembership(context, 'joined', replica)
     }
     const { status, ageMs } = delta
-    if (status !== 'alive') introduceGone(context, replica, { status, ageMs }, teller)
+    if (status !== 'alive') introduceGone(context, replica, { status, ageMs }, sender)
     return replica
   }
 
   /** Merges heartbeat, status and age for the known run of a peer. */
-  #mergeLifecycle(replica: Replica, said: Pick<DigestRow, 'status' | 'heartbeat' | 'ageMs'>, teller: PeerName): void {
-    const { status, heartbeat, ageMs } = said
+  #mergeLifecycle(replica: Replica, state: Pick<DigestRow, 'status' | 'heartbeat' | 'ageMs'>, sender: PeerName): void {
+    const { status, heartbeat, ageMs } = state
     const { context } = this
     const sinceMs = context.now.monotonicMs - ageMs
     if (replica.status === 'left') {
@@ -146,7 +146,7 @@ export class StateMerger {
       return
     }
     if (status === 'alive') return this.mergeHeartbeat(replica.slot, heartbeat)
-    this.#mergeGone(replica, { status, heartbeat }, sinceMs, teller)
+    this.#mergeGone(replica, { status, heartbeat }, sinceMs, sender)
     // it may have left more recently than it failed
     if (this.peers.isGossiped(replica)) this.peers.store.list(replica.slot, context.now.monotonicMs)
   }
@@ -155,7 +155,7 @@ export class StateMerger {
     replica: Replica,
     { status, heartbeat }: Pick<DigestRow, 'status' | 'heartbeat'>,
     sinceMs: number,
-    teller: PeerName,
+    sender: PeerName,
   ): void {
     const { context } = this
     const newer = heartbeat > replica.heartbeat
@@ -169,10 +169,10 @@ export class StateMerger {
       replica.failedSince(newer ? sinceMs : Math.min(replica.statusSinceMs, sinceMs), context.now.monotonicMs)
     } else if (heartbeat >= replica.heartbeat) {
       const failedProbes = replica.failedProbes ?? replica.addFailedProbes(unreachedHeartbeat(context, replica))
-      failedProbes.reportedFailedBy.add(teller)
+      failedProbes.reportedFailedBy.add(sender)
     }
   }
 }
 
 /** Whether other nodes should hear of a status change. Each node decides itself whether a peer has failed. */
-const hasTurned = (before: Status | undefined, after: Status): boolean => before !== after && after !== 'failed'
+const isStatusRumor = (before: Status | undefined, after: Status): boolean => before !== after && after !== 'failed'

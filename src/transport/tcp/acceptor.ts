@@ -9,11 +9,11 @@ import { remoteOf } from './remote.js'
 import { readCertificate } from './tls/certificate.js'
 import type { TlsServer } from './tls/tls-server.js'
 
-/** Listens, and guards the connections that others dial to us. */
+/** The TCP server. It limits the number of inbound connections. */
 export class Acceptor {
   readonly #context: Context
   readonly #server: Server
-  /** Where it listens; rejects with a `BindError` when it cannot. */
+  /** The bound address. Rejects with a `BindError`. */
   readonly bound: Promise<Address>
   readonly #tls: TlsServer | undefined
   /** How many connections are open from each host. */
@@ -35,13 +35,13 @@ export class Acceptor {
     this.bound = this.#listen(bind)
   }
 
-  /** Takes no more connections; resolves when the port is free, or after `waitMs` if the system is still binding it. */
+  /** Stops listening. Resolves when the port is free, or after `waitMs` if the system is still binding it. */
   async close(waitMs: number): Promise<void> {
     this.#closed = true
     this.#server.unref()
     let timer: NodeJS.Timeout | undefined
     const enough = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
-    // A server that is told to close while it still resolves its host name listens all the same, a moment later.
+    // A server that is closed while it resolves its host name still starts to listen.
     await Promise.race([this.bound, enough]).catch(() => undefined)
     clearTimeout(timer)
     if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve))
@@ -61,7 +61,7 @@ export class Acceptor {
         this.#server.close()
         reject(new BindError(`closed before ${formatAddress(bind)} was bound; make a new transport to listen again`))
       })
-      // Exclusive: workers of node:cluster would share the port, and be one peer with several minds.
+      // Without `exclusive`, the workers of node:cluster would share the port.
       this.#server.listen({ host: bind.host, port: bind.port, exclusive: true })
     })
   }
@@ -103,6 +103,6 @@ export class Acceptor {
   }
 
   #report(address: string, kind: TransportProblem['kind'], detail: string): void {
-    this.#context.outlets.report({ kind, address, outbound: false, refused: false, detail })
+    this.#context.streams.report({ kind, address, outbound: false, refused: false, detail })
   }
 }

@@ -6,16 +6,16 @@ import type { Encoded, TransportProblem, WireError } from '../port.js'
 import type { Context } from './context.js'
 import { dispatchLine, type LineReader } from './dispatch.js'
 import { framed, frameOverheadBytes } from './frame.js'
-import { Lines } from './lines.js'
+import { FrameReader } from './frame-reader.js'
 import type { Watched } from './watchdog.js'
 
 /** What a connection tells its owner. */
 export interface ConnectionEvents {
   readonly received: (content: Either<WireError, Message>) => void
   readonly problem: (kind: TransportProblem['kind'], detail: string) => void
-  /** It takes no more messages: whoever keeps it for sending lets go of it. Once. */
+  /** Called once, when the connection stops sending. */
   readonly unusable: () => void
-  /** The socket is gone. Once, and last. */
+  /** Called once and last, when the socket is closed. */
   readonly closed: () => void
   /** Whether it stays open although it is idle. */
   readonly isKept: () => boolean
@@ -23,16 +23,16 @@ export interface ConnectionEvents {
 
 type ConnectionContext = Pick<Context, 'codec' | 'options' | 'watchdog'>
 
-/** Under which a socket knows its connection: so sockets share their listeners, where closures take 0.3 KB of each. */
+/** Links a socket to its connection, so that all sockets share their listeners. Closures would take 0.3 KB for each. */
 const connection = Symbol('connection')
 
 type Owned = Socket & { [connection]: Connection }
 
 /**
- * One connected socket with every guard around it. What goes wrong is told; nothing is thrown, and the listeners stay on
- * the socket until it is gone.
+ * A connected socket with its timeouts and size limits. It reports problems and never throws.
  *
- * It is `open`, then `ending` (says its last words and still listens, unless muted), then `gone`.
+ * It is first `open`, then `ending`, then `gone`. While it is ending it sends what is queued, and still receives unless it
+ * is muted.
  */
 export class Connection implements Watched, LineReader {
   static readonly #listeners = {
@@ -50,34 +50,33 @@ export class Connection implements Watched, LineReader {
   readonly #socket: Socket
   readonly #context: ConnectionContext
   readonly #events: ConnectionEvents
-  /** Those that come in, while one of them is under way: most connections wait between two messages. */
-  #lines: Lines | undefined
+  /** Exists only while a frame is incomplete, because most connections are idle. */
+  #reader: FrameReader | undefined
   #stage: 'open' | 'ending' | 'gone' = 'open'
   #muted = false
-  #isStallFeared = false
-  /** Whether its first message has yet to come, and soon. */
-  #isNewcomer: boolean
+  #awaitsFrame = false
+  /** An inbound connection must deliver its first message within `stallTimeoutMs`. */
+  #awaitsFirstMessage: boolean
   readonly #isDialled: boolean
   readonly #idleTimeoutMs: number
   /** Whether something was sent since the other end was last heard. */
   #awaitsData = false
   dueMs = Infinity
 
-  /** @param speaksFirst Whether the other end does: it was the one that dialled. */
-  constructor(socket: Socket, speaksFirst: boolean, context: ConnectionContext, events: ConnectionEvents) {
+  constructor(socket: Socket, isInbound: boolean, context: ConnectionContext, events: ConnectionEvents) {
     const { inboundIdleTimeoutMs, idleTimeoutMs } = context.options
     this.#socket = socket
     this.#context = context
     this.#events = events
-    this.#isNewcomer = speaksFirst
-    this.#isDialled = !speaksFirst
-    this.#idleTimeoutMs = speaksFirst ? inboundIdleTimeoutMs : idleTimeoutMs
+    this.#awaitsFirstMessage = isInbound
+    this.#isDialled = !isInbound
+    this.#idleTimeoutMs = isInbound ? inboundIdleTimeoutMs : idleTimeoutMs
 
     Object.assign(socket, { [connection]: this })
     for (const [event, listener] of Object.entries(Connection.#listeners)) socket.on(event, listener)
 
-    if (speaksFirst) this.#expectBytes()
-    else this.#expectMore()
+    if (isInbound) this.#startStallTimeout()
+    else this.#startIdleTimeout()
   }
 
   /** Whether nothing waits to be sent. */
@@ -85,11 +84,11 @@ export class Connection implements Watched, LineReader {
     return this.#socket.writableLength === 0
   }
 
-  /** Sends an encoded message, unless the connection is closing; drops a peer that lets too many of them wait. */
+  /** Sends a message unless the connection is closing. Closes the connection if the peer leaves too many bytes unread. */
   send(message: Encoded): void {
     if (this.#stage !== 'open') return
     this.#awaitsData = true
-    if (this.dueMs === Infinity) this.#expectMore()
+    if (this.dueMs === Infinity) this.#startIdleTimeout()
     const waiting = this.#socket.writableLength
     if (waiting > this.#context.options.maxQueuedBytes) {
       this.#events.problem('slow-reader', `${waiting} bytes wait unread`)
@@ -99,7 +98,7 @@ export class Connection implements Watched, LineReader {
     this.#socket.write(framed(message))
   }
 
-  /** Closes once everything is sent. What still comes in counts, unless muted. */
+  /** Closes after the queued messages are sent. `muted` ignores the messages that still arrive. */
   end(how: 'listening' | 'muted'): void {
     if (how === 'muted') this.#muted = true
     if (this.#stage !== 'open') return
@@ -120,30 +119,30 @@ export class Connection implements Watched, LineReader {
     if (wasOpen) this.#events.unusable()
   }
 
-  /** Takes an encoded message that came in. */
+  /** Handles the content of a received frame. */
   line(message: Either<WireError, Encoded>): void {
     if (this.#muted) return
     const content = decodeReceived(this.#context.codec, message)
     this.#events.received(content)
-    // The answer was given while `received` was told; lines that were sent along are not looked at.
+    // The refusal is already queued. Further frames of this sender are ignored.
     if (isLeft(content)) this.end('muted')
   }
 
   overdue(): void {
     this.dueMs = Infinity
     if (this.#stage === 'ending') this.destroy()
-    else if (this.#isStallFeared) this.#stalled()
+    else if (this.#awaitsFrame) this.#stalled()
     // A peer that has not answered may have vanished. One that was not asked anything may stay connected.
     else if (this.#awaitsData || !this.#events.isKept()) this.end('listening')
   }
 
   /**
-   * A muted connection reads on and forgets. Were the socket left unread, the operating system would answer its closing with
-   * a reset, which can overtake our last words.
+   * A muted connection discards what it reads. Closing a socket with unread data sends a reset, which can overtake the last
+   * message.
    */
   #read(): void {
     const chunk = this.#socket.read() as Buffer | null
-    // Readable without anything to read: so a stream says that nothing more will come.
+    // A stream signals its end with a `readable` event without data.
     if (chunk === null) this.#ended()
     else if (!this.#muted) this.#take(chunk)
   }
@@ -151,47 +150,47 @@ export class Connection implements Watched, LineReader {
   #take(chunk: Buffer): void {
     this.#awaitsData = false
     const { codec } = this.#context
-    const begun = this.#lines
-    const lines = begun ?? new Lines(codec.maxMessageBytes + frameOverheadBytes)
-    const { completed } = lines
-    if (!lines.take(chunk, (frame) => this.#tell(frame))) {
+    const begun = this.#reader
+    const reader = begun ?? new FrameReader(codec.maxMessageBytes + frameOverheadBytes)
+    const { completed } = reader
+    if (!reader.take(chunk, (frame) => this.#dispatch(frame))) {
       this.#events.problem('oversized', `a message longer than ${codec.maxMessageBytes} bytes`)
       this.destroy()
       return
     }
-    const isOneComplete = lines.completed > completed
-    if (isOneComplete) this.#isNewcomer = false
-    this.#lines = lines.pendingBytes > 0 ? lines : undefined
+    const isOneComplete = reader.completed > completed
+    if (isOneComplete) this.#awaitsFirstMessage = false
+    this.#reader = reader.pendingBytes > 0 ? reader : undefined
     if (this.#stage !== 'open') return
-    if (this.#lines === undefined) this.#expectMore()
-    // From a message's first byte on, and not anew with each byte: one byte now and then must not hold the socket.
-    else if (isOneComplete || (begun === undefined && !this.#isNewcomer)) this.#expectBytes()
+    if (this.#reader === undefined) this.#startIdleTimeout()
+    // The timeout starts with the first byte of a message. Otherwise a sender could hold the socket with one byte now and then.
+    else if (isOneComplete || (begun === undefined && !this.#awaitsFirstMessage)) this.#startStallTimeout()
   }
 
-  /** Returns whether another frame is wanted. One that is no message mutes: a chunk may hold thousands of them. */
-  #tell(frame: string | Buffer): boolean {
+  /** Returns whether to read on. One invalid frame is enough, because a chunk may contain thousands. */
+  #dispatch(frame: string | Buffer): boolean {
     if (typeof frame === 'string') dispatchLine(frame, this)
     else this.line(right(frame))
     return !this.#muted
   }
 
-  /** Half a message is lost, though it may look whole. It is nobody's fault: a process that is killed may leave it behind. */
+  /** The other side has closed. A killed process may leave an incomplete frame, which is discarded. */
   #ended(): void {
-    if (this.#stage === 'open' && this.#lines !== undefined) {
+    if (this.#stage === 'open' && this.#reader !== undefined) {
       this.#events.problem('stalled', 'the connection ended within a message')
     }
-    this.#tellDisconnected()
+    this.#reportDisconnected()
     this.end('listening')
   }
 
   #failed(error: Error): void {
     if (this.#stage === 'open') this.#events.problem('socket-error', error.message)
-    this.#tellDisconnected()
+    this.#reportDisconnected()
     this.destroy()
   }
 
   /** Only the side that dialled knows who is at the other end. */
-  #tellDisconnected(): void {
+  #reportDisconnected(): void {
     if (this.#stage !== 'open' || !this.#isDialled) return
     this.#events.problem('disconnected', 'the other side closed the connection')
   }
@@ -202,18 +201,18 @@ export class Connection implements Watched, LineReader {
   }
 
   #stalled(): void {
-    const complaint = this.#lines === undefined ? 'connected, and silent' : 'no end of a message'
+    const complaint = this.#reader === undefined ? 'connected, and silent' : 'no end of a message'
     this.#events.problem('stalled', `${complaint} for ${this.#context.options.stallTimeoutMs} ms`)
     this.destroy()
   }
 
-  #expectMore(): void {
-    this.#isStallFeared = false
+  #startIdleTimeout(): void {
+    this.#awaitsFrame = false
     this.#dueIn(this.#idleTimeoutMs)
   }
 
-  #expectBytes(): void {
-    this.#isStallFeared = true
+  #startStallTimeout(): void {
+    this.#awaitsFrame = true
     this.#dueIn(this.#context.options.stallTimeoutMs)
   }
 

@@ -1,7 +1,7 @@
-import type { Outlets } from '../outlets.js'
+import type { TransportStreams } from '../transport-streams.js'
 import type { HostNames } from '../host-names.js'
 import type { Codec } from '../port.js'
-import type { OpenEnds } from './open-ends.js'
+import type { OpenConnections } from './open-connections.js'
 import type { NssocketTransportOptions } from './options.js'
 import type { Tls } from './tls/tls.js'
 import type { Watchdog } from './watchdog.js'
@@ -11,8 +11,8 @@ export interface Context {
   readonly codec: Codec
   readonly options: NssocketTransportOptions
   readonly names: HostNames
-  readonly outlets: Outlets
-  readonly open: OpenEnds
+  readonly streams: TransportStreams
+  readonly open: OpenConnections
   readonly watchdog: Watchdog
   /** For connections with certificates. */
   readonly tls: Tls | undefined

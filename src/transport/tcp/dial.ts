@@ -3,23 +3,20 @@ import { connect, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import { pickSome } from '../../core/lib/random.js'
 import type { HostNames } from '../host-names.js'
-import { isOwnFault } from '../own-fault.js'
-import { patience } from '../patience.js'
+import { isOutOfResources } from '../resource-errors.js'
+import { setIoTimeout } from '../io-timeout.js'
 import type { NssocketTransportOptions } from './options.js'
 
-/** Why no connection came about. */
+/** Why a connection attempt failed. */
 export interface DialFailure {
-  /** Each address refused: the machine is there, and nobody listens. One that was not tried may be where somebody does. */
+  /** Whether all addresses of the host were tried and refused the connection. */
   readonly refused: boolean
   /** Only `unreachable` is evidence of a crash. */
   readonly kind: 'unreachable' | 'not-sent' | 'stalled'
   readonly detail: string
 }
 
-/**
- * A connection, and the IP address that it goes to: asked of the socket, it would be kept by it once more. Its errors are ignored
- * by {@link ignoreError}, until that is taken off.
- */
+/** A connected socket and its remote IP address. The new owner replaces the error listener {@link ignoreError}. */
 export interface Dialled {
   readonly socket: Socket
   readonly host: string
@@ -51,25 +48,24 @@ export const dial = async (
 
 const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
   refused: untried === 0 && failures.every(({ code }) => code === 'ECONNREFUSED'),
-  kind: failures.every(isOwnFault) ? 'not-sent' : 'unreachable',
+  kind: failures.every(isOutOfResources) ? 'not-sent' : 'unreachable',
   detail: failures.map(({ message }) => message).join('; '),
 })
 
-/** Listens for the errors of a socket until its owner does: one that nobody listens for would end the process. */
+/** The error listener of a socket without an owner. An error without a listener would end the process. */
 export const ignoreError = (): void => undefined
 
 const timedOut = (ms: number): Error => new Error(`no answer in ${ms} ms`)
 const givenUp = (): Error => new Error('given up')
 
 /**
- * Whether a socket is its own other end. Dialling a port of this machine out of the range from which the system takes ports for
- * those who dial, it may be given that very port where nobody listens; then the handshake is with itself (simultaneous open, RFC
- * 9293 section 3.5). What is sent comes back, and whoever should listen there cannot while it lasts.
+ * Whether a socket is connected to itself (simultaneous open, RFC 9293 section 3.5). This happens if nobody listens on a
+ * local port and the system picks that port as the source port. The socket then blocks the port.
  */
 const isToItself = (socket: Socket, port: number): boolean =>
   socket.localPort === port && socket.localAddress === socket.remoteAddress
 
-/** What the system would have said, had it taken any other port. */
+/** The error that any other source port would have caused. */
 const refusal = (to: Address): NodeJS.ErrnoException =>
   Object.assign(new Error(`connect ECONNREFUSED ${formatAddress(to)}`), { code: 'ECONNREFUSED' })
 
@@ -80,10 +76,10 @@ const connectTo = (to: Address, ms: number, signal: AbortSignal): Promise<Either
       return
     }
     const socket = connect({ ...to, noDelay: true })
-    const callOff = patience(ms, () => socket.destroy(timedOut(ms)))
+    const cancelTimeout = setIoTimeout(ms, () => socket.destroy(timedOut(ms)))
     const abort = (): unknown => socket.destroy(givenUp())
     const settle = (result: Either<NodeJS.ErrnoException, Socket>): void => {
-      callOff()
+      cancelTimeout()
       signal.removeEventListener('abort', abort)
       socket.off('error', failed)
       done(result)
@@ -95,7 +91,7 @@ const connectTo = (to: Address, ms: number, signal: AbortSignal): Promise<Either
         settle(right(socket))
         return
       }
-      // By a reset: an end in good order would keep the port for a minute.
+      // A normal close would block the port for a minute.
       socket.resetAndDestroy()
       settle(left(refusal(to)))
     })

@@ -14,22 +14,16 @@ const options: nssocket.NsSocketOptions = {
   decode: (line) => [lineEvent, unframe(line)],
 }
 
-/** Whom the lines are for. */
+/** The receiver of decoded lines. */
 export interface LineReader {
   readonly line: (line: Either<WireError, string>) => void
 }
 
 /**
- * nssocket without a socket: it decodes lines and dispatches them, one for all connections of the process.
+ * One nssocket without a socket, which decodes and dispatches the lines of all connections.
  *
- * Around each socket it builds some eighty closures to read it, and looks at each byte in JavaScript: 18 KB of heap for each end,
- * which in a mesh of connections is most of a node's memory, and twice the time for a message. Here whoever owns the socket reads
- * it and hands over the lines.
- *
- * Of nssocket's methods just `data` is called. Its `send` makes each frame with a deprecated constructor that records a
- * stack trace; the same bytes are written to the socket by `Connection`. Its `connect` replaces error handlers, `destroy` removes
- * them all (the next socket error would end the process) and `end` drops the socket that later callbacks still use: connecting,
- * timing and closing are done on the socket itself, too.
+ * An nssocket for each connection takes 18 KB of heap and twice the time for a message. It also replaces and removes error
+ * listeners. So `Connection` reads, writes and closes its socket itself.
  */
 class Dispatch extends nssocket.NsSocket {
   #reader: LineReader | undefined
@@ -53,5 +47,5 @@ class Dispatch extends nssocket.NsSocket {
 
 const dispatch = new Dispatch()
 
-/** Takes a line that was read, and tells the reader what it holds. */
+/** Decodes a line and passes its content to the reader. */
 export const dispatchLine = (line: string, reader: LineReader): void => dispatch.take(line, reader)

@@ -4,21 +4,21 @@ import type { Message } from '../../core/messages/message.js'
 import type { Codec, TransportProblem, WireError } from '../port.js'
 import { Connection, type ConnectionEvents } from './connection.js'
 import type { Context } from './context.js'
-import type { OpenEnd } from './open-ends.js'
+import type { OpenConnection } from './open-connections.js'
 import type { PeerCertificate } from './tls/certificate.js'
 import { outgoing } from './outgoing.js'
 
-/** Our end of a connection: hands on what comes in, with the way back, and says what goes wrong. */
-export abstract class End implements ConnectionEvents, OpenEnd {
+/** What inbound and outbound connections have in common: they pass messages and problems to the streams of the transport. */
+export abstract class End implements ConnectionEvents, OpenConnection {
   protected connection: Connection | undefined
-  /** What the other side presented; `undefined` without TLS. */
+  /** The certificate of the other side; `undefined` without TLS. */
   protected certificate: PeerCertificate | undefined
 
   constructor(protected readonly context: Context) {
     context.open.add(this)
   }
 
-  /** Who the other side is, as the network sees it. */
+  /** The remote `host:port`. */
   protected abstract readonly from: string
 
   abstract problem(kind: TransportProblem['kind'], detail: string): void
@@ -46,7 +46,7 @@ export abstract class End implements ConnectionEvents, OpenEnd {
   }
 
   received(content: Either<WireError, Message>): void {
-    this.context.outlets.receive({
+    this.context.streams.receive({
       from: this.from,
       content,
       ...(this.certificate === undefined ? {} : { names: this.certificate.names }),

@@ -1,7 +1,7 @@
 import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import type { Encoded, WireError } from '../port.js'
 
-/** The name under which our messages travel: a line is `["grapevine",<message>]`. */
+/** The nssocket event of all messages: a line is `["grapevine",<message>]`. */
 const frameEvent = 'grapevine'
 
 const prefix = `["${frameEvent}",`
@@ -10,13 +10,13 @@ const suffix = ']'
 /** What a frame adds to its message, in bytes, the newline not counted. */
 export const frameOverheadBytes = prefix.length + suffix.length
 
-/** The first byte of a frame of bytes. No line starts with it, and no TLS record. */
+/** The first byte of a binary frame. No line and no TLS record starts with it. */
 export const binaryMark = 0xe0
 
 /** The mark, and the length in 4 bytes, big-endian. */
 export const binaryHeaderBytes = 5
 
-/** What travels over a connection for an encoded message: a line, or bytes behind their length. */
+/** Frames a message: text becomes a line, and bytes follow their length. */
 export const framed = (message: Encoded): string | Buffer => {
   if (typeof message === 'string') return `${frame(message)}\n`
   const bytes = Buffer.allocUnsafe(binaryHeaderBytes + message.length)
@@ -26,17 +26,14 @@ export const framed = (message: Encoded): string | Buffer => {
   return bytes
 }
 
-/** Puts encoded text into a frame as it is; nssocket's own way would encode it a second time, as a string. */
+/** Wraps JSON text as it is. nssocket would encode it a second time, as a string. */
 export const frame = (text: string): string => prefix + text + suffix
 
-/**
- * Takes the text out of a line. Only the outermost layer is looked at: the text is parsed once, by the codec, and
- * nothing in it can name an event or reach nssocket's dispatch.
- */
+/** Extracts the JSON text from a line without parsing it. So the sender cannot choose an nssocket event. */
 export const unframe = (line: string): Either<WireError, string> =>
   line.startsWith(prefix) && line.endsWith(suffix) && line.length > frameOverheadBytes
     ? right(line.slice(prefix.length, -suffix.length))
     : left(notAFrame)
 
-/** Always the same: to find out what is wrong with a line would cost more than it took to send it. */
+/** The error has no details, because finding them would cost more than sending the line. */
 const notAFrame: WireError = { kind: 'wrong-shape', detail: `a line that is not ["${frameEvent}", message]` }

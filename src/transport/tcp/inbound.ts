@@ -4,7 +4,7 @@ import type { Context } from './context.js'
 import { End } from './end.js'
 import type { PeerCertificate } from './tls/certificate.js'
 
-/** A connection that was dialled to us. */
+/** A connection that a peer opened. */
 export class Inbound extends End {
   constructor(
     socket: Socket,
@@ -18,11 +18,11 @@ export class Inbound extends End {
   }
 
   problem(kind: TransportProblem['kind'], detail: string): void {
-    this.context.outlets.report({ kind, address: this.from, outbound: false, refused: false, detail })
+    this.context.streams.report({ kind, address: this.from, outbound: false, refused: false, detail })
   }
 
   unusable(): void {
-    // nobody keeps it for sending
+    // the pool holds only outbound connections
   }
 
   isKept(): boolean {

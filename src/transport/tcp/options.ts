@@ -4,12 +4,9 @@ import type { Overrides } from '../../lib/overrides.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 
-/** What can be tuned of the nssocket transport. Defaults are in {@link nssocketDefaults}. */
+/** The options of the TCP transport. Defaults are in {@link nssocketDefaults}. */
 export interface NssocketTransportOptions {
-  /**
-   * How long a name may take to resolve, and then its addresses together to connect. Longer suits slow links; shorter
-   * frees what waits for a dead peer sooner.
-   */
+  /** The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. */
   readonly connectTimeoutMs: number
   /**
    * How long a connection that this node opened waits for data before it closes. The eight connections used last stay open longer, unless
@@ -19,16 +16,13 @@ export interface NssocketTransportOptions {
   /** The same for a connection that a peer opened. The peer should close it first, because it knows whether it is about to send. */
   readonly inboundIdleTimeoutMs: number
   /**
-   * How long a message may take from its first byte to its last, and a newcomer until its first message is complete.
-   * Longer bears slower links; shorter frees the sockets of those who connect and say nothing, or drip bytes.
+   * How long a message may take from its first byte to its last. A new inbound connection has the same time for its first
+   * message. Raise it for slow links.
    */
   readonly stallTimeoutMs: number
-  /**
-   * How long a closing connection may take over its last words (a refusal, say) before it is cut. Longer lets slow
-   * links hear them; shorter takes sockets back from those who do not listen.
-   */
+  /** How long a closing connection may take to send its queued messages. */
   readonly lingerMs: number
-  /** What `close` waits at most for queued messages when it is not told. Longer loses fewer goodbyes. */
+  /** How long `close` waits for queued messages by default. */
   readonly flushMs: number
   /**
    * How many connections that peers opened may exist at once; further ones are refused. One host gets at most half of them. Each may hold
@@ -36,17 +30,16 @@ export interface NssocketTransportOptions {
    */
   readonly maxInboundConnections: number
   /**
-   * Dialled connections, those included that are still being dialled or already ending. At this many the longest unused one makes
-   * room; where none can, the message is not sent. More saves handshakes in large clusters, fewer saves sockets.
+   * How many outbound connections may exist at once. At the limit the least recently used one closes. If all are busy, the
+   * message is lost.
    */
   readonly maxOutboundConnections: number
   /**
-   * Bytes that may wait on one connection, connecting or connected, before the next message is lost. A connected peer that
-   * lets that many wait is dropped. More bears bursts, less bounds memory: at worst this, and a message, per connection.
-   * Keep it at several times the largest message, or a large one under way makes an honest peer look slow.
+   * How many bytes may wait on one connection. Beyond that, messages are lost and the connection closes. Keep it at several
+   * times `maxMessageBytes`.
    */
   readonly maxQueuedBytes: number
-  /** Resolves host names; asked anew for each new connection. The system's resolver unless given. */
+  /** Resolves a host name for each new connection. The default is the system's resolver. */
   readonly lookup: Lookup
   /** Picks among a name's addresses. */
   readonly random: Random
@@ -69,9 +62,9 @@ export const nssocketDefaults: NssocketTransportOptions = {
   random: () => randomInt(sixBytes) / sixBytes,
 }
 
-/** {@link nssocketDefaults} with `given` over them; throws a `ConfigError` on what makes no sense. */
+/** Merges `given` into the defaults. Throws a `ConfigError` for an invalid option. */
 export const completeNssocketOptions = (given: Overrides<NssocketTransportOptions>): NssocketTransportOptions =>
   completeOptions('nssocketTransport', nssocketDefaults, given, (option) => ({
-    least: option === 'flushMs' ? 0 : 1,
-    most: longestTimerMs,
+    min: option === 'flushMs' ? 0 : 1,
+    max: longestTimerMs,
   }))

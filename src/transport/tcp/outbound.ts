@@ -9,9 +9,9 @@ import { End } from './end.js'
 import { CertificateError, HandshakeTimeout } from './tls/tls-client.js'
 import type { Tls } from './tls/tls.js'
 
-/** A connection we dial: takes messages from the start and sends them when connected. */
+/** A connection that this node opens. It queues messages until it is established. */
 export class Outbound extends End {
-  /** Gives up; there until connected. */
+  /** Cancels the connection attempt; `undefined` afterwards. */
   #dialling: AbortController | undefined = new AbortController()
   #waiting: Encoded[] = []
   #waitingBytes = 0
@@ -24,11 +24,11 @@ export class Outbound extends End {
     private readonly route: Route,
     context: Context,
     private readonly owner: {
-      /** Told once it takes no more messages. */
+      /** The connection sends no further messages. */
       readonly forget: (outbound: Outbound) => void
-      /** Told once it is closed, and last. */
+      /** The socket is closed. */
       readonly left: (outbound: Outbound) => void
-      /** Told once it is established. */
+      /** The connection is established. */
       readonly connected: (outbound: Outbound) => void
       /** Whether it stays open although it is idle. */
       readonly isKept: (outbound: Outbound) => boolean
@@ -82,7 +82,7 @@ export class Outbound extends End {
   }
 
   problem(kind: TransportProblem['kind'], detail: string, refused = false): void {
-    this.context.outlets.report({ kind, address: this.address, outbound: true, refused, detail })
+    this.context.streams.report({ kind, address: this.address, outbound: true, refused, detail })
   }
 
   unusable(): void {

@@ -1,10 +1,7 @@
 import type { Message } from '../../core/messages/message.js'
 import type { Codec, Encoded } from '../port.js'
 
-/**
- * The encoded message, or what is wrong with it. A message over the budget stays here: the other side would cut the
- * connection over it, and messages before it would be lost as well.
- */
+/** Encodes a message unless it is too long. The receiver would close the connection because of it, and lose other messages. */
 export const outgoing = (
   codec: Codec,
   message: Message,

@@ -77,7 +77,7 @@ export class Pool {
     return new Outbound(to, address, route, this.#context, this)
   }
 
-  /** Cuts one where there is no room: to end in good order it would need its socket for longer, and so would the next. */
+  /** At the limit this destroys an idle connection. A graceful close would not free its socket in time. */
   #makeRoom(): boolean {
     if (this.#byAddress.size + this.#others.size < this.#context.options.maxOutboundConnections) return true
     for (const outbound of [...this.#others, ...this.#byAddress.values()]) {
@@ -90,6 +90,6 @@ export class Pool {
   }
 
   #report(address: string, kind: TransportProblem['kind'], detail: string): void {
-    this.#context.outlets.report({ kind, address, outbound: true, refused: false, detail })
+    this.#context.streams.report({ kind, address, outbound: true, refused: false, detail })
   }
 }

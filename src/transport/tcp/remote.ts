@@ -2,6 +2,6 @@ import type { Socket } from 'node:net'
 import { formatAddress } from '../../core/lib/address.js'
 import { withoutMapping } from '../ip.js'
 
-/** The other end as `host:port`; an IPv4 address that came over an IPv6 socket is written as what it is. */
+/** The remote `host:port`. A mapped IPv4 address is written as IPv4. */
 export const remoteOf = ({ remoteAddress, remotePort }: Socket): string =>
   formatAddress({ host: withoutMapping(remoteAddress ?? 'unknown'), port: remotePort ?? 0 })

@@ -4,11 +4,11 @@ import type { Message } from '../../core/messages/message.js'
 import { BindError } from '../../lib/errors.js'
 import type { Overrides } from '../../lib/overrides.js'
 import { HostNames } from '../host-names.js'
-import { Outlets } from '../outlets.js'
+import { TransportStreams } from '../transport-streams.js'
 import type { Codec, Route, Transport } from '../port.js'
 import { Acceptor } from './acceptor.js'
 import type { Context } from './context.js'
-import { OpenEnds } from './open-ends.js'
+import { OpenConnections } from './open-connections.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { outgoing } from './outgoing.js'
 import { Pool } from './pool.js'
@@ -25,8 +25,8 @@ export interface TlsOption {
 /**
  * A transport over TCP, each message one line in an nssocket frame. Opens nothing before `listen`.
  *
- * `received$` and `problems$` are hot, replay nothing, never error and complete at the end of `close`. A message that does
- * not decode is told as well; what is answered while it is being told is still sent, then its connection closes.
+ * `received$` and `problems$` are hot, replay nothing, never error and complete at the end of `close`. An invalid
+ * message appears on `received$` as well. A subscriber can answer it synchronously, and then its connection closes.
  *
  * @example
  * const transport = nssocketTransport({ idleTimeoutMs: 30_000 })
@@ -44,8 +44,8 @@ export const tlsOf = (transport: Transport): Tls | undefined => NssocketTranspor
 
 class NssocketTransport implements Transport {
   readonly #options: NssocketTransportOptions
-  readonly #outlets = new Outlets()
-  readonly #open = new OpenEnds()
+  readonly #streams = new TransportStreams()
+  readonly #open = new OpenConnections()
   readonly #names: HostNames
   readonly #tls: Tls | undefined
   #isListening = false
@@ -53,8 +53,8 @@ class NssocketTransport implements Transport {
   #closing: Promise<void> | undefined
 
   readonly isProtected: boolean
-  readonly received$ = this.#outlets.received$
-  readonly problems$ = this.#outlets.problems$
+  readonly received$ = this.#streams.received$
+  readonly problems$ = this.#streams.problems$
 
   constructor(options: NssocketTransportOptions, tls: Tls | undefined) {
     this.#options = options
@@ -68,9 +68,9 @@ class NssocketTransport implements Transport {
     return #tls in transport ? transport.#tls : undefined
   }
 
-  // Arrow functions: the port's members are plain functions, which may be handed around without their transport.
+  // Arrow functions, so that a wrapper can copy them from the transport.
   readonly listen = async (codec: Codec, bind: Address): Promise<Address> => {
-    const refusal = this.#whyNot(bind)
+    const refusal = this.#bindFault(bind)
     if (refusal !== undefined) throw new BindError(`cannot listen on ${formatAddress(bind)}: ${refusal}`)
     this.#isListening = true
     try {
@@ -88,7 +88,7 @@ class NssocketTransport implements Transport {
       codec,
       options: this.#options,
       names: this.#names,
-      outlets: this.#outlets,
+      streams: this.#streams,
       open: this.#open,
       watchdog: new Watchdog(this.#open),
       tls: this.#tls,
@@ -124,7 +124,7 @@ class NssocketTransport implements Transport {
       for (const end of [...this.#open]) end.end('listening')
     },
     notRenewed: (detail) => {
-      this.#outlets.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail })
+      this.#streams.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail })
     },
   }
 
@@ -132,16 +132,16 @@ class NssocketTransport implements Transport {
     this.#tls?.close()
     await Promise.all([this.#node?.acceptor.close(flushMs), this.#open.close(flushMs)])
     this.#names.close()
-    await this.#outlets.complete()
+    await this.#streams.complete()
   }
 
-  #whyNot(bind: Address): string | undefined {
+  #bindFault(bind: Address): string | undefined {
     if (this.#closing !== undefined) return 'this transport was closed; make a new one'
     if (this.#isListening) return 'this transport listens already; make another one'
     return isAddress(bind) ? undefined : 'no host with a port from 0 to 65535'
   }
 
   #lose(to: Address, kind: 'unreachable' | 'oversized', detail: string): void {
-    this.#outlets.report({ kind, address: formatAddress(to), outbound: true, refused: false, detail })
+    this.#streams.report({ kind, address: formatAddress(to), outbound: true, refused: false, detail })
   }
 }

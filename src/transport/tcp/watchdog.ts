@@ -1,35 +1,34 @@
 import { toSlot } from '../../lib/timer-slots.js'
-import { patience } from '../patience.js'
+import { setIoTimeout } from '../io-timeout.js'
 
-/** Something that has to happen by a certain time. */
+/** A connection with a deadline. */
 export interface Watched {
   /** On the clock of `performance.now()`; `Infinity` for never. */
   readonly dueMs: number
-  /** That time has come. */
+  /** Called when the deadline has passed. */
   readonly overdue: () => void
 }
 
 /**
- * Watches over all connections of a transport with one timer, set to the earliest deadline. A deadline that moves on, as it
- * does with each message, costs nothing; only one that is sooner than all others sets the timer anew. Never keeps the
- * process alive.
+ * One timer for the deadlines of all connections. Each message postpones a deadline, and that costs nothing. Only a deadline
+ * before all others resets the timer. The timer never keeps the process alive.
  */
 export class Watchdog {
-  #callOff: (() => void) | undefined
+  #cancelTimeout: (() => void) | undefined
   #wakesAtMs = Infinity
 
   constructor(private readonly watched: Iterable<Watched>) {}
 
-  /** One of those watched is due by then. */
+  /** Registers a new deadline. */
   expect(dueMs: number): void {
     if (dueMs >= this.#wakesAtMs) return
-    this.#callOff?.()
+    this.#cancelTimeout?.()
     this.#wakesAtMs = dueMs
     const ms = toSlot(Math.ceil(dueMs - performance.now()))
-    this.#callOff = patience(ms, () => this.#look(), { keepsAlive: false })
+    this.#cancelTimeout = setIoTimeout(ms, () => this.#check(), { keepsAlive: false })
   }
 
-  #look(): void {
+  #check(): void {
     this.#wakesAtMs = Infinity
     const nowMs = performance.now()
     for (const one of this.watched) if (one.dueMs <= nowMs) one.overdue()

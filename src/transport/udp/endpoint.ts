@@ -7,8 +7,8 @@ import type { Message } from '../../core/messages/message.js'
 import { decodeReceived } from '../decode-received.js'
 import type { HostNames } from '../host-names.js'
 import { asReached, canonicalIp, type Reach, reachOf, withoutMapping } from '../ip.js'
-import type { Outlets } from '../outlets.js'
-import { isOwnFault } from '../own-fault.js'
+import type { TransportStreams } from '../transport-streams.js'
+import { isOutOfResources } from '../resource-errors.js'
 import type { Codec, Route, TransportProblem } from '../port.js'
 import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
 import { AddressValidation } from './address-validation.js'
@@ -16,7 +16,7 @@ import { openSocket } from './bind.js'
 import { ExtraSockets } from './extra-sockets.js'
 import { isPortCheck, PortChecks } from './port-checks.js'
 import type { UdpTransportOptions } from './options.js'
-import { UnderWay } from './under-way.js'
+import { PendingSends } from './pending-sends.js'
 
 /** One datagram, and where it goes. */
 interface Outgoing {
@@ -34,7 +34,7 @@ const lineBreak = 0x0a
 export class Endpoint {
   readonly bound: Address
   readonly #reach: Reach
-  readonly #underWay = new UnderWay()
+  readonly #pendingSends = new PendingSends()
   readonly #portChecks: PortChecks
   readonly #validation = new AddressValidation()
   readonly #unknown = new UnknownAddresses()
@@ -47,7 +47,7 @@ export class Endpoint {
     private readonly codec: Codec,
     private readonly names: HostNames,
     private readonly options: UdpTransportOptions,
-    private readonly outlets: Outlets,
+    private readonly streams: TransportStreams,
   ) {
     const { port, address } = socket.address()
     this.bound = { host, port }
@@ -66,14 +66,14 @@ export class Endpoint {
     if (datagram === undefined) return
     const sendTo = (ip: string, isOnly: boolean, socket = this.socket): void => {
       if (!this.#unknown.admit(formatAddress({ host: ip, port: to.port }))) {
-        this.#underWay.end()
+        this.#pendingSends.end()
         return this.#report(address, 'not-sent', tooManyUnknown)
       }
       const isSent = this.#sendTo({ socket, ip, port: to.port, address, datagram })
       // If one address of several refuses, that says nothing about the others.
       if (isSent && isOnly && message.type === 'digest') this.#portChecks.asked(ip, to.port, address)
     }
-    this.#underWay.begin()
+    this.#pendingSends.begin()
     if (isIP(to.host) !== 0 && route === 'any') return sendTo(canonicalIp(to.host), true)
     const extra = route === 'new' ? this.#extraSockets.take().catch(() => this.socket) : this.socket
     Promise.all([this.#resolve(to.host), extra]).then(
@@ -84,7 +84,7 @@ export class Endpoint {
 
   /** Waits until everything is sent, for at most `flushMs`. Then closes, and the port is free. */
   async close(flushMs: number): Promise<void> {
-    await this.#underWay.settled(flushMs)
+    await this.#pendingSends.settled(flushMs)
     this.#isOpen = false
     this.#portChecks.close()
     this.#extraSockets.close()
@@ -110,7 +110,7 @@ export class Endpoint {
     const host = withoutMapping(ip)
     const from = formatAddress({ host, port })
     const answer = (bytes: Uint8Array): void => {
-      this.#underWay.begin()
+      this.#pendingSends.begin()
       this.#sendTo({ socket, ip: host, port, address: from, datagram: bytes })
     }
     if (datagram[0] === lineBreak) return this.#validation.receive(datagram, from, answer)
@@ -124,14 +124,14 @@ export class Endpoint {
       const encoded = this.#isOpen ? this.#encode(from, message) : undefined
       if (encoded !== undefined) answerWithinLimit(encoded)
     }
-    this.outlets.receive({ from, content, reply })
+    this.streams.receive({ from, content, reply })
   }
 
   /** Returns the message as a datagram, or `undefined` if it cannot be sent. */
   #encode(address: string, message: Message): Uint8Array | undefined {
-    const { maxDatagramBytes, maxUnderWay } = this.options
-    if (this.#underWay.count >= maxUnderWay) {
-      this.#report(address, 'not-sent', `${maxUnderWay} messages are under way already; this one is lost`)
+    const { maxDatagramBytes, maxPendingSends } = this.options
+    if (this.#pendingSends.count >= maxPendingSends) {
+      this.#report(address, 'not-sent', `${maxPendingSends} messages are under way already; this one is lost`)
       return undefined
     }
     const encoded = this.codec.encode(message)
@@ -163,13 +163,13 @@ export class Endpoint {
   }
 
   #sent(address: string, error: NodeJS.ErrnoException | null): void {
-    this.#underWay.end()
+    this.#pendingSends.end()
     if (error === null || !this.#isOpen) return
-    const kind = error.code === 'EMSGSIZE' ? 'oversized' : isOwnFault(error) ? 'not-sent' : 'unreachable'
+    const kind = error.code === 'EMSGSIZE' ? 'oversized' : isOutOfResources(error) ? 'not-sent' : 'unreachable'
     this.#report(address, kind, error.message, true, error.code === 'ECONNREFUSED')
   }
 
   #report(address: string, kind: TransportProblem['kind'], detail: string, outbound = true, refused = false): void {
-    this.outlets.report({ kind, address, outbound, refused, detail })
+    this.streams.report({ kind, address, outbound, refused, detail })
   }
 }

@@ -6,7 +6,7 @@ import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 import type { Codec } from '../port.js'
 
-/** What can be tuned of the UDP transport. Defaults are in {@link udpDefaults}. */
+/** The options of the UDP transport. Defaults are in {@link udpDefaults}. */
 export interface UdpTransportOptions {
   /**
    * Bytes that one datagram, and so one message, may have. A longer message is not sent and reported as `oversized`: set the
@@ -22,24 +22,18 @@ export interface UdpTransportOptions {
    * comes in while the process is busy. 0 leaves it as the system makes it.
    */
   readonly receiveBufferBytes: number
-  /**
-   * For how long a resolved name is good. Longer saves lookups; a peer that moved is reached that much later. Names alone:
-   * an IP address is never looked up.
-   */
+  /** How long the addresses of a name are cached. A peer whose name gets a new address is unreachable for that time. */
   readonly lookupCacheMs: number
-  /** How long a name may take to resolve before what waits for it is lost. */
+  /** The timeout for resolving a name. Messages that wait for it are then lost. */
   readonly lookupTimeoutMs: number
-  /**
-   * Messages that may be under way at once, their name being resolved or their datagram waiting for the network; more are
-   * lost. More bears bursts, less bounds memory while a resolver or the network hangs.
-   */
-  readonly maxUnderWay: number
+  /** How many messages may wait for a name lookup or for the network. Further ones are lost. */
+  readonly maxPendingSends: number
   /**
    * How long a port check waits for a refusal (ICMP port unreachable). The transport makes such a check when a digest gets no quick
    * reply. One round trip is enough. 0 disables the checks; a crash then takes about 5 s to detect.
    */
   readonly refusalWaitMs: number
-  /** What `close` waits at most for messages under way when it is not told. */
+  /** How long `close` waits for queued messages by default. */
   readonly flushMs: number
   /** Resolves host names. The system's resolver unless given. */
   readonly lookup: Lookup
@@ -58,7 +52,7 @@ export const udpDefaults: UdpTransportOptions = {
   receiveBufferBytes: 1_048_576,
   lookupCacheMs: 1_000,
   lookupTimeoutMs: 3_000,
-  maxUnderWay: 1_024,
+  maxPendingSends: 1_024,
   refusalWaitMs: 1_000,
   flushMs: 500,
   lookup: lookUp,
@@ -67,14 +61,14 @@ export const udpDefaults: UdpTransportOptions = {
 
 const mayBeZero = ['receiveBufferBytes', 'lookupCacheMs', 'refusalWaitMs', 'flushMs']
 
-/** {@link udpDefaults} with `given` over them; throws a `ConfigError` on what makes no sense. */
+/** Merges `given` into the defaults. Throws a `ConfigError` for an invalid option. */
 export const completeUdpOptions = (given: Overrides<UdpTransportOptions>): UdpTransportOptions =>
   completeOptions('udpTransport', udpDefaults, given, (option) => ({
-    least: mayBeZero.includes(option) ? 0 : 1,
-    most: option === 'maxDatagramBytes' ? longestDatagram : longestTimerMs,
+    min: mayBeZero.includes(option) ? 0 : 1,
+    max: option === 'maxDatagramBytes' ? longestDatagram : longestTimerMs,
   }))
 
-/** Where datagrams are kept small all messages must be: else those over the size are made, and lost, for as long as it runs. */
+/** Throws a `ConfigError` if the node may build messages that no datagram carries. It would lose them again in each round. */
 export const refuseTooSmallDatagrams = (
   { maxDatagramBytes }: UdpTransportOptions,
   { maxMessageBytes }: Codec,

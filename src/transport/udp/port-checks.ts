@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import { formatAddress } from '../../core/lib/address.js'
-import { patience } from '../patience.js'
+import { setIoTimeout } from '../io-timeout.js'
 
 /** The datagram of a port check. It is meant for the machine; a node ignores it. */
 const emptyLine = Buffer.from('\n')
@@ -70,4 +70,4 @@ export class PortChecks {
   }
 }
 
-const after = (ms: number, work: () => void): (() => void) => patience(ms, work, { keepsAlive: false })
+const after = (ms: number, work: () => void): (() => void) => setIoTimeout(ms, work, { keepsAlive: false })

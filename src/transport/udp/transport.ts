@@ -4,15 +4,15 @@ import type { Message } from '../../core/messages/message.js'
 import { BindError } from '../../lib/errors.js'
 import type { Overrides } from '../../lib/overrides.js'
 import { HostNames } from '../host-names.js'
-import { Outlets } from '../outlets.js'
+import { TransportStreams } from '../transport-streams.js'
 import type { Codec, Route, Transport } from '../port.js'
 import { bindSocket } from './bind.js'
 import { Endpoint } from './endpoint.js'
 import { completeUdpOptions, refuseTooSmallDatagrams, type UdpTransportOptions } from './options.js'
 
 /**
- * A transport over UDP, each message one datagram of encoded text: no connections, so a node costs the same in a cluster of
- * ten and of ten thousand. Datagrams get lost, and nobody says so; gossip bears it. Opens nothing before `listen`.
+ * A transport over UDP, with one datagram for each message. It needs no connections, and gossip repairs lost datagrams.
+ * It opens nothing before `listen`.
  *
  * Set `maxMessageBytes` of the node to what a datagram can carry: about 1,400 where packets get lost or cross routers, up to
  * 60,000 on loopback and in one data centre. All nodes of a cluster need the same transport.
@@ -27,23 +27,23 @@ export const udpTransport = (options: Overrides<UdpTransportOptions> = {}): Tran
 
 class UdpTransport implements Transport {
   readonly #options: UdpTransportOptions
-  readonly #outlets = new Outlets()
+  readonly #streams = new TransportStreams()
   readonly #names: HostNames
   #binding: Promise<Endpoint> | undefined
   #endpoint: Endpoint | undefined
   #closing: Promise<void> | undefined
 
-  readonly received$ = this.#outlets.received$
-  readonly problems$ = this.#outlets.problems$
+  readonly received$ = this.#streams.received$
+  readonly problems$ = this.#streams.problems$
 
   constructor(options: UdpTransportOptions) {
     this.#options = options
     this.#names = new HostNames(options)
   }
 
-  // Arrow functions: the port's members are plain functions, which may be handed around without their transport.
+  // Arrow functions, so that a wrapper can copy them from the transport.
   readonly listen = async (codec: Codec, bind: Address): Promise<Address> => {
-    const refusal = this.#whyNot(bind)
+    const refusal = this.#bindFault(bind)
     if (refusal !== undefined) throw new BindError(`cannot listen on ${formatAddress(bind)}: ${refusal}`)
     refuseTooSmallDatagrams(this.#options, codec)
     this.#binding = this.#bind(codec, bind)
@@ -61,7 +61,7 @@ class UdpTransport implements Transport {
     if (this.#endpoint !== undefined) return this.#endpoint.send(to, message, route)
     const address = formatAddress(to)
     const detail = 'sent before listening'
-    this.#outlets.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
+    this.#streams.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
   }
 
   readonly prefetch = (host: string): void => this.#names.prefetch(host)
@@ -71,7 +71,7 @@ class UdpTransport implements Transport {
   async #bind(codec: Codec, bind: Address): Promise<Endpoint> {
     const socket = await bindSocket(bind, this.#names, this.#options.receiveBufferBytes)
     if (this.#closing === undefined) {
-      return new Endpoint(socket, bind.host, codec, this.#names, this.#options, this.#outlets)
+      return new Endpoint(socket, bind.host, codec, this.#names, this.#options, this.#streams)
     }
     socket.close()
     throw new BindError(`closed before ${formatAddress(bind)} was bound; make a new transport to listen again`)
@@ -83,13 +83,13 @@ class UdpTransport implements Transport {
       this.#binding?.catch(() => undefined),
       delay(flushMs, undefined, { ref: false }),
     ])
-    // One that is bound only later closes itself.
+    // A socket that is bound later closes itself.
     await endpoint?.close(Math.max(0, flushMs - (performance.now() - startedAt)))
     this.#names.close()
-    await this.#outlets.complete()
+    await this.#streams.complete()
   }
 
-  #whyNot(bind: Address): string | undefined {
+  #bindFault(bind: Address): string | undefined {
     if (this.#closing !== undefined) return 'this transport was closed; make a new one'
     if (this.#binding !== undefined) return 'this transport listens already; make another one'
     return isAddress(bind) ? undefined : 'no host with a port from 0 to 65535'

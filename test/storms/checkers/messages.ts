@@ -22,7 +22,8 @@ export const messagesFit = (codec: Codec): Checker => {
     return foretold === bytes ? undefined : `takes ${bytes} bytes, not ${foretold} as was counted`
   }
   return ({ node, input, effects }) => {
-    if (input.kind === 'undecodable' && !replays.includes(input.error.kind)) return `${node.own.name} cannot decode: ${input.error.detail}`
+    if (input.kind === 'undecodable' && !replays.includes(input.error.kind))
+      return `${node.own.name} cannot decode: ${input.error.detail}`
     for (const effect of effects) {
       if (effect.kind !== 'send' && effect.kind !== 'reply') continue
       const found = fault(effect.message)

@@ -17,7 +17,7 @@ export interface TlsCredentials {
   readonly key: Pem
 }
 
-/** What Node makes connections of. Throws a `ConfigError` that says what is wrong, and never quotes the private key. */
+/** Converts credentials to Node's TLS options. Throws a `ConfigError` that says what is wrong, and never quotes the private key. */
 export const secureOptions = (credentials: TlsCredentials): SecureContextOptions => {
   const { ca, cert, key } = checked(credentials)
   const options: SecureContextOptions = {

@@ -1,7 +1,7 @@
 import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import type { Socket } from 'node:net'
 import { connect, createSecureContext, type SecureContextOptions, type TLSSocket } from 'node:tls'
-import { patience } from '../../patience.js'
+import { setIoTimeout } from '../../io-timeout.js'
 import { type PeerCertificate, readCertificate } from './certificate.js'
 
 /** A connection that is encrypted, and who is at the other end. */
@@ -18,7 +18,7 @@ export class HandshakeTimeout extends Error {}
 
 /** Makes the client's side of TLS connections out of connected sockets. */
 export class TlsClient {
-  // Made once: it takes longer than the rest of a connection.
+  // Shared by all connections, because creating it takes longer than a handshake.
   #context
 
   constructor(options: SecureContextOptions) {
@@ -36,9 +36,11 @@ export class TlsClient {
       // The name of the peer is checked with each of its messages: addresses may change, names may not.
       const checks = { rejectUnauthorized: false, checkServerIdentity: () => undefined }
       const secured = connect({ socket, secureContext: this.#context, ...checks })
-      const callOff = patience(timeoutMs, () => fail(new HandshakeTimeout(`no TLS handshake in ${timeoutMs} ms`)))
+      const cancelTimeout = setIoTimeout(timeoutMs, () =>
+        fail(new HandshakeTimeout(`no TLS handshake in ${timeoutMs} ms`)),
+      )
       const settle = (result: Either<Error, Secured>): void => {
-        callOff()
+        cancelTimeout()
         signal.removeEventListener('abort', abort)
         done(result)
       }

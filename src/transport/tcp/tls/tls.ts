@@ -27,7 +27,7 @@ export class Tls {
     if (!isObservable(credentials)) this.#options = secureOptions(credentials)
   }
 
-  /** The client's side; there once `open` has resolved. */
+  /** The client's side. Available after `open` has resolved. */
   get client(): TlsClient {
     if (this.#client === undefined)
       throw new ConfigError('option "tls" is a stream that has not emitted credentials yet')
@@ -80,7 +80,7 @@ export class Tls {
     this.#subscription?.unsubscribe()
   }
 
-  /** Returns whether there were others before. */
+  /** Returns whether this is a renewal. */
   #use(options: SecureContextOptions): boolean {
     const isRenewal = this.#client !== undefined
     this.#options = options

@@ -5,15 +5,13 @@ const newline = 0x0a
 const nothing = Buffer.alloc(0)
 
 /**
- * Cuts what comes in into frames, each a line of text or some bytes behind their length, and keeps the one under way: at most
- * `maxBytes` of it, as a sender that never ends a frame would fill the memory.
+ * Splits a byte stream into lines and binary frames of at most `maxBytes`.
  *
- * What is kept is copied, whatever the pieces in which it came: a piece holds all that was read along with it, and a thousand
- * pieces of one byte take two hundred times their bytes.
+ * An incomplete frame is copied into one buffer. Keeping its chunks would take 200 times the memory if each has one byte.
  */
-export class Lines {
-  /** Of the frame under way; there may be room behind it. */
-  #kept = nothing
+export class FrameReader {
+  /** Holds the incomplete frame in its first `pendingBytes`. */
+  #buffer = nothing
   #pendingBytes = 0
   #completed = 0
 
@@ -30,10 +28,10 @@ export class Lines {
   }
 
   /**
-   * Tells the frames that a chunk completes while they are wanted: lines as text, others as bytes that are valid during the call.
-   * Returns `false` once a frame is longer than allowed.
+   * Passes each complete frame to `onFrame` until that returns `false`. The bytes of a binary frame are valid only during
+   * the call. Returns `false` if a frame is too long.
    */
-  take(chunk: Buffer, tell: (frame: string | Buffer) => boolean): boolean {
+  take(chunk: Buffer, onFrame: (frame: string | Buffer) => boolean): boolean {
     let start = 0
     while (start < chunk.length) {
       const end = this.#endIn(chunk, start)
@@ -46,14 +44,14 @@ export class Lines {
       const isBinary = frame[0] === binaryMark
       start = isBinary ? end : end + 1
       this.#completed++
-      if (!tell(isBinary ? frame.subarray(binaryHeaderBytes) : frame.toString())) return true
+      if (!onFrame(isBinary ? frame.subarray(binaryHeaderBytes) : frame.toString())) return true
     }
     return true
   }
 
   /**
-   * Where the frame under way ends, the newline of a line not included: of a frame of bytes perhaps behind the chunk. `undefined`
-   * while that is not known.
+   * The end of the current frame without its newline; `undefined` if it is not known yet. A binary frame may end beyond the
+   * chunk.
    */
   #endIn(chunk: Buffer, start: number): number | undefined {
     const pending = this.#pendingBytes
@@ -67,30 +65,30 @@ export class Lines {
     return start - pending + binaryHeaderBytes + length
   }
 
-  /** A byte of the frame under way, whether it is kept already or in the chunk. */
+  /** A byte of the current frame, from the buffer or from the chunk. */
   #byte(index: number, chunk: Buffer, start: number): number {
     const pending = this.#pendingBytes
-    return (index < pending ? this.#kept[index] : chunk[start + index - pending]) as number
+    return (index < pending ? this.#buffer[index] : chunk[start + index - pending]) as number
   }
 
   #upTo(chunk: Buffer, start: number, end: number): Buffer {
     if (this.#pendingBytes === 0) return chunk.subarray(start, end)
     this.#keep(chunk, start, end)
-    const frame = this.#kept.subarray(0, this.#pendingBytes)
-    this.#kept = nothing
+    const frame = this.#buffer.subarray(0, this.#pendingBytes)
+    this.#buffer = nothing
     this.#pendingBytes = 0
     return frame
   }
 
   #keep(chunk: Buffer, start: number, end: number): void {
     const bytes = this.#pendingBytes + end - start
-    if (bytes > this.#kept.length) {
-      // Twice as much each time, so that a byte is copied a few times at most, however long the frame becomes.
-      const wider = Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(2 * this.#kept.length, this.maxBytes)))
-      this.#kept.copy(wider, 0, 0, this.#pendingBytes)
-      this.#kept = wider
+    if (bytes > this.#buffer.length) {
+      // Doubling the buffer keeps the total cost of copying linear.
+      const wider = Buffer.allocUnsafeSlow(Math.max(bytes, Math.min(2 * this.#buffer.length, this.maxBytes)))
+      this.#buffer.copy(wider, 0, 0, this.#pendingBytes)
+      this.#buffer = wider
     }
-    chunk.copy(this.#kept, this.#pendingBytes, start, end)
+    chunk.copy(this.#buffer, this.#pendingBytes, start, end)
     this.#pendingBytes = bytes
   }
 }

@@ -2,12 +2,12 @@ import { Subject } from 'rxjs'
 import type { Received, TransportProblem } from './port.js'
 
 /**
- * The two streams of a transport, and the only places that write to them.
+ * The two output streams of a transport.
  *
- * Problems are told in a later turn of the event loop: some are found while a caller is still inside `send`, and a subscriber that
- * sends again at each problem must neither recurse nor keep sockets from being read.
+ * Problems are emitted in a later turn of the event loop, because some occur inside `send`. A subscriber that sends at each
+ * problem would otherwise recurse.
  */
-export class Outlets {
+export class TransportStreams {
   readonly #received = new Subject<Received>()
   readonly #problems = new Subject<TransportProblem>()
 
@@ -24,7 +24,7 @@ export class Outlets {
     setImmediate(() => this.#problems.next(problem))
   }
 
-  /** Completes both, once what was reported has been told. */
+  /** Completes both streams after the pending problems. */
   complete(): Promise<void> {
     return new Promise((resolve) =>
       setImmediate(() => {

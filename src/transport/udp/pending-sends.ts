@@ -1,7 +1,7 @@
-import { patience } from '../patience.js'
+import { setIoTimeout } from '../io-timeout.js'
 
-/** What is on its way out, so that closing can wait for it. */
-export class UnderWay {
+/** Counts the messages that are not sent yet, so that `close` can wait for them. */
+export class PendingSends {
   #count = 0
   readonly #waiting = new Set<() => void>()
 
@@ -20,13 +20,13 @@ export class UnderWay {
     this.#waiting.clear()
   }
 
-  /** Resolves when nothing is under way any more, or after `ms`. */
+  /** Resolves when all are sent, or after `ms`. */
   settled(ms: number): Promise<void> {
     if (this.#count === 0) return Promise.resolve()
     return new Promise((resolve) => {
-      const callOff = patience(ms, resolve)
+      const cancelTimeout = setIoTimeout(ms, resolve)
       this.#waiting.add(() => {
-        callOff()
+        cancelTimeout()
         resolve()
       })
     })
