@@ -29,7 +29,7 @@ export const why: Command = async (argv, { stdout, signal }) => {
     }[status]
     const unexplained =
       source === peer || status === 'failed'
-        ? `Name another --seed: only the nodes that saw ${peer} fail know why.`
+        ? 'Name another --seed: only a peer that was running at the time of a failure can explain it.'
         : `${source} has seen no failure of it.`
     stdout.write(`${peer} ${state}, says ${source}.\n${explanation?.replaceAll('. ', '.\n') ?? unexplained}\n`)
   })
