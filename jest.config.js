@@ -1,10 +1,12 @@
+import { availableParallelism } from 'node:os'
+
 /** @type {import('jest').Config} */
 export default {
   testEnvironment: 'node',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
   testTimeout: 15_000,
-  // Jest leaves one core idle by default, which is half of a small machine.
-  maxWorkers: '100%',
+  // One more than there are cores, because several tests mostly wait for real timers or downloads.
+  maxWorkers: availableParallelism() + 1,
   testSequencer: '<rootDir>/test/support/slow-first.js',
   setupFilesAfterEnv: ['<rootDir>/test/support/retry-in-ci.js'],
   // Reading a global in Jest's sandbox calls into C++ and through a Proxy. These become parameters of each module instead.
