@@ -14,7 +14,7 @@ import type { WhereResults } from './where/table.js'
 /** The first update of the example comes after 15 s. */
 const readmeExampleMs = 45_000
 
-const planOf = ({ quick, nodes, atOnce, ageMs }: Flags, system: SystemName): Plan => ({
+const planOf = ({ quick, nodes, atOnce, ageMs, crashes }: Flags, system: SystemName): Plan => ({
   system,
   nodes,
   atOnce,
@@ -22,7 +22,7 @@ const planOf = ({ quick, nodes, atOnce, ageMs }: Flags, system: SystemName): Pla
   settleMs: quick ? 3_000 : 45_000,
   restMs: quick ? 6_000 : 30_000,
   ageMs,
-  deaths: quick ? 1 : 3,
+  deaths: system === 'ancestor' ? Math.min(3, crashes) : crashes, // it needs half a minute for each
   deathPatienceMs: 90_000,
 })
 

@@ -1,124 +1,96 @@
 import { parseArgs } from 'node:util'
 import { type SystemName, systemNames } from './systems/system.js'
 
-export const help = `npm run bench -- [options]
+const descriptions = {
+  cluster: 'a cluster on real sockets beside npm grapevine 1.0.6: start, writes, idle cost, crashes',
+  detection: 'time to detect a crash and a vanished machine, by cluster size (simulated)',
+  'false-failures': 'false failures under packet loss, pauses and cut links (simulated)',
+  idle: 'idle processes with one node each, beside Serf agents (Linux; apt-get install serf)',
+  rest: 'the cost of one idle node among thousands',
+  'busy-writer': 'a node that writes 5,000 values per second',
+  core: 'micro-benchmarks of one exchange',
+  where: 'profiles of CPU and heap',
+  gossiper: 'the README example of grapevine 1.0.6, on both libraries',
+  ownership: 'how long nodes disagree about the owners of keys (simulated)',
+  messages: 'messages between Socket.IO servers beside Redis (apt-get install redis-server)',
+} as const
 
-Measures this library and its ancestor (npm grapevine 1.0.6) on real sockets: all nodes of a cluster in one process, one
-seed, rounds of one second. The systems take turns, each run in a process of its own, and the medians are compared. Prints a
-table and, after a full comparison, writes it to docs/benchmarks.md. Takes about 40 minutes.
+export type Benchmark = keyof typeof descriptions
+const benchmarks = Object.keys(descriptions) as Benchmark[]
 
-  --nodes <n>       nodes in each cluster (100)
-  --at-once <n>     start so many, and the next when all of those know all; of hundreds of nodes in one process a start
-                    of all at once measures how long one core takes for it (all at once)
+export const help = `npm run bench -- [benchmarks] [options]
+
+Runs the named benchmarks and prints their tables. Without a name it runs all of them, which takes more than an hour.
+
+${benchmarks.map((name) => `  --${name.padEnd(16)}${descriptions[name]}`).join('\n')}
+
+  --nodes <n>       nodes in a cluster (100; for --detection 3 to 3,000)
+  --at-once <n>     start this many nodes, and the next ones when all know each other (all at once)
   --runs <n>        runs of each system (3)
-  --only <system>   ours, udp (ours over UDP) or ancestor; may be repeated (ours, udp and ancestor)
-  --quick           one short run of ours and the ancestor, under two minutes; writes nothing
-  --age <seconds>   measure at rest once more after so long: windows are full then, and heaps have settled (0)
-  --no-core         leave out the micro-benchmarks of the core
-  --no-cluster      leave out the clusters
-  --no-gossiper     leave out the example in the README of the ancestor, run with its API on either library
-  --gossiper        that alone, in about five minutes; --runs 1 is quicker
-  --no-busy-writer  leave out the busy writer
-  --busy-writer     the busy writer alone
-  --no-where        leave out where the CPU, the heap and the time of the core go
-  --where           that alone
-  --no-rest         leave out what a node of a large cluster takes at rest
-  --rest            that alone, in half a minute
-  --no-idle         leave out idle processes with one node each, beside Serf agents (Linux only)
-  --idle            that alone, in three minutes
-  --ownership       how long nodes disagree about the owners of keys, simulated, alone
-  --messages        messages between Socket.IO servers beside Redis, alone: needs redis-server
+  --crashes <n>     killed nodes in each run of --cluster (15; 3 for grapevine 1.0.6)
+  --only <system>   ours, udp (ours over UDP) or ancestor (grapevine 1.0.6); may be repeated
+  --quick           one short run; without a name: --cluster --busy-writer --core
+  --age <seconds>   measure the idle cost again after this time (0)
+  --write           replace the tables of these benchmarks in docs/benchmarks.md
   --profile <dir>   write CPU profiles (node --cpu-prof) of all runs there
   --help            this text
 
 400 nodes in one process need about 20,000 file descriptors (ulimit -n).`
 
-/** What the command line asks for. */
+/** The parsed command line. */
 export interface Flags {
   readonly help: boolean
+  readonly benchmarks: readonly Benchmark[]
   readonly nodes: number
+  /** The cluster sizes of `--detection`. */
+  readonly sizes: readonly number[]
   readonly atOnce: number
   readonly runs: number
+  readonly crashes: number
   readonly systems: readonly SystemName[]
   readonly quick: boolean
   readonly ageMs: number
-  readonly core: boolean
-  readonly cluster: boolean
-  readonly gossiper: boolean
-  readonly busyWriter: boolean
-  readonly where: boolean
-  readonly rest: boolean
-  readonly idle: boolean
-  readonly messages: boolean
-  readonly ownership: boolean
+  readonly write: boolean
   readonly profile: string | undefined
 }
 
-/** Reads the command line; throws an error fit to be shown. */
+/** Parses the command line. Throws an error with a message for the user. */
 export const parseFlags = (parameters: readonly string[]): Flags => {
   const { values } = parseArgs({
     args: [...parameters],
     options: {
-      nodes: { type: 'string', default: '100' },
+      ...Object.fromEntries(benchmarks.map((name) => [name, { type: 'boolean' } as const])),
+      nodes: { type: 'string' },
       'at-once': { type: 'string' },
       runs: { type: 'string' },
+      crashes: { type: 'string' },
       only: { type: 'string', multiple: true, default: [] },
       quick: { type: 'boolean', default: false },
       age: { type: 'string', default: '0' },
-      'no-core': { type: 'boolean', default: false },
-      'no-cluster': { type: 'boolean', default: false },
-      'no-gossiper': { type: 'boolean', default: false },
-      gossiper: { type: 'boolean', default: false },
-      'no-busy-writer': { type: 'boolean', default: false },
-      'busy-writer': { type: 'boolean', default: false },
-      'no-where': { type: 'boolean', default: false },
-      where: { type: 'boolean', default: false },
-      'no-rest': { type: 'boolean', default: false },
-      rest: { type: 'boolean', default: false },
-      'no-idle': { type: 'boolean', default: false },
-      idle: { type: 'boolean', default: false },
-      messages: { type: 'boolean', default: false },
-      ownership: { type: 'boolean', default: false },
+      write: { type: 'boolean', default: false },
       profile: { type: 'string' },
       help: { type: 'boolean', default: false },
     },
   })
-  const { quick } = values
-  const { gossiper, where, rest, idle, messages, ownership } = values
-  const isAlone = gossiper || values['busy-writer'] || where || rest || idle || messages || ownership
+  const { quick, only } = values
+  const named = benchmarks.filter((name) => name in values)
+  const usual = quick ? (['cluster', 'busy-writer', 'core'] as const) : benchmarks
+  const nodes = whole('nodes', values.nodes ?? '100', 2)
   return {
     help: values.help,
-    nodes: whole('nodes', values.nodes, 2),
-    atOnce: whole('at-once', values['at-once'] ?? values.nodes, 1),
+    benchmarks: named.length > 0 ? named : usual,
+    nodes,
+    sizes: values.nodes === undefined ? [3, 10, 30, 100, 1000, 3000] : [nodes],
+    atOnce: whole('at-once', values['at-once'] ?? String(nodes), 1),
     runs: whole('runs', values.runs ?? (quick ? '1' : '3'), 1),
-    systems:
-      values.only.length > 0 ? values.only.map(systemOf) : quick && !isAlone ? ['ours', 'ancestor'] : systemNames,
+    crashes: whole('crashes', values.crashes ?? (quick ? '1' : '15'), 1),
+    systems: only.length > 0 ? only.map(systemOf) : systemNames,
     quick,
     ageMs: whole('age', values.age, 0) * 1000,
-    core: !values['no-core'] && !isAlone,
-    cluster: !values['no-cluster'] && !isAlone,
-    gossiper: values.gossiper || (!isAlone && !quick && !values['no-gossiper']),
-    busyWriter: !values['no-busy-writer'] && !(isAlone && !values['busy-writer']),
-    where: values.where || (!isAlone && !quick && !values['no-where']),
-    rest: values.rest || (!isAlone && !quick && !values['no-rest']),
-    idle: values.idle || (!isAlone && !quick && !values['no-idle']),
-    messages: values.messages,
-    ownership: values.ownership,
+    write: values.write,
     profile: values.profile,
   }
 }
-
-/** Whether everything is measured of every system: of less, a document would be a worse one. */
-export const isWhole = ({ quick, core, cluster, gossiper, busyWriter, where, rest, idle, systems }: Flags): boolean =>
-  !quick &&
-  core &&
-  cluster &&
-  gossiper &&
-  busyWriter &&
-  where &&
-  rest &&
-  idle &&
-  systemNames.every((name) => systems.includes(name))
 
 const whole = (name: string, text: string, smallest: number): number => {
   const value = Number(text)

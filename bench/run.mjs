@@ -19,12 +19,10 @@ const { status } = spawnSync(process.execPath, [tsc, '-p', join(root, 'bench/tsc
 })
 if (status !== 0) process.exit(status ?? 1)
 
-// Idle processes are measured with the package as users get it.
-if (process.argv.includes('--idle') || process.argv.length === 2) {
-  spawnSync(process.execPath, [join(root, 'scripts/build.mjs')], { cwd: root, stdio: 'inherit' })
-}
-
-const bench = spawn(process.execPath, [join(js, 'bench/main.js'), ...process.argv.slice(2)], { stdio: 'inherit' })
+const heapLimit = '--max-old-space-size=8192' // for 3,000 simulated nodes
+const bench = spawn(process.execPath, [heapLimit, join(js, 'bench/main.js'), ...process.argv.slice(2)], {
+  stdio: 'inherit',
+})
 // Ctrl-C reaches the whole group; this process only waits until the benchmark has cleaned up.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => bench.kill(signal))
 bench.on('exit', (code) => process.exit(code ?? 1))

@@ -42,11 +42,16 @@ const ours = (version: string, index: number): System => {
   return { name: `ours, Node ${version}`, start }
 }
 
+const floor = (version: string): System => ({
+  name: `RxJS and 4 timers per second, Node ${version}`,
+  start: () => spawn(binaryOf(version), [join(rootPath, 'bench/idle/floor.mjs')], { stdio: 'inherit' }),
+})
+
 const serf: System = {
   name: 'Serf agent',
   start: (at) => {
     const place = [`-node=n${at}`, `-bind=127.0.2.${at}:7200`, `-rpc-addr=127.0.2.${at}:7201`]
-    return spawn('serf', ['agent', ...place, '-retry-join=127.0.2.1:7200'], { stdio: 'ignore' })
+    return spawn('serf', ['agent', ...place, '-retry-join=127.0.2.1:7200', '-retry-interval=1s'], { stdio: 'ignore' })
   },
 }
 
@@ -71,7 +76,8 @@ const residentMb = (pid: number): number =>
 
 /** Runs clusters of five idle processes of each system at the same time, and measures what one process takes. Linux only. */
 export const idleFigures = async (): Promise<IdleFigure[]> => {
-  const systems = [...versions.map(ours), ...(hasSerf() ? [serf] : [])]
+  execFileSync(process.execPath, [join(rootPath, 'scripts/build.mjs')]) // the processes load the package as users get it
+  const systems = [...versions.map(ours), ...(hasSerf() ? [serf] : []), ...versions.map(floor)]
   const running = systems.map(({ name, start }) => ({
     name,
     children: Array.from({ length: processes }, (_, i) => start(i + 1)),

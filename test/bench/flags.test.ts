@@ -1,38 +1,21 @@
-import { isWhole, parseFlags } from '../../bench/flags.js'
+import { withTable } from '../../bench/document.js'
+import { parseFlags } from '../../bench/flags.js'
 
 test.each([
-  ['', true],
-  ['--runs 1 --nodes 50', true],
-  ['--only ours --only udp --only ancestor', true],
-  ['--only ours --only udp', false],
-  ['--only ours --only ours', false],
-  ['--only udp', false],
-  ['--quick', false],
-  ['--no-core', false],
-  ['--no-cluster', false],
-  ['--no-gossiper', false],
-  ['--gossiper', false],
-  ['--no-busy-writer', false],
-  ['--busy-writer', false],
-  ['--no-where', false],
-  ['--where', false],
-  ['--no-rest', false],
-  ['--rest', false],
-])('with "%s" the comparison is a full one: %p', (flags, full) => {
-  expect(isWhole(parseFlags(flags.split(' ').filter((flag) => flag !== '')))).toBe(full)
+  ['--quick', ['cluster', 'busy-writer', 'core']],
+  ['--gossiper', ['gossiper']],
+  ['--rest --detection --quick', ['detection', 'rest']],
+])('"%s" runs %p', (text, benchmarks) => {
+  expect(parseFlags(text.split(' ')).benchmarks).toEqual(benchmarks)
 })
 
-test.each([
-  ['', ['core', 'cluster', 'gossiper', 'busyWriter', 'where', 'rest']],
-  ['--quick', ['core', 'cluster', 'busyWriter']],
-  ['--gossiper', ['gossiper']],
-  ['--where', ['where']],
-  ['--rest', ['rest']],
-  ['--busy-writer', ['busyWriter']],
-  ['--no-cluster --no-where', ['core', 'gossiper', 'busyWriter', 'rest']],
-] as const)('with "%s" it measures %p', (text, parts) => {
-  const flags = parseFlags(text.split(' ').filter((flag) => flag !== ''))
-  expect(
-    (['core', 'cluster', 'gossiper', 'busyWriter', 'where', 'rest'] as const).filter((part) => flags[part]),
-  ).toEqual(parts)
+test('without flags all benchmarks run, and the document stays unchanged', () => {
+  const { benchmarks, write } = parseFlags([])
+  expect(benchmarks).toEqual(expect.arrayContaining(['cluster', 'idle', 'messages']))
+  expect(write).toBe(false)
+})
+
+test('a benchmark replaces only its own table', () => {
+  const page = (idle: string) => `<!-- idle -->\n\n${idle}\n\n<!-- end -->\ntext\n<!-- rest -->\nkept\n<!-- end -->`
+  expect(withTable(page('old'), 'idle', 'new')).toBe(page('new'))
 })
