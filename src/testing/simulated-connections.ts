@@ -38,14 +38,15 @@ export class SimulatedConnections {
     return isOpen(connection, nowMs)
   }
 
-  /** The process at that address ended. Returns the connections to it that were open. */
-  close(address: Address, nowMs: number): readonly Connection[] {
+  /** The process at that address ended. Returns the open connections whose diallers learn of it. Behind a cut link they stay open. */
+  close(address: Address, nowMs: number, isReached: (dialler: Address) => boolean): readonly Connection[] {
     const key = formatAddress(address)
     this.#pools.delete(key)
     return [...this.#pools.values()].flatMap((pool) => {
       const connection = pool.get(key)
+      if (connection === undefined || !isReached(connection.dialler)) return []
       pool.delete(key)
-      return connection !== undefined && isOpen(connection, nowMs) ? [connection] : []
+      return isOpen(connection, nowMs) ? [connection] : []
     })
   }
 }

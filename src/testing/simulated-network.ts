@@ -136,9 +136,9 @@ export class SimulatedNetwork implements Carrier {
   /** @internal */
   unbind(bound: Address): void {
     this.#ends.delete(formatAddress(bound))
-    for (const { dialler, disconnected } of this.#connections.close(bound, this.options.scheduler.now())) {
-      if (this.connects(bound.host, dialler.host)) this.later(disconnected)
-    }
+    const isReached = ({ host }: Address): boolean => this.connects(bound.host, host)
+    const closed = this.#connections.close(bound, this.options.scheduler.now(), isReached)
+    for (const { disconnected } of closed) this.later(disconnected)
   }
 
   /** @internal Delivers or loses a message, according to the rule of its link. */

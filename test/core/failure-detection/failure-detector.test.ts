@@ -189,6 +189,14 @@ describe('a suspicion that other nodes report', () => {
     expect([failsAfter('n0'), failsAfter('n0', 'n1')]).toEqual([10_000, 4200])
   })
 
+  it('expires 0.6 s after the second node could not connect, however old it is by then', () => {
+    const { parts, p, suspicions, failsAfter } = suspected(['n0'])
+    parts.nowMs += 1000
+    const unreachable = { heartbeat: 50, unansweredBy: [], unreachableFrom: ['n1', 'n2'] }
+    suspicions.receive({ name: 'p', generation: p.generation, ...unreachable }, channel)
+    expect(failsAfter()).toBe(600)
+  })
+
   it('is confirmed by this node if its own probe fails', () => {
     const { p, detector, after } = suspected(['n0'])
     detector.probe(p)
