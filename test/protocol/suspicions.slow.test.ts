@@ -61,12 +61,12 @@ describe('a peer that stands still for four seconds among a hundred', () => {
   })
 })
 
-describe('a split that heals, among those whose digests hold a part of the others', () => {
+describe('a partition in a cluster with partial digests', () => {
   it.each([
-    ['in halves', 120, 60, 25, 1],
+    ['in halves', 120, 60, 15, 1],
     ['in halves', 120, 60, 25, 3],
     ['of a tenth', 200, 20, 40, 2],
-  ])('leaves nothing behind by which anybody is called failed once more: %s of %d', (_, count, few, splitS, seed) => {
+  ])('heals within 15 s and causes no further failure: %s of %d', (_, count, few, splitS, seed) => {
     const log = new MembershipLog()
     const options = { maxDigestPeers: 16 }
     const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, options, watch: log.watch })
@@ -79,6 +79,7 @@ describe('a split that heals, among those whose digests hold a part of the other
     cluster.network.heal()
     const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === count - 1)
     expect(cluster.runUntil(isWhole, 15_000)).toBeDefined()
+    cluster.advanceBy(8000)
     expect(log.of('failed')).toEqual([])
   })
 })
