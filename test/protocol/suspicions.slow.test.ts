@@ -67,11 +67,7 @@ describe('a partition in a cluster with partial digests', () => {
     ['in halves', 120, 60, 25, 3],
     ['of a tenth', 200, 20, 40, 2],
   ])('heals within 15 s and causes no further failure: %s of %d', (_, count, few, splitS, seed) => {
-    const log = new MembershipLog()
-    const options = { maxDigestPeers: 16 }
-    const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, options, watch: log.watch })
-    cluster.startMany(hosts(count))
-    cluster.advanceBy(30_000)
+    const { cluster, log } = settled(count, { seed, options: { maxDigestPeers: 16 } })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
     cluster.advanceBy(splitS * 1000)
     expect(log.of('failed').length).toBeGreaterThan(few * (count - few))
