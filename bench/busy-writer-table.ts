@@ -12,14 +12,14 @@ export interface BusyWriterResults {
 type Line = readonly [title: string, of: keyof BusyWriterMeasures, show: (value: number) => string]
 
 const lines: readonly Line[] = [
-  ['last write to all equal', 'equalMs', seconds],
-  ['writes asked', 'asked', whole],
+  ['all nodes converge after the last write', 'equalMs', seconds],
+  ['writes requested', 'asked', whole],
   ['writes published', 'published', whole],
   ['most keys waiting', 'mostWaiting', whole],
   ['heap before', 'heapBeforeBytes', megabytes],
   ['largest heap while writing', 'heapWritingBytes', megabytes],
   ['heap after', 'heapAfterBytes', megabytes],
-  ['CPU a second while writing', 'cpuMsPerSecond', milliseconds],
+  ['CPU per second while writing', 'cpuMsPerSecond', milliseconds],
 ]
 
 /** The medians over each transport, side by side. */

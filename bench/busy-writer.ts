@@ -98,5 +98,5 @@ const untilEqual = async (
 }
 
 const describe = ({ asked, published, equalMs, heapBeforeBytes, heapWritingBytes }: BusyWriterMeasures): string =>
-  `${asked} writes asked, ${published} published; all equal ${(equalMs / 1000).toFixed(2)} s after the last; ` +
+  `${asked} writes requested, ${published} published; converged ${(equalMs / 1000).toFixed(2)} s after the last; ` +
   `heap ${(heapBeforeBytes / 1e6).toFixed(1)} MB before, at most ${(heapWritingBytes / 1e6).toFixed(1)} MB meanwhile`

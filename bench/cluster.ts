@@ -38,7 +38,7 @@ export class Cluster {
       const all = this.#until(() => this.#pairs === to * (to - 1))
       const more = Array.from({ length: to - from }, (_, i) => this.#start(from + i, seed))
       this.nodes.push(...(await Promise.all(more)))
-      if (!(await all)) throw new Error(`of ${to} nodes not all had met all others after 5 minutes`)
+      if (!(await all)) throw new Error(`${to} nodes did not all know each other after 5 minutes`)
       if (to % 100 === 0 && to < this.size) progress(`${to} nodes know each other`)
     }
     this.#met = []

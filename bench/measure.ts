@@ -16,14 +16,14 @@ export const measure = async (plan: Plan, progress: (text: string) => void): Pro
   await cluster.rest(1_500)
 
   const joinMs = await cluster.join(atOnce, progress)
-  progress(`all know all after ${seconds(joinMs)}`)
+  progress(`all nodes know each other after ${seconds(joinMs)}`)
 
   const writeTimes: number[] = []
   for (let i = 0; i < writes; i++) {
     await cluster.rest(500 + 1_000 * Math.random())
     writeTimes.push(await cluster.write(cluster.nodes[(i * 7) % nodes]!, i))
   }
-  progress(`one write to all: ${writeTimes.map(seconds).join(', ')}`)
+  progress(`a write reaches all nodes: ${writeTimes.map(seconds).join(', ')}`)
 
   await cluster.rest(settleMs)
   const young = await atRest(cluster, traffic, before, restMs)
@@ -52,7 +52,7 @@ const deathsIn = async (
     const reports = await cluster.death(cluster.nodes[(nodes >> 1) + i]!, deathPatienceMs)
     const lastMs = reports.length === observers ? reports.at(-1)! : Infinity
     seen.push({ firstMs: reports[0] ?? Infinity, medianMs: median(reports), lastMs })
-    progress(`a death seen by ${reports.length} of ${observers}, by the last after ${seconds(lastMs)}`)
+    progress(`a crash was detected by ${reports.length} of ${observers}, by the last after ${seconds(lastMs)}`)
   }
   return {
     firstMs: median(seen.map(({ firstMs }) => firstMs)),

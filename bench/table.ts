@@ -20,15 +20,15 @@ interface Line {
 }
 
 const lines: readonly Line[] = [
-  { title: 'all know all', of: (run) => run.joinMs, show: seconds },
-  { title: 'one write to all, median', of: (run) => run.writeMs, show: seconds },
-  { title: 'death seen by the first', of: (run) => run.death.firstMs, show: seconds },
-  { title: 'death seen, median', of: (run) => run.death.medianMs, show: seconds },
-  { title: 'death seen by all', of: (run) => run.death.lastMs, show: seconds },
-  { title: 'cores at rest, by all nodes', of: (run) => run.young.cores, show: digits },
+  { title: 'all nodes know each other', of: (run) => run.joinMs, show: seconds },
+  { title: 'a write reaches all nodes', of: (run) => run.writeMs, show: seconds },
+  { title: 'crash detected by the first node', of: (run) => run.death.firstMs, show: seconds },
+  { title: 'crash detected by half of the nodes', of: (run) => run.death.medianMs, show: seconds },
+  { title: 'crash detected by all nodes', of: (run) => run.death.lastMs, show: seconds },
+  { title: 'cores used at rest, all nodes', of: (run) => run.young.cores, show: digits },
   { title: 'CPU per node-second at rest', of: (run) => run.young.cpuMsPerNodeSecond, show: milliseconds },
   { title: 'CPU per node-second at rest, aged', of: (run) => run.old?.cpuMsPerNodeSecond, show: milliseconds },
-  { title: 'sent per node-second at rest', of: (run) => run.young.bytesPerNodeSecond, show: kilobytes },
+  { title: 'bytes sent per node-second at rest', of: (run) => run.young.bytesPerNodeSecond, show: kilobytes },
   { title: 'heap per node', of: (run) => run.young.heap.heapBytes, show: kilobytes },
   { title: 'heap per node without code', of: (run) => withoutCode(run.young.heap), show: kilobytes },
   { title: 'heap per node, aged', of: (run) => run.old?.heap.heapBytes, show: kilobytes },
@@ -54,12 +54,12 @@ export const clusterTable = (results: readonly Results[]): string => {
   const floors = (of: (bare: BareMeasures) => number, show: (value: number) => string): string[] =>
     results.map(({ bare }) => (bare.length === 0 ? '' : show(median(bare.map(of)))))
   const cpuFloors = floors((bare) => bare.cpuMsPerNodeSecond, milliseconds)
-  rows.push(['CPU of bare sockets, as many bytes', ...cpuFloors, ...noRatios])
+  rows.push(['CPU of bare sockets, same traffic', ...cpuFloors, ...noRatios])
   const heapFloors = floors(({ heap }) => withoutCode(heap), kilobytes)
   rows.push(['heap of bare sockets without code', ...heapFloors, ...noRatios])
   rows.push(['sockets open in the process', ...sockets, ...noRatios])
   rows.push(['false failures, each run', ...failures, ...noRatios])
   const atRest = results.map(({ runs }) => runs.map(({ young }) => young.falseFailures).join(', '))
-  rows.push(['of these at rest', ...atRest, ...noRatios])
+  rows.push(['false failures at rest, each run', ...atRest, ...noRatios])
   return markdown(header, rows)
 }

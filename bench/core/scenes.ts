@@ -68,9 +68,9 @@ export const scenesAt = (peers: number): readonly Scene[] => {
 }
 
 const columnsOf = (digest: Message): WholeListDigest => {
-  if (digest.type !== 'digest' || digest.positional === undefined) throw new Error('not a digest in columns')
+  if (digest.type !== 'digest' || digest.positional === undefined) throw new Error('not a positional digest')
   const { positional } = digest
-  if (positional.sections !== undefined) throw new Error('not a digest for those whose roster is the same')
+  if (positional.sections !== undefined) throw new Error('not a digest of the whole member list')
   return positional
 }
 
@@ -97,7 +97,8 @@ const withNewer = (digest: Message, by: number): Message => {
  */
 const answering = (digest: Message, answer: Message | undefined, by: number): Message => {
   const ahead = answer?.type === 'reply' ? answer.positional : undefined
-  if (answer === undefined || !ahead || digest.type !== 'digest') throw new Error('not an answer to columns')
+  if (answer === undefined || !ahead || digest.type !== 'digest')
+    throw new Error('not an answer to a positional digest')
   const newer = new HeartbeatIncrements(Infinity, ahead.upperDigits !== undefined)
   for (const [i, said] of heartbeatsOf(columnsOf(digest)).entries())
     if (i % 2 === 1 && said === knownHeartbeat) newer.set(i, lead + by)

@@ -36,10 +36,10 @@ export const coreTable = (figures: readonly CoreFigure[]): string => {
     'step',
     'bytes',
     'µs',
-    'JSON alone, µs',
-    'numbers alone, µs',
+    'JSON only, µs',
+    'arithmetic only, µs',
     'ratio to JSON',
-    'to both',
+    'ratio to both',
   ]
   return markdown(header, rows)
 }

@@ -9,8 +9,8 @@ export const restTable = (figures: readonly RestFigure[]): string =>
       'bytes per node-second',
       'CPU per node-second',
       'peers in a digest',
-      'digests',
-      'woken',
+      'digests per second',
+      'evaluations per second',
       'false failures',
     ],
     figures.map(({ size, bytes, cpuMs, digestPeers, digests: count, evaluations, falseFailures }) => [

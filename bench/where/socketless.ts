@@ -18,7 +18,7 @@ export const socketless = async (
   cluster.startMany(names)
   cluster.advanceBy(settleMs)
   if (names.some((name) => cluster.gossip(name).peers.size < nodes - 1))
-    throw new Error('not all know all: settle for longer')
+    throw new Error('not all nodes know each other: settle for longer')
   const heap = heapPerNode(before, memory(), nodes)
   progress(`without sockets, per node: ${(withoutCode(heap) / 1000).toFixed(1)} KB heap without code`)
   return Promise.resolve(heap)

@@ -17,10 +17,10 @@ const nothing: Spell = { count: 0, ms: 0 }
 
 /** What a node computes, by the input that it follows from. */
 const parts = [
-  ['woken to weigh silences', 'evaluation'],
-  ['rounds begun', 'round'],
+  ['failure detector evaluations', 'evaluation'],
+  ['rounds started', 'round'],
   ['heartbeats', 'heartbeat'],
-  ['messages taken', 'message'],
+  ['messages handled', 'message'],
   ['messages decoded', 'decode'],
   ['messages encoded', 'encode'],
 ] as const
@@ -40,11 +40,14 @@ export const whereTable = (results: readonly WhereResults[]): string => {
       }),
     ),
     line('the rest of the event loop: Node, RxJS', (found) => ['', '', milliseconds(found.loopMs - sum(found))]),
-    line('outside of it: waking up', (found) => ['', '', milliseconds(found.cpuMs - found.loopMs)]),
-    line('CPU in all', ({ cpuMs }) => ['', '', milliseconds(cpuMs)]),
+    line('outside the event loop: wake-ups', (found) => ['', '', milliseconds(found.cpuMs - found.loopMs)]),
+    line('total CPU', ({ cpuMs }) => ['', '', milliseconds(cpuMs)]),
     line('CPU of bare sockets', (_, { cpuMsPerNodeSecond }) => ['', '', milliseconds(cpuMsPerNodeSecond)]),
   ]
-  return markdown(['', ...results.flatMap(({ system }) => [`${titles[system]}: a second`, 'each', 'in all'])], rows)
+  return markdown(
+    ['', ...results.flatMap(({ system }) => [`${titles[system]}: calls per second`, 'per call', 'per second'])],
+    rows,
+  )
 }
 
 /** What a node's heap consists of. Code is what all nodes of a process share. */
@@ -54,11 +57,11 @@ export const heapTable = (results: readonly WhereResults[]): string => {
     ['bare sockets', ({ bare }) => withoutCode(bare.heap)],
     ['nodes without sockets', ({ socketless }) => withoutCode(socketless)],
     [
-      'all else',
+      'other',
       ({ found, bare, socketless }) => withoutCode(found.heap) - withoutCode(bare.heap) - withoutCode(socketless),
     ],
-    ['in all', ({ found }) => found.heap.heapBytes],
-    ['one node more', ({ found }) => found.nextHeap.heapBytes],
+    ['total', ({ found }) => found.heap.heapBytes],
+    ['each additional node', ({ found }) => found.nextHeap.heapBytes],
   ]
   return markdown(
     ['', ...results.map(({ system }) => titles[system])],

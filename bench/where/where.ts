@@ -81,6 +81,7 @@ const startAll = async ({ system, nodes, settleMs }: WherePlan, watch: Stopwatch
   await Promise.all(others.map((node) => node.start()))
   await delay(settleMs)
   const all = [seed, ...others]
-  if (all.some(({ peers }) => peers.size < nodes - 1)) throw new Error('not all know all: settle for longer')
+  if (all.some(({ peers }) => peers.size < nodes - 1))
+    throw new Error('not all nodes know each other: settle for longer')
   return all
 }
