@@ -26,7 +26,7 @@ const planOf = ({ quick, nodes, atOnce, ageMs, crashes }: Flags, system: SystemN
   deathPatienceMs: 90_000,
 })
 
-/** Every system in turn, again and again. */
+/** Alternates between the systems, so that other load on the machine affects all of them alike. */
 export const runClusters = async (flags: Flags): Promise<Results[]> => {
   const results = flags.systems.map((system) => ({ system, runs: [] as Measures[], bare: [] as BareMeasures[] }))
   const progress = (text: string): void => console.log(`  ${text}`)
@@ -67,7 +67,7 @@ export const runBusyWriters = async (flags: Flags): Promise<BusyWriterResults[]>
   return results
 }
 
-/** The example in the README of the old package, with either. */
+/** Runs the README example of grapevine 1.0.6 on both libraries. */
 export const runReadmeExample = async ({ runs, quick, profile }: Flags): Promise<ReadmeResults[]> => {
   const results = (['ours', 'ancestor'] as const).map((system) => ({ system, runs: [] as ReadmeMeasures[] }))
   for (let i = 0; i < runs; i++) {
@@ -80,7 +80,7 @@ export const runReadmeExample = async ({ runs, quick, profile }: Flags): Promise
   return results
 }
 
-/** Where the CPU and the heap of our nodes go; one run of each, as it is an explanation and no comparison. */
+/** Breaks down the CPU and heap of our nodes. This compares no systems, so one run per transport is enough. */
 export const runWhere = async (flags: Flags): Promise<WhereResults[]> => {
   const { nodes, settleMs, restMs } = planOf(flags, 'ours')
   const order = <S extends keyof Scenes>(scene: S, plan: Scenes[S]['plan']): Promise<Scenes[S]['measures']> => {

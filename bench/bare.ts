@@ -5,7 +5,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { heapPerNode, type HeapPerNode, memory, withoutCode } from './memory.js'
 import type { OurName } from './systems/ours.js'
 
-/** As many nodes of ours, and what each of them sends in a second at rest. */
+/** The cluster to imitate: its size, and the bytes that each node sends per second at rest. */
 export interface BarePlan {
   readonly system: OurName
   readonly nodes: number
@@ -19,15 +19,15 @@ export interface BareMeasures {
   readonly heap: HeapPerNode
 }
 
-/** The partners of a node, over connections that stay open. */
+/** The number of connections that each node keeps open. */
 const partners = 4
 
-/** Says something to somebody who answers. */
+/** Sends a request to another node. */
 type Ask = (text: string) => void
 
 /**
- * The floor under a node at rest, in this language and over this transport: sockets and timers alone. Each node asks somebody
- * each second and is answered, with as many bytes as ours, which are parsed and made as JSON and mean nothing.
+ * The lower bound for a node at rest: only sockets and timers. Each node sends one request per second and gets a reply. The
+ * messages are JSON padding of the same size as our messages.
  */
 export const bare = async (plan: BarePlan, progress: (text: string) => void): Promise<BareMeasures> => {
   const { system, nodes, bytesPerNodeSecond, settleMs, restMs } = plan

@@ -9,7 +9,7 @@ export interface BusyWriterPlan {
   readonly keys: number
   readonly writesPerSecond: number
   readonly writingMs: number
-  /** How long the cluster is left alone before. */
+  /** How long the cluster settles before the first write. */
   readonly settleMs: number
   readonly patienceMs: number
 }
@@ -17,9 +17,9 @@ export interface BusyWriterPlan {
 export interface BusyWriterMeasures {
   readonly asked: number
   readonly published: number
-  /** Most keys whose latest write waited at any moment. */
+  /** The largest number of keys that waited to be published at the same time. */
   readonly mostWaiting: number
-  /** From the last write until all show the writer's map; `NaN` when they did not in time. */
+  /** The time from the last write until all nodes have the writer's map; `NaN` after a timeout. */
   readonly equalMs: number
   readonly heapBeforeBytes: number
   /** The largest heap while it wrote, garbage included. */
@@ -62,7 +62,7 @@ export const busyWriter = async (
 
 const keyOf = (i: number): string => `key-${i}`
 
-/** Writes evenly, whatever the timers do: each key in its turn. */
+/** Writes the keys round-robin at a constant rate, and catches up after a late timer. */
 const write = async (
   writer: OurNode,
   { keys, writesPerSecond, writingMs }: BusyWriterPlan,
@@ -80,7 +80,7 @@ const write = async (
   return { asked, heapWritingBytes }
 }
 
-/** How long it takes until all show what the writer wrote; `NaN` when it takes too long. */
+/** The time until all nodes have the writer's values; `NaN` after a timeout. */
 const untilEqual = async (
   writer: OurNode,
   others: readonly OurNode[],

@@ -1,4 +1,4 @@
-// One run, in a process of its own, so that neither the heap nor the compiled code of another is in the way.
+// One run in its own process, so that the heap and compiled code of other runs cannot affect it.
 import { bare } from './bare.js'
 import { busyWriter } from './busy-writer.js'
 import { measure } from './measure.js'
@@ -28,5 +28,5 @@ process.on('message', <S extends Scene>({ scene, plan }: Order<S>) => {
     },
   )
 })
-// The parent has what it wanted, or is gone: there is nobody to say goodbye to.
+// The parent has the result or has exited. The nodes need not leave gracefully.
 process.on('disconnect', () => process.exit(0))

@@ -1,22 +1,22 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { BenchNode, System } from './systems/system.js'
 
-/** One thing that happened at a node. */
+/** A pending wait. `take` gets every event and returns whether the wait is over. */
 interface Waiting {
   readonly take: (at: number, what: 'met' | 'updated' | 'failed', peer: string, value: unknown) => boolean
   readonly done: (complete: boolean) => void
 }
 
-/** The nodes of one system in this process, and what they have told. */
+/** The nodes of one system in this process, and the events that they report. */
 export class Cluster {
   readonly nodes: BenchNode[] = []
-  /** Of how many pairs one has met the other. */
+  /** The number of ordered pairs in which the first node knows the second. */
   #pairs = 0
-  /** Whom each has met, until all have met all: what is measured then is the memory of the nodes, not ours. */
+  /** The peers that each node knows. Cleared after the join, so that it does not count as memory of the nodes. */
   #met: Set<string>[] = []
   readonly #killed = new Set<string>()
   #waiting: Waiting | undefined
-  /** Reports of failure about nodes that run. */
+  /** Reports that a live node has failed. */
   falseFailures = 0
 
   constructor(
@@ -28,7 +28,7 @@ export class Cluster {
     this.nodes.push(await this.#start(0, undefined))
   }
 
-  /** Starts all but the seed, so many at once, the next when each has met each; resolves to the time that took. */
+  /** Starts the other nodes in batches, each when all running nodes know each other. Returns the total time. */
   async join(atOnce: number, progress: (text: string) => void): Promise<number> {
     const startedAt = performance.now()
     const seed = this.nodes[0]!.name
@@ -45,7 +45,7 @@ export class Cluster {
     return performance.now() - startedAt
   }
 
-  /** Writes at one node; resolves when all others have the value, to the time that took. */
+  /** Writes at one node. Returns the time until all others have the value. */
   async write(writer: BenchNode, value: number): Promise<number> {
     const startedAt = performance.now()
     const reached = new Set<number>()
@@ -58,7 +58,7 @@ export class Cluster {
     return performance.now() - startedAt
   }
 
-  /** Kills a node; resolves when all others have reported its failure, or not within the time, to when each did. */
+  /** Kills a node and waits up to `patienceMs` for all others to report it. Returns the sorted detection times. */
   async death(victim: BenchNode, patienceMs: number): Promise<number[]> {
     const startedAt = performance.now()
     const reports = new Map<number, number>()

@@ -7,7 +7,7 @@ const cache = join(dirname(fileURLToPath(import.meta.url)), '../..')
 /** The folder of the repository. */
 export const rootPath = join(cache, '../../..')
 
-/** Where the packages that speak to Redis are installed. */
+/** The folder in which the Redis client packages are installed. */
 export const redisFolder = join(cache, 'redis')
 /** Where the results are written. */
 export const documentPath = join(rootPath, 'docs/benchmarks.md')

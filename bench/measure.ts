@@ -5,7 +5,7 @@ import { median } from './stats.js'
 import { loadSystem } from './systems/load.js'
 import { Traffic } from './traffic.js'
 
-/** Runs one cluster of one system through everything, in this process. */
+/** Measures one cluster in this process: the join, writes, the cost at rest, and crashes. */
 export const measure = async (plan: Plan, progress: (text: string) => void): Promise<Measures> => {
   const { nodes, atOnce, writes, settleMs, restMs, ageMs } = plan
   const traffic = new Traffic()

@@ -10,34 +10,34 @@ import type { WhereMeasures, WherePlan } from './where/where.js'
 export interface Plan {
   readonly system: SystemName
   readonly nodes: number
-  /** How many nodes are started at once, the next when all know all. */
+  /** The number of nodes that start together. The next batch starts when all nodes know each other. */
   readonly atOnce: number
   readonly writes: number
   /** How long the cluster settles before the measurement at rest. */
   readonly settleMs: number
   readonly restMs: number
-  /** How long to let it age before it is measured at rest again; 0 for not at all. */
+  /** The time before a second measurement at rest; 0 skips it. */
   readonly ageMs: number
-  /** Deaths, one after the other. */
+  /** The number of nodes to kill, one after the other. */
   readonly deaths: number
   readonly deathPatienceMs: number
 }
 
-/** At rest: nothing is written, nobody comes or goes. */
+/** The cost at rest: without writes or membership changes. */
 export interface Rest {
-  /** Of one core, by the whole process. */
+  /** The number of cores that the whole process uses. */
   readonly cores: number
-  /** Reports of failure about nodes that run, meanwhile. */
+  /** Reports during this measurement that a live node has failed. */
   readonly falseFailures: number
   readonly cpuMsPerNodeSecond: number
   readonly bytesPerNodeSecond: number
-  /** Since before the first node. */
+  /** The growth since before the first node started. */
   readonly heap: HeapPerNode
   readonly rssBytesPerNode: number
   readonly sockets: number
 }
 
-/** Until the first, the median and the last report of a death; `Infinity` when not all reported. */
+/** The time until the first, the median and the last report of a crash; `Infinity` if a report is missing. */
 export interface Death {
   readonly firstMs: number
   readonly medianMs: number
@@ -50,12 +50,12 @@ export interface Measures {
   readonly writeMs: number
   readonly young: Rest
   readonly old: Rest | undefined
-  /** Medians of the deaths. */
+  /** Medians over all crashes. */
   readonly death: Death
   readonly falseFailures: number
 }
 
-/** What can be run, each time in a process of its own: its plan, and what it finds. */
+/** The measurements that run in a child process, with their parameters and results. */
 export interface Scenes {
   readonly cluster: { readonly plan: Plan; readonly measures: Measures }
   readonly bare: { readonly plan: BarePlan; readonly measures: BareMeasures }

@@ -2,14 +2,14 @@ import { getHeapCodeStatistics } from 'node:v8'
 
 /** Memory of this process after a full collection. */
 export interface Memory {
-  /** Objects and what they hold outside of the heap: typed arrays and buffers count. */
+  /** The heap, including the external memory of typed arrays and buffers. */
   readonly heapBytes: number
-  /** What of the heap is compiled code: a process has it once, however many nodes run in it. */
+  /** The part of the heap that is compiled code. All nodes of a process share it. */
   readonly codeBytes: number
   readonly rssBytes: number
 }
 
-/** Collects and looks. Needs `--expose-gc`. */
+/** Collects garbage, then measures. Needs `--expose-gc`. */
 export const memory = (): Memory => {
   if (globalThis.gc === undefined) throw new Error('run with --expose-gc')
   globalThis.gc()
@@ -17,7 +17,7 @@ export const memory = (): Memory => {
   return { heapBytes: heapBytes(), codeBytes: codeBytes(), rssBytes: process.memoryUsage.rss() }
 }
 
-/** Objects and what they hold outside of the heap as it is, garbage included. */
+/** The current heap and external memory, garbage included. */
 export const heapBytes = (): number => {
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
@@ -28,14 +28,14 @@ const codeBytes = (): number => {
   return machineCode + bytecode
 }
 
-/** What one node takes of the heap, and how much of that is code: a process has it once, however many nodes run in it. */
+/** One node's share of the heap and of the compiled code. */
 export type HeapPerNode = Pick<Memory, 'heapBytes' | 'codeBytes'>
 
-/** What was added, shared out among the nodes. */
+/** The growth of the heap, divided by the number of nodes. */
 export const heapPerNode = (before: Memory, after: Memory, nodes: number): HeapPerNode => ({
   heapBytes: (after.heapBytes - before.heapBytes) / nodes,
   codeBytes: (after.codeBytes - before.codeBytes) / nodes,
 })
 
-/** The same without machine code and bytecode. V8 keeps more for what it runs, which is not told apart here. */
+/** The heap without machine code and bytecode. It still includes V8's other data about the code. */
 export const withoutCode = ({ heapBytes, codeBytes }: HeapPerNode): number => heapBytes - codeBytes

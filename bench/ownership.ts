@@ -54,7 +54,7 @@ const measure = (size: number, seed: number, disturb: Disturb): Disagreement => 
   const startMs = cluster.scheduler.now()
   let [noneMs, twoMs] = [0, 0]
   let [views, owners] = ['', before]
-  // until there was nothing to see for long: a crash takes seconds to be noticed
+  // Stop after `quietMs` without disagreement, because detecting a failure can take seconds.
   for (let afterMs = 0; afterMs < Math.max(noneMs, twoMs) + quietMs;) {
     cluster.advanceBy(stepMs)
     afterMs = cluster.scheduler.now() - startMs

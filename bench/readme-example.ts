@@ -12,7 +12,7 @@ export interface ReadmePlan {
 }
 
 export interface ReadmeMeasures {
-  /** From an update until the last of the twenty has seen it; the median is taken later. */
+  /** For each update, the time until all twenty peers have it. */
   readonly lastPeerMs: readonly number[]
   /** User and system time of the whole process, with loading the package. */
   readonly cpuMs: number

@@ -8,7 +8,7 @@ export interface ReadmeResults {
   readonly runs: readonly ReadmeMeasures[]
 }
 
-/** The medians of both packages side by side, and how much more the old one takes. */
+/** The medians of both packages, and their ratio. */
 export const readmeTable = (results: readonly ReadmeResults[]): string => {
   const row = (title: string, of: (run: ReadmeMeasures) => readonly number[], show: (value: number) => string) => {
     const [ours, old] = results.map(({ runs }) => median(runs.flatMap(of))) as [number, number]

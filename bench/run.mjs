@@ -1,5 +1,5 @@
-// Compiles the sources and the benchmark, then runs it: what is measured is what tsc makes, not what a loader makes of it.
-// It lives in node_modules/.cache, which neither git nor any tool looks at, in a folder of its own for each run.
+// Compiles the sources and the benchmark with tsc and runs the output, so that no loader affects the measurements.
+// Each run gets its own folder in node_modules/.cache, which git and the other tools ignore.
 import { spawn, spawnSync } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'

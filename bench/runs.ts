@@ -13,7 +13,7 @@ export const run = <S extends keyof Scenes>(
 ): Promise<Scenes[S]['measures']> =>
   new Promise((resolve, reject) => {
     const profiling = profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${profile}`]
-    // What the ancestor uses is deprecated in every version of Node that can run it.
+    // grapevine 1.0.6 uses deprecated Node APIs.
     const process = fork(child, { execArgv: ['--expose-gc', '--no-deprecation', ...profiling] })
     running.add(process)
     process.on('message', (report: Report<S>) => {
@@ -27,7 +27,7 @@ export const run = <S extends keyof Scenes>(
     process.send(order)
   })
 
-/** Ends whatever runs. */
+/** Kills all child processes. */
 export const stopAll = (): void => {
   for (const process of running) process.kill('SIGKILL')
 }

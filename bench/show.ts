@@ -1,7 +1,7 @@
 /** Three digits, and never an exponent. */
 export const digits = (value: number): string => (value >= 1000 ? value.toFixed(0) : value.toPrecision(3))
 
-/** What did not happen in time has no time. */
+/** A time that is not finite stands for a timeout. */
 export const seconds = (ms: number): string => (Number.isFinite(ms) ? `${digits(ms / 1000)} s` : 'not seen by all')
 export const kilobytes = (bytes: number): string => `${digits(bytes / 1000)} KB`
 export const megabytes = (bytes: number): string => `${digits(bytes / 1e6)} MB`
@@ -11,7 +11,7 @@ export const whole = (count: number): string => count.toFixed(0)
 export const ratio = (value: number): string =>
   Number.isFinite(value) && value > 0 ? `${value.toPrecision(value < 10 ? 2 : 3)} x` : ''
 
-/** How each system is called in a table. */
+/** The column title of each system. */
 export const titles = { ours: 'ours', udp: 'ours, UDP', ancestor: 'grapevine 1.0.6' } as const
 
 /** A table in Markdown, its columns aligned. */

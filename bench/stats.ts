@@ -1,4 +1,4 @@
-/** The middle of some numbers; `NaN` of none. */
+/** The median; `NaN` for an empty list. */
 export const median = (values: readonly number[]): number => {
   const sorted = [...values].sort((a, b) => a - b)
   const middle = sorted.length >> 1

@@ -9,7 +9,7 @@ import type { SystemName } from './systems/system.js'
 export interface Results {
   readonly system: SystemName
   readonly runs: readonly Measures[]
-  /** Bare sockets with the same bytes, of each run; none for what is not ours. */
+  /** For each run, bare sockets with the same traffic. Empty for grapevine 1.0.6. */
   readonly bare: readonly BareMeasures[]
 }
 
@@ -36,7 +36,7 @@ const lines: readonly Line[] = [
   { title: 'RSS per node', of: (run) => run.young.rssBytesPerNode, show: kilobytes },
 ]
 
-/** The medians of all systems side by side, and by how much the others differ from the last. */
+/** The medians of all systems, and the ratio of the last system to each other one. */
 export const clusterTable = (results: readonly Results[]): string => {
   const compared = results.length > 1
   const base = results.at(-1)

@@ -33,7 +33,7 @@ export class Traffic {
     return this.#open.size
   }
 
-  /** Adds up what closed sockets have sent. Until then they are held: to be called before memory is measured. */
+  /** Counts the bytes of closed sockets and releases them. Call it before measuring memory. */
   letGo(): void {
     for (const socket of this.#open) {
       if (!socket.destroyed) continue

@@ -18,7 +18,7 @@ const addressOf = (index: number): Address => ({
 })
 export const nameOf = (index: number): string => formatAddress(addressOf(index))
 
-/** Who the node of that number is. */
+/** The identity of the node with this index. */
 export const identityOf = (index: number): NodeIdentity => ({
   name: nameOf(index),
   address: addressOf(index),
@@ -31,7 +31,7 @@ if (isLeft(config)) throw new Error(config.left)
 export const codec = textCodecOf(config.right)
 export const { settings } = config.right
 
-/** The peer of that number, with one key, at a heartbeat. */
+/** A delta that introduces the peer with this index and its one key. */
 export const deltaOf = (index: number, heartbeat: number): Delta => ({
   name: nameOf(index),
   address: addressOf(index),
@@ -48,11 +48,11 @@ export const deltaOf = (index: number, heartbeat: number): Delta => ({
   ],
 })
 
-/** What each node has heard of each other to begin with. */
+/** The initial heartbeat of every peer. */
 export const knownHeartbeat = 1_000
-/** No heartbeat heard is greater. A node that hears more of itself than it said would take a later generation. */
+/** The highest heartbeat in any message. A node that saw a higher one for itself would start a new generation. */
 const newestHeartbeat = knownHeartbeat + 40
-/** How long nobody has come or gone: long enough for digests in columns, and for none of them to be named as what is new. */
+/** The time since the last membership change. It is long enough for positional digests that name no peer. */
 const calmMs = 20_000
 
 /** The state machine of one node that has known many others for a while; no time passes for it. */
@@ -73,10 +73,10 @@ export class LabNode {
     )
     this.hear(() => knownHeartbeat)
     this.#now = { monotonicMs: 10_000 + calmMs, wallMs: wallMs + calmMs }
-    this.#node.step({ kind: 'heartbeat' }, this.#now) // else it is late for it, and discounts that
+    this.#node.step({ kind: 'heartbeat' }, this.#now) // otherwise the node detects a pause
   }
 
-  /** Learns of all others, at these heartbeats. */
+  /** Receives a delta for every other node, with these heartbeats. */
   hear(heartbeatOf: (index: number) => number): void {
     const others = Array.from({ length: this.peers }, (_, i) => i).filter((i) => i !== this.index)
     const deltas = others.map((i) => deltaOf(i, heartbeatOf(i)))
@@ -88,7 +88,7 @@ export class LabNode {
     return sentIn(this.#node.step({ kind: 'round' }, this.#now))
   }
 
-  /** Takes a message; returns what it answers, if it does. */
+  /** Handles a message and returns the reply, if any. */
   take(message: Message): Message | undefined {
     const channel = { from: 'bench', names: ['bench'], reply: () => undefined }
     return answerIn(this.#node.step({ kind: 'message', message, channel }, this.#now))
@@ -105,7 +105,7 @@ const sentIn = (effects: readonly Effect[]): Message => {
   throw new Error('nothing was sent')
 }
 
-/** What a text says; throws where it is none of ours. */
+/** Decodes a message. Throws if it is invalid. */
 export const decoded = (text: string): Message => {
   const message = codec.decode(text)
   if (isLeft(message)) throw new Error(message.left.detail)

@@ -1,11 +1,11 @@
-/** As on the wire: what is left of a heartbeat divided by it is one character. */
+/** As on the wire, a heartbeat modulo this base is one character. */
 const base = 91
-/** As many intervals weigh in. */
+/** The number of intervals in the moving average. */
 const window = 100
 
 /**
- * The numbers of an exchange in flat arrays, and nothing around them: no peer may come, go, fail, restart or be paused, nothing
- * is ever checked but the heartbeats, nobody is told. Two texts, three loops: nobody can tell heartbeats in less, in this language.
+ * The lower bound for the arithmetic of an exchange: loops over flat arrays of heartbeats. It has no membership changes,
+ * pauses, validation or events.
  */
 export class Numbers {
   readonly #heartbeats: Float64Array
@@ -27,17 +27,17 @@ export class Numbers {
     this.#said = new Float64Array(peers)
   }
 
-  /** An answer by hand. */
+  /** Builds a reply from the given heartbeat increments. */
   static leads(peers: number, leadOf: (place: number) => number): string {
     return Buffer.from(Array.from({ length: peers }, (_, place) => 35 + leadOf(place))).toString('latin1')
   }
 
-  /** What is held, by place. */
+  /** The known heartbeats, by position. */
   get heartbeats(): readonly number[] {
     return [...this.#heartbeats]
   }
 
-  /** One character a heartbeat, and a check of them all. */
+  /** Writes one character per heartbeat and computes a checksum. */
   digest(): string {
     let check = 0
     for (let i = 0; i < this.#codes.length; i++) {
@@ -49,7 +49,7 @@ export class Numbers {
     return this.#codes.toString('latin1')
   }
 
-  /** Reads a digest, learns what is newer, and says by how much its own are. */
+  /** Reads a digest and records the newer heartbeats. Returns by how much the local ones are ahead. */
   answer(digest: string, nowMs: number): string {
     let check = 0
     for (let i = 0; i < digest.length; i++) {
@@ -69,7 +69,7 @@ export class Numbers {
     return this.#codes.toString('latin1')
   }
 
-  /** Learns what an answer says is newer. */
+  /** Records the newer heartbeats of a reply. */
   apply(answer: string, nowMs: number): number {
     for (let i = 0; i < answer.length; i++) {
       const lead = answer.charCodeAt(i) - 35

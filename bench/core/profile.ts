@@ -2,13 +2,13 @@ import type { Profiler, Runtime } from 'node:inspector'
 import { Session } from 'node:inspector/promises'
 import { scenesAt, turns } from './scenes.js'
 
-/** Which share of an exchange's time is spent in a file, what it calls elsewhere not counted. */
+/** The self time of a file, as a share of an exchange. */
 export interface FileShare {
   readonly file: string
   readonly share: number
 }
 
-/** For a cluster of that size. */
+/** The profile for one cluster size. */
 export interface CoreProfile {
   readonly peers: number
   readonly shares: readonly FileShare[]
@@ -19,8 +19,8 @@ const repeats = 100
 const samplingIntervalUs = 100
 
 /**
- * In which files the time of an exchange is spent. The process is busy all the while, so that sampling it tells the truth;
- * collections of garbage are left out, as most of it was made by setting up.
+ * Profiles exchanges by source file. Sampling is accurate here because the process never sleeps. Garbage collection is
+ * excluded because the setup produces most of the garbage.
  */
 export const coreProfiles = async (sizes: readonly number[]): Promise<CoreProfile[]> => {
   const session = new Session()
@@ -53,7 +53,7 @@ const exchanges = (peers: number): (() => void) => {
   }
 }
 
-/** What lies between, or was there before; the inspector, too, which takes the samples. */
+/** Frames that are not part of an exchange, including those of the profiler. */
 const elsewhere = new Set(['(garbage collector)', '(program)', '(root)', '(idle)', 'post', 'dispatch'])
 
 const addUp = ({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile, times: Map<string, number>): void => {
@@ -64,7 +64,7 @@ const addUp = ({ nodes, samples = [], timeDeltas = [] }: Profiler.Profile, times
   }
 }
 
-/** Our own by their path in the project; of a function of Node itself, Node. */
+/** The label of a frame: its path in this project, the name of its package, or `Node`. */
 const fileOf = ({ url, functionName }: Runtime.CallFrame): string | undefined => {
   if (elsewhere.has(functionName) || url === 'node:inspector' || url.includes('/bench/core/')) return undefined
   const [, own] = /\/(src\/.*)\.js$/.exec(url) ?? []

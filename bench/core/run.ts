@@ -1,10 +1,10 @@
 import { median } from '../stats.js'
 import { type Scene, scenesAt, turns } from './scenes.js'
 
-/** What one step costs beside its floors, in microseconds. */
+/** The cost of one step and its lower bounds, in microseconds. */
 export interface CoreFigure {
   readonly peers: number
-  /** How many of them stand in a digest. */
+  /** The number of peers in a digest. */
   readonly told: number
   readonly name: string
   readonly bytes: number
@@ -15,7 +15,7 @@ export interface CoreFigure {
 
 type Times = Pick<CoreFigure, 'us' | 'jsonUs' | 'numbersUs'>
 
-/** JSON's functions are part of Node, and compiled. So is ours after two thousand exchanges: half an hour of one node. */
+/** Enough for V8 to optimize our code: about 2,000 exchanges, which one node runs in half an hour. */
 export const warmUps = 60
 
 /** Times every step of the core; each repeat takes a fresh pair of nodes. */
@@ -34,7 +34,7 @@ export const coreFigures = (sizes: readonly number[], repeats: number): CoreFigu
     }))
   })
 
-/** All in turn, so that what else the machine does slows all alike. */
+/** Alternates between the three, so that other load on the machine affects all of them alike. */
 const timed = ({ run, json, numbers }: Scene): Times => {
   const us: number[] = []
   const jsonUs: number[] = []

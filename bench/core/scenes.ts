@@ -4,7 +4,7 @@ import { restoreHeartbeats, truncateHeartbeats } from '../../src/core/anti-entro
 import { codec, decoded, knownHeartbeat, LabNode } from './lab.js'
 import { Numbers } from './numbers.js'
 
-/** One step of an exchange, and what no implementation in this language can do without: its JSON, and its numbers. */
+/** One step of an exchange, with its two lower bounds: only the JSON, and only the arithmetic. */
 export interface Scene {
   readonly name: string
   /** How many peers the digest holds. */
@@ -15,13 +15,13 @@ export interface Scene {
   readonly numbers: (turn: number) => unknown
 }
 
-/** How many turns a scene can be run before the heartbeats that it was prepared with are used up. */
+/** The number of messages that are prepared for each step. */
 export const turns = 32
 
-/** By how much the answering side's heartbeats are ahead, of half the others; all of it within what residues can tell. */
+/** How far the responder is ahead for half of the peers. It is within the range of truncated heartbeats. */
 const lead = 30
 
-/** Digest, answer and conclusion between two nodes of which each has newer heartbeats of half the others. */
+/** The three steps of an exchange between two nodes. Each node has newer heartbeats for half of the peers. */
 export const scenesAt = (peers: number): readonly Scene[] => {
   const initiator = new LabNode(0, peers)
   const begun = Array.from({ length: turns }, () => initiator.round())
@@ -81,7 +81,7 @@ const heartbeatsOf = (columns: WholeListDigest): readonly number[] => {
   return heartbeats
 }
 
-/** The digest of somebody who has heard newer heartbeats of every other peer. */
+/** The same digest with a newer heartbeat for every second peer. */
 const withNewer = (digest: Message, by: number): Message => {
   const columns = columnsOf(digest)
   const heartbeats = heartbeatsOf(columns).map((said, i) => (i % 2 === 0 ? said + by : said))
@@ -92,8 +92,8 @@ const withNewer = (digest: Message, by: number): Message => {
 }
 
 /**
- * The answer to another digest, with heartbeats that are newer still, so that there is something to learn; but for whoever asked, who
- * knows its own best.
+ * Adapts a reply to another digest and raises its heartbeats, so that the initiator always learns something. The
+ * initiator's own heartbeat stays unchanged.
  */
 const answering = (digest: Message, answer: Message | undefined, by: number): Message => {
   const ahead = answer?.type === 'reply' ? answer.positional : undefined

@@ -2,7 +2,7 @@ import { markdown, ratio } from '../show.js'
 import type { CoreProfile } from './profile.js'
 import type { CoreFigure } from './run.js'
 
-/** The steps of an exchange beside their floors. */
+/** The steps of an exchange beside their lower bounds. */
 export const coreTable = (figures: readonly CoreFigure[]): string => {
   const sums = [...new Set(figures.map(({ peers }) => peers))].map((peers): CoreFigure => {
     const parts = figures.filter((figure) => figure.peers === peers)
@@ -44,10 +44,10 @@ export const coreTable = (figures: readonly CoreFigure[]): string => {
   return markdown(header, rows)
 }
 
-/** What is below is one line. */
+/** Files with a smaller share are summed up in one row. */
 const leastShare = 0.04
 
-/** In which files the time of an exchange is spent, of each size of cluster. */
+/** The time of an exchange by source file and cluster size. */
 export const profileTable = (profiles: readonly CoreProfile[]): string => {
   const shareOf = ({ shares }: CoreProfile, file: string): number =>
     shares.find((found) => found.file === file)?.share ?? 0

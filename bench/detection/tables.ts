@@ -39,7 +39,7 @@ const hourMs = 3_600_000
 const runs = 10
 const sizes = [3, 10, 30, 100]
 
-/** Runs a cluster for its share of so many node-hours per size. */
+/** Runs a cluster for so long that all runs of its size add up to `nodeHours`. */
 const wait =
   (nodeHours: number) =>
   ({ cluster }: Scenarios): void =>

@@ -1,4 +1,4 @@
-// One process with one node of a cluster on loopback. Arguments: the own host, and the port of all.
+// One process with one node of a cluster on loopback. Arguments: its host, and the port that all nodes use.
 import { createGossip } from 'grapevine-rx'
 
 const [host, port] = process.argv.slice(2)

@@ -1,7 +1,7 @@
 import { markdown, milliseconds, whole } from '../show.js'
 import type { IdleFigure } from './measure.js'
 
-/** What an idle process takes, by system. */
+/** The CPU and memory of an idle process, by system. */
 export const idleTable = (figures: readonly IdleFigure[]): string =>
   markdown(
     ['', 'CPU per second', 'resident memory'],

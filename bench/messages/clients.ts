@@ -1,4 +1,4 @@
-// The clients of the servers, in a process of their own: what they cost is not what is compared. So they read next to nothing.
+// The clients run in a separate process and parse as little as possible, because their cost is not part of the comparison.
 import { createRequire } from 'node:module'
 
 interface Socket {

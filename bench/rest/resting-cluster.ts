@@ -5,15 +5,15 @@ import { nameOf, settings } from '../core/lab.js'
 import { type Outgoing, RestingNode } from './resting-node.js'
 import { sumOf, type Work } from './work.js'
 
-/** As fine as the time is that passes, and as long as a message takes. */
+/** The resolution of virtual time, and the latency of a message. */
 const tickMs = 10
 const firstHeartbeat = 1_000
 
-/** The way back to whoever asked. */
+/** The channel for a reply. */
 interface Line extends Channel {
   readonly asker: RestingNode
   readonly answerer: RestingNode
-  /** Whose part the answering side plays; `undefined` where it is its own. */
+  /** The index of the peer that the responder stands in for; `undefined` if it answers as itself. */
   readonly as: number | undefined
 }
 
@@ -26,11 +26,11 @@ interface Flight {
 }
 
 /**
- * A few nodes of a cluster of many, at rest, in a time of their own.
+ * Models a large cluster at rest in virtual time by running only a few of its nodes.
  *
- * The few know all the others. Whom of these they write to, another of the few plays, so that each asks and is asked as often
- * as a node does, and says and hears as much. Of the others' heartbeats the few hear as if the others were among them, and pass them
- * on. So each does all that a node does, and silences are as irregular as in a cluster, with the memory of a few.
+ * The running nodes know all members. When one sends to a member that does not run, another running node answers in its
+ * place. The heartbeats of those members are injected at random. Each running node therefore has a realistic workload, but
+ * the benchmark needs memory for only a few.
  */
 export class RestingCluster {
   readonly nodes: readonly RestingNode[]
@@ -38,7 +38,7 @@ export class RestingCluster {
   readonly #flights = new Map<number, Flight[]>()
   readonly #indexes: ReadonlyMap<string, number>
   #tick = 0
-  /** How many times somebody is to be met by now. */
+  /** The number of heartbeats that are due to be injected. */
   #meetings = 0
 
   constructor(
@@ -52,7 +52,7 @@ export class RestingCluster {
     this.nodes = Array.from({ length: few }, (_, i) => new RestingNode(i, size, firstHeartbeat, derived(), 0))
   }
 
-  /** What all of the few have done so far, added up. */
+  /** The total work of the running nodes so far. */
   get work(): Work {
     return sumOf(this.nodes.map(({ work }) => work))
   }
@@ -71,9 +71,8 @@ export class RestingCluster {
   }
 
   /**
-   * Each of the others exchanges twice a second, as a node does, here with one of the few, and stands in so many of these exchanges
-   * as digests hold a share of all. When it does is left to chance: so it is as often silent as in a simulated cluster, where
-   * a heartbeat that few have heard of may wait to be passed on.
+   * Injects the heartbeats of members that do not run. A member takes part in two exchanges per round, and each digest
+   * covers only a share of the members. The timing is random, so the intervals vary as in a fully simulated cluster.
    */
   #meetOthers(nowMs: number): void {
     const { nodes, size } = this
@@ -106,7 +105,7 @@ export class RestingCluster {
   }
 }
 
-/** Back to whoever asked, who may have more to say. */
+/** A reply to the initiator, with a channel for the third message of the exchange. */
 const answer = ({ asker, answerer, as }: Line, text: string): Flight => ({
   to: asker,
   text,

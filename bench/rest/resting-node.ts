@@ -9,16 +9,16 @@ import { jsonSizes } from '../../src/wire/sizes.js'
 import { codec, decoded, deltaOf, identityOf, settings, wallMs } from '../core/lab.js'
 import { noWork } from './work.js'
 
-/** To whom a text goes: to somebody by address, or back over a channel. */
+/** An encoded message, for an address or a reply channel. */
 export interface Outgoing {
   readonly to: string | Channel
   readonly text: string
 }
 
-/** The state machine of one node that has known all others for a while, its messages as texts, all of it timed. */
+/** The core of one node that knows all members. It measures the CPU time of its steps, encoding and decoding. */
 export class RestingNode {
   readonly work = noWork()
-  /** Of the peers, in the digest of the last round. */
+  /** The share of all peers that the last round's digest covered. */
   share = 1
   readonly #node: GossipNode
   #nextHeartbeatMs: number
@@ -33,7 +33,7 @@ export class RestingNode {
   ) {
     this.#node = new GossipNode({ settings, random, sizes: jsonSizes }, identityOf(index), instant(nowMs))
     this.#node.own.heartbeat = heartbeat
-    // as all the others hold of it
+    // the value that the other nodes already have for this node
     this.#node.step(
       { kind: 'command', command: { kind: 'set', key: 'load', value: 0.5, expiresInMs: Infinity } },
       instant(nowMs),
@@ -65,14 +65,14 @@ export class RestingNode {
     return outgoing
   }
 
-  /** Takes a message that another wrote. Where it is an answer it is taken to be that of `index`. */
+  /** Handles an encoded message. `index`, if given, replaces its sender. */
   take(text: string, channel: Channel, nowMs: number, index?: number): readonly Outgoing[] {
     const message = this.#timed(() => decoded(text))
     const said = index === undefined ? message : { ...message, sender: identityOf(index) }
     return this.#step({ kind: 'message', message: said, channel }, nowMs)
   }
 
-  /** Somebody else's heartbeat comes to it, by a way that takes none of its time. */
+  /** Injects a peer's heartbeat. This does not count as work. */
   hearOf(index: number, heartbeat: number, nowMs: number): void {
     const { peers } = this.#node
     const replica = peers.get(identityOf(index).name)
@@ -103,7 +103,7 @@ export class RestingNode {
     })
   }
 
-  /** By the time of the processor: what else the machine does does not count. */
+  /** Measures CPU time, so other load on the machine does not count. */
   #timed<T>(compute: () => T): T {
     const before = process.cpuUsage()
     const result = compute()

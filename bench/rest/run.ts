@@ -2,7 +2,7 @@ import { median } from '../stats.js'
 import { RestingCluster } from './resting-cluster.js'
 import { workSince } from './work.js'
 
-/** What one node of a cluster of that size takes at rest, in each second. */
+/** The cost per second of one node at rest. */
 export interface RestFigure {
   readonly size: number
   readonly bytes: number
@@ -10,18 +10,18 @@ export interface RestFigure {
   /** How many peers a digest of a round holds. */
   readonly digestPeers: number
   readonly digests: number
-  /** How often it is woken to weigh silences. */
+  /** How often the failure detector evaluates its peers. */
   readonly evaluations: number
   readonly falseFailures: number
 }
 
-/** Few enough to stay in the processor's cache for the most part, as a node that is alone there does. */
+/** The number of running nodes. So few mostly fit in the CPU cache, as a single node would. */
 const few = 8
-/** By then all is compiled, and the rhythms are learnt in which 10,000 hear of each other: once in 40 s. */
+/** Enough for V8 to optimize the code and for nodes to learn the heartbeat intervals (40 s among 10,000 nodes). */
 const settleMs = 400_000
 const restMs = 60_000
 
-/** Measures clusters of these sizes in turn, again and again: the medians. */
+/** Measures each size `runs` times, alternating between sizes. Returns the medians. */
 export const restFigures = (sizes: readonly number[], runs: number): RestFigure[] => {
   const rounds = Array.from({ length: runs }, (_, run) => sizes.map((size) => measured(size, run)))
   return sizes.map((size, i) => {

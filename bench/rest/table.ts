@@ -1,7 +1,7 @@
 import { digits, markdown, milliseconds, whole } from '../show.js'
 import type { RestFigure } from './run.js'
 
-/** What a node takes at rest, by the size of its cluster. */
+/** The cost of a node at rest, by cluster size. */
 export const restTable = (figures: readonly RestFigure[]): string =>
   markdown(
     [

@@ -16,7 +16,7 @@ interface GrapevineModule {
   readonly Gossiper: new (options: { port: number; seeds: readonly string[] }) => Gossiper
 }
 
-/** The ancestor's nodes, with their defaults. */
+/** Nodes of grapevine 1.0.6 with default options. */
 export const ancestor = (): System => {
   const { Gossiper } = createRequire(import.meta.url)('grapevine') as GrapevineModule
   return {
@@ -36,7 +36,7 @@ export const ancestor = (): System => {
   }
 }
 
-/** It cannot listen on port 0. */
+/** grapevine 1.0.6 cannot listen on port 0. */
 const freePort = async (): Promise<number> => {
   const server = createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')

@@ -12,16 +12,16 @@ const transports = {
   },
 } as const
 
-/** Us, over one transport or another. */
+/** This library over TCP (`ours`) or UDP. */
 export type OurName = keyof typeof transports
 export const isOurs = (name: string): name is OurName => name in transports
 
 export type OurNode = Gossip<Record<string, Json>>
 
 /**
- * One of our nodes, not started yet, with the defaults but for what its transport needs.
+ * Creates a node without starting it. It has default options, except those that its transport needs.
  *
- * @param wrapped Puts something around its transport.
+ * @param wrapped Decorates the transport.
  */
 export const ourNode = (
   name: OurName,
@@ -33,7 +33,7 @@ export const ourNode = (
   return createGossip({ cluster: 'bench', seeds, ...options }, { transport: wrapped(make()) })
 }
 
-/** Our nodes as the comparison sees them. */
+/** Adapts this library to the benchmark's interface. */
 export const ours = (name: OurName): System => ({
   start: async (seed, { met, updated, failed }) => {
     const gossip = ourNode(name, seed)

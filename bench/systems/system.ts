@@ -14,7 +14,7 @@ export interface NodeEvents {
   readonly failed: (peer: string) => void
 }
 
-/** A gossip system on real sockets, one second a round. */
+/** A gossip system on real sockets, with one round per second. */
 export interface System {
   /** Starts a node that listens on loopback and looks for the cluster at `seed` (`host:port`). */
   readonly start: (seed: string | undefined, events: NodeEvents) => Promise<BenchNode>

@@ -7,7 +7,7 @@ export interface SocketlessPlan {
   readonly settleMs: number
 }
 
-/** What nodes hold besides their sockets: the same nodes over a network of objects, in virtual time. */
+/** The heap of nodes without sockets, measured on the simulated network. */
 export const socketless = async (
   { nodes, settleMs }: SocketlessPlan,
   progress: (text: string) => void,

@@ -1,19 +1,19 @@
-/** How often something was done, and how long it took in all. */
+/** A number of calls and their total time. */
 export interface Spell {
   readonly count: number
   readonly ms: number
 }
 
-/** What is being done, since when, and for how long it was interrupted by something else that is timed. */
+/** A running measurement. `elsewhereMs` is the time spent in nested measurements. */
 interface Lap {
   readonly startedMs: number
   elsewhereMs: number
 }
 
 /**
- * Times what is done by its kind. What is timed within something else counts as the one and not as the other.
+ * Measures self time by kind of work: a nested measurement does not count towards the outer one.
  *
- * Nothing is sampled: a process that mostly sleeps would be woken by that, and would spend most of its time on it.
+ * A sampling profiler would wake an idle process so often that it would mostly measure itself.
  */
 export class Stopwatch {
   readonly #spells = new Map<string, { count: number; ms: number }>()
@@ -32,7 +32,7 @@ export class Stopwatch {
     }
   }
 
-  /** All since the last time, by kind. */
+  /** Returns the totals by kind and resets them. */
   take(): ReadonlyMap<string, Spell> {
     const taken = new Map(this.#spells)
     this.#spells.clear()

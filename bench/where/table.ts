@@ -5,7 +5,7 @@ import type { OurName } from '../systems/ours.js'
 import type { Spell } from './stopwatch.js'
 import type { WhereMeasures } from './where.js'
 
-/** Of nodes over one transport, of their sockets alone, and of the nodes without sockets. */
+/** Three measurements for one transport: whole nodes, only sockets, and nodes without sockets. */
 export interface WhereResults {
   readonly system: OurName
   readonly found: WhereMeasures
@@ -15,7 +15,7 @@ export interface WhereResults {
 
 const nothing: Spell = { count: 0, ms: 0 }
 
-/** What a node computes, by the input that it follows from. */
+/** The row title for each kind of timed work. */
 const parts = [
   ['failure detector evaluations', 'evaluation'],
   ['rounds started', 'round'],
@@ -25,7 +25,7 @@ const parts = [
   ['messages encoded', 'encode'],
 ] as const
 
-/** How often a second, how long each time, and how much that is: of what a node does at rest, and of what it makes others do. */
+/** The CPU of a node at rest by kind of work: calls per second, time per call, and time per second. */
 export const whereTable = (results: readonly WhereResults[]): string => {
   const line = (title: string, of: (found: WhereMeasures, bare: BareMeasures) => readonly string[]): string[] => [
     title,

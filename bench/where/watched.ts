@@ -2,7 +2,7 @@ import { GossipNode } from '../../src/core/node.js'
 import type { Codec, Transport } from '../../src/transport/port.js'
 import type { Stopwatch } from './stopwatch.js'
 
-/** A transport whose messages are encoded and decoded against the clock. */
+/** Wraps a transport to time its encoding and decoding. */
 export const watchedTransport = (transport: Transport, watch: Stopwatch): Transport => ({
   listen: (codec, bind) => transport.listen(watchedCodec(codec, watch), bind),
   send: (to, message) => transport.send(to, message),

@@ -13,7 +13,7 @@ export interface WherePlan {
   readonly restMs: number
 }
 
-/** Where the time of a node at rest goes: all in a node-second. */
+/** The CPU and heap of a node at rest. Times are per node and second. */
 export interface WhereMeasures {
   /** What our own code computes, by kind. */
   readonly parts: readonly (Spell & { readonly kind: string })[]
@@ -21,16 +21,16 @@ export interface WhereMeasures {
   readonly loopMs: number
   /** User and system time of the process. */
   readonly cpuMs: number
-  /** Sent, in a second. */
+  /** Counts only sent bytes. */
   readonly bytesPerNodeSecond: number
   readonly heap: HeapPerNode
-  /** What a node of a second cluster takes of the heap, where the code is there already. */
+  /** The heap per node of a second cluster in the same process, which reuses the compiled code. */
   readonly nextHeap: HeapPerNode
 }
 
 /**
- * Where the CPU of nodes at rest goes. What they compute is timed by call; the event loop says how long it was busy in all, so
- * that what is left of it is the work of Node and RxJS around it; and what the process took beyond that is the kernel waking it.
+ * Splits the CPU of nodes at rest into three parts. Our code is timed call by call. The rest of the event loop's busy time
+ * belongs to Node and RxJS. The CPU time beyond that is the cost of waking the process.
  */
 export const where = async (plan: WherePlan, progress: (text: string) => void): Promise<WhereMeasures> => {
   const { nodes, restMs } = plan
@@ -41,7 +41,7 @@ export const where = async (plan: WherePlan, progress: (text: string) => void): 
   const before = memory()
   const cluster = await startAll(plan, watch)
 
-  memory() // what the start left behind is collected now and not meanwhile
+  memory() // collects the garbage of the start before the measurement begins
   watch.take()
   const bytesBefore = traffic.bytes
   const loop = performance.eventLoopUtilization()
@@ -71,7 +71,7 @@ export const where = async (plan: WherePlan, progress: (text: string) => void): 
   return { parts, loopMs, cpuMs, bytesPerNodeSecond, heap, nextHeap }
 }
 
-/** A cluster of its own, in which each node knows each. */
+/** Starts a separate cluster and waits until all its nodes know each other. */
 const startAll = async ({ system, nodes, settleMs }: WherePlan, watch: Stopwatch): Promise<OurNode[]> => {
   const make = (seed: string | undefined): OurNode =>
     ourNode(system, seed, (transport) => watchedTransport(transport, watch))
