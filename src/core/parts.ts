@@ -1,4 +1,4 @@
-import type { Address } from './lib/address.js'
+import { type Address, isSameAddress } from './lib/address.js'
 import { AdvertisedAddress } from './failure-detection/advertised-address.js'
 import type { Instant } from './lib/clock.js'
 import { DigestCoverage } from './failure-detection/digest-coverage.js'
@@ -62,12 +62,10 @@ export const makeParts = (
   own.statusSinceMs = now.monotonicMs
   const context = makeContext(environment, own, now, emit)
   const peers = new PeerTable(context)
-  const seeds = new Seeds(
-    addresses,
-    settings.probeTimeoutMs,
-    settings.seedBackoffCapMs,
-    (peer) => peers.get(peer)?.status === 'alive',
-  )
+  const seeds = new Seeds(addresses, settings.probeTimeoutMs, settings.seedBackoffCapMs, (peer, seed) => {
+    const replica = peers.get(peer)
+    return replica?.status === 'alive' && isSameAddress(replica.address, seed)
+  })
   const dissemination = new Dissemination(context, peers)
   const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)

@@ -19,7 +19,10 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
   if (message.type === 'digest' && message.from !== undefined) {
     return context.emit({ kind: 'reply', channel, message: answerObserver(context, parts.peers, message) })
   }
-  if (message.type === 'digest' && claim.refuses(sender)) return gate.refuseName(message, channel)
+  if (message.type === 'digest' && claim.refuses(sender)) {
+    gate.refuseName(message, channel)
+    return claim.checkRival(sender)
+  }
   if (sender.name !== own.name) claim.vacant(formatAddress(sender.address))
   advertisedAddress.heard(message)
   if (merger.updateAddress(sender)) context.emit({ kind: 'peers' })

@@ -64,7 +64,8 @@ export class Suspicions {
 
   /** Remembers a connection that a peer opened. Behind a firewall or a dead proxy, it is the only way to notify that peer. */
   heard({ name, generation }: Sender, channel: Channel): void {
-    this.#channels.set(name, channel) // the peer may be unknown yet: this exchange introduces it
+    // The peer may be unknown yet. The copy lets go of the message that came with the channel.
+    this.#channels.set(name, { from: channel.from, reply: channel.reply })
     const replica = this.peers.get(name)
     if (replica?.generation === generation) this.notifySuspect(replica, channel)
   }

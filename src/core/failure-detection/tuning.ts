@@ -69,7 +69,7 @@ export const maxBackoffs = 256
 export const maxRequests = 64
 
 /** Peers whose last connection to this node is remembered. Each node keeps a few connections to its gossip targets. */
-export const maxChannels = 32
+export const maxChannels = 16
 
 /** After a peer recovers, a node probes up to 4 other failed peers at each of the next 3 heartbeats. Some of them may really be dead. */
 export const maxRecoveryProbes = 4

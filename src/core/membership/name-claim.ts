@@ -77,6 +77,11 @@ export class NameClaim {
     return this.#isEstablished || own.generation < generation
   }
 
+  /** Probes a process that this node has refused. If only that process is established, it refuses in turn, and this node stops. */
+  checkRival({ address }: Sender): void {
+    if (!this.#isEstablished) this.ask(address)
+  }
+
   /** Whether this node gives way to a process that refuses it. Of two that others know, the earlier run gives way to its replacement. */
   yieldsTo({ generation }: Sender): boolean {
     return !this.#isEstablished || generation > this.context.own.generation

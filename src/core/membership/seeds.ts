@@ -37,12 +37,12 @@ interface Seed {
 export class Seeds {
   readonly #seeds: readonly Seed[]
 
-  /** @param isAlive Whether a peer of that name is known and alive. */
+  /** @param isAliveAt Whether a peer is alive and still has that address. */
   constructor(
     addresses: readonly Address[],
     private readonly firstBackoffMs: number,
     private readonly maxBackoffMs: number,
-    private readonly isAlive: (peer: PeerName) => boolean = () => false,
+    private readonly isAliveAt: (peer: PeerName, address: Address) => boolean = () => false,
   ) {
     this.#seeds = distinct(addresses).map((address) => ({
       address,
@@ -75,7 +75,8 @@ export class Seeds {
    */
   pick(random: Random, nowMs: number): Address | undefined {
     const due = this.#seeds.filter(
-      ({ notBeforeMs, peer }) => notBeforeMs <= nowMs && (peer === undefined || !this.isAlive(peer)),
+      ({ notBeforeMs, peer, address }) =>
+        notBeforeMs <= nowMs && (peer === undefined || !this.isAliveAt(peer, address)),
     )
     const longestMs = Math.min(...due.map(({ askedMs }) => askedMs))
     const longest = due.filter(({ askedMs }) => askedMs === longestMs)
