@@ -7,7 +7,7 @@ import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
 import { keyIdsEntry } from './peer-keys.js'
 import type { Update } from './types.js'
-import { type ValueCodec, valueCodecOf } from '../lib/value-codec.js'
+import { type ValueCodec, valueCodecOf } from '../options/value-codec.js'
 
 /** A value of a peer that fits the schema, or the diagnostic to report instead. */
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }

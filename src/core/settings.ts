@@ -1,5 +1,5 @@
-import type { AssumedIntervals } from './failure-detection/heartbeat-intervals.js'
-import type { PhiSettings } from './failure-detection/phi.js'
+import type { AssumedIntervals } from './state/heartbeat-intervals.js'
+import type { PhiSettings } from './evidence/phi.js'
 
 /** The settings of the protocol. `src/options` has their defaults and explains them. */
 export interface Settings {

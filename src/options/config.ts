@@ -1,6 +1,6 @@
 import { isObservable, type Observable, of } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
-import type { AssumedIntervals } from '../core/failure-detection/heartbeat-intervals.js'
+import type { AssumedIntervals } from '../core/state/heartbeat-intervals.js'
 import type { Settings } from '../core/settings.js'
 import { portsOf } from '../lib/ports.js'
 import type { defaults } from './defaults.js'

@@ -99,12 +99,12 @@ describe('the wire format in docs/protocol.md', () => {
 
 describe('numbers in docs/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
-    ['src/core/failure-detection/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
+    ['src/core/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
     ['src/core/failure-detection/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
     ['src/core/failure-detection/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
     ['src/core/failure-detection/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
-    ['src/core/failure-detection/loss-rate.ts', 'memory', /rests on, up to (\d+)/],
-    ['src/core/failure-detection/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
+    ['src/core/evidence/loss-rate.ts', 'memory', /rests on, up to (\d+)/],
+    ['src/core/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
     ['src/core/membership/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
     ['src/core/membership/identity.ts', 'maxOutbidsPerMinute', /More than (\d+) later generations in a minute/],
     ['src/core/membership/peer-table.ts', 'maxRequested', /At most (\d+) such names/],

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { AssumedIntervals } from '../../src/core/failure-detection/heartbeat-intervals.js'
+import type { AssumedIntervals } from '../../src/core/state/heartbeat-intervals.js'
 import {
   exponentialPhi,
   maxPhi,
@@ -7,7 +7,7 @@ import {
   phi,
   type PhiSettings,
   silenceReaching,
-} from '../../src/core/failure-detection/phi.js'
+} from '../../src/core/evidence/phi.js'
 import { IntervalsOfOne } from '../core/support/intervals-of-one.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100, acceptablePauseMs: 0 }

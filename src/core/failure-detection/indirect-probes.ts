@@ -6,7 +6,7 @@ import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../messages/
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { FailedProbes } from './failed-probes.js'
+import type { FailedProbes } from '../evidence/failed-probes.js'
 import type { SuspicionBackoff } from './suspicion-backoff.js'
 import { indirectFailureRate, indirectTimeouts, minHelpers, maxHelpers, maxRequests } from './tuning.js'
 

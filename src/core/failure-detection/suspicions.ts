@@ -6,7 +6,7 @@ import type { RumorMessage, PeerName, Sender, SuspicionReport } from '../message
 import { type PeerState, senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Channel, Context } from '../step.js'
-import { unreachedHeartbeat } from './phi-of-peer.js'
+import { unreachedHeartbeat } from '../membership/phi-of-peer.js'
 import type { SuspicionBackoff } from './suspicion-backoff.js'
 import { maxChannels, maxHeartbeatsAhead, refutationPushes } from './tuning.js'
 

@@ -1,13 +1,13 @@
 import { formatAddress } from '../lib/address.js'
 import { wallTimeOf } from '../lib/clock.js'
-import { phi } from '../failure-detection/phi.js'
+import { phi } from '../evidence/phi.js'
 import type { Diagnostic, MembershipEvent } from '../events.js'
 import type { PeerName } from '../messages/message.js'
 import { type Change, changeBetween } from '../state/entry.js'
 import { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import type { PeerTable } from './peer-table.js'
-import { phiOf } from '../failure-detection/phi-of-peer.js'
+import { phiOf } from './phi-of-peer.js'
 
 /** Tells observers that a peer joined, recovered, left, restarted or was forgotten. */
 export const emitMembership = (

@@ -8,7 +8,7 @@ import { Admission } from './admission.js'
 import { applyDelta } from './apply-delta.js'
 import { emitMembership, heartbeatArrived, declareLeft, evictOneGone, introduceGone, isStale } from './lifecycle.js'
 import type { PeerTable } from './peer-table.js'
-import { unreachedHeartbeat } from '../failure-detection/phi-of-peer.js'
+import { unreachedHeartbeat } from './phi-of-peer.js'
 import type { Suspicions } from '../failure-detection/suspicions.js'
 
 /**

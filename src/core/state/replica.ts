@@ -1,5 +1,5 @@
-import { FailedProbes } from '../failure-detection/failed-probes.js'
-import { Suspicion } from '../failure-detection/suspicion.js'
+import { FailedProbes } from '../evidence/failed-probes.js'
+import { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../messages/message.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
 import { Resync } from './resync.js'

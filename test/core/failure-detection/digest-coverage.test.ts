@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { DigestCoverage } from '../../../src/core/failure-detection/digest-coverage.js'
+import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 
 describe('digest coverage', () => {
   it('is 1 before the first digest, then that of the last digest', () => {

@@ -1,4 +1,4 @@
-import { phiOf } from '../../../src/core/failure-detection/phi-of-peer.js'
+import { phiOf } from '../../../src/core/membership/phi-of-peer.js'
 import type { IndirectProbe } from '../../../src/core/messages/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Replica } from '../../../src/core/state/replica.js'

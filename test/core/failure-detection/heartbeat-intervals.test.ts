@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { AssumedIntervals } from '../../../src/core/failure-detection/heartbeat-intervals.js'
+import type { AssumedIntervals } from '../../../src/core/state/heartbeat-intervals.js'
 import { IntervalsOfOne } from '../support/intervals-of-one.js'
 
 const unknown: AssumedIntervals = { meanMs: 0, deviationMs: 0, weight: 0 }

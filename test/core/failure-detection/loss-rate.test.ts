@@ -1,4 +1,4 @@
-import { LossRate, unansweredPhi } from '../../../src/core/failure-detection/loss-rate.js'
+import { LossRate, unansweredPhi } from '../../../src/core/evidence/loss-rate.js'
 
 /** What is known after so many exchanges, of which each `missedEach`th went unanswered. */
 const after = (exchanges: number, missedEach: number): LossRate => {

@@ -5,7 +5,7 @@ import {
   isStale,
   reportSlowResyncs,
 } from '../../../src/core/membership/lifecycle.js'
-import { phiOf, silencePhi } from '../../../src/core/failure-detection/phi-of-peer.js'
+import { phiOf, silencePhi } from '../../../src/core/membership/phi-of-peer.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
 import { delta, set } from '../support/make.js'

@@ -2,8 +2,8 @@ import {
   HeartbeatIntervals,
   type AssumedIntervals,
   type IntervalEstimate,
-} from '../../../src/core/failure-detection/heartbeat-intervals.js'
-import { DigestCoverage } from '../../../src/core/failure-detection/digest-coverage.js'
+} from '../../../src/core/state/heartbeat-intervals.js'
+import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import { estimate, PeerRecords } from '../../../src/core/state/peer-records.js'
 
 /** The heartbeat intervals of a single peer, which is met at `nowMs`. */

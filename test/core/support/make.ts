@@ -1,6 +1,6 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
-import { DigestCoverage } from '../../../src/core/failure-detection/digest-coverage.js'
+import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/messages/message.js'
 import { PeerStore } from '../../../src/core/state/peer-store.js'
 import { Replica } from '../../../src/core/state/replica.js'

@@ -1,5 +1,5 @@
-import { estimate, field, type PeerRecords } from '../state/peer-records.js'
-import type { DigestCoverage } from './digest-coverage.js'
+import { estimate, field, type PeerRecords } from './peer-records.js'
+import type { DigestCoverage } from '../evidence/digest-coverage.js'
 
 /** The intervals between the arrivals of a peer's heartbeats. */
 export interface IntervalEstimate {

@@ -1,4 +1,4 @@
-import type { IntervalEstimate } from './heartbeat-intervals.js'
+import type { IntervalEstimate } from '../state/heartbeat-intervals.js'
 
 /** How phi grows with silence. */
 export interface PhiSettings {

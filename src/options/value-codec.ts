@@ -1,8 +1,8 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import type { Json } from '../core/lib/json.js'
-import { show, messageOf } from './show.js'
-import { isStandardSchema, type Schema, type StandardSchema } from '../options/schema.js'
+import { show, messageOf } from '../lib/show.js'
+import { isStandardSchema, type Schema, type StandardSchema } from './schema.js'
 
 /** Converts the values of one key to and from JSON. Both methods throw if the value is invalid. */
 export interface ValueCodec {

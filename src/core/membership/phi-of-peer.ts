@@ -1,6 +1,6 @@
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import { maxPhi, phi } from './phi.js'
+import { maxPhi, phi } from '../evidence/phi.js'
 
 /** Phi of a peer's silence alone. */
 export const silencePhi = ({ now, settings }: Context, replica: Replica): number =>
