@@ -49,4 +49,4 @@ process.on('message', () => {
   const { user, system } = process.cpuUsage()
   process.send({ ...traffic, cpuMs: (user + system) / 1000, peers: nodes[0].peers.size })
 })
-for (const node of nodes) await node.start()
+await Promise.all(nodes.map((node) => node.start()))
