@@ -18,13 +18,15 @@ const { values } = parseArgs({
 })
 const [nodes, processes, seconds] = [Number(values.nodes), Number(values.processes), Number(values.seconds)]
 
+const tls = await (await makeAuthority()).issue('node')
 const variants = [
   ...['UDP', 'TCP'].flatMap((protocol) => [
     { protocol, name: 'plain' },
     { protocol, name: 'cipher calls only', isCipherOnly: true },
     { protocol, name: 'with a key', keys: [generateKey()] },
   ]),
-  { protocol: 'TCP', name: 'with certificates', tls: await (await makeAuthority()).issue('node') },
+  // One thread cannot do the handshakes of many nodes in time.
+  ...(nodes === processes ? [{ protocol: 'TCP', name: 'with certificates', tls }] : []),
 ]
 
 const measure = async (variant: (typeof variants)[number], port: number) => {

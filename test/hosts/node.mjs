@@ -30,4 +30,4 @@ createInterface(process.stdin.unref()).on('line', (line) => {
   else clearInterval(writer)
 })
 process.once('SIGTERM', () => void gossip.leave())
-await gossip.start().catch(({ name }) => print({ state: { startError: name } }))
+await Promise.all([gossip.start(), gossip.joined()]).catch(({ name }) => print({ state: { startError: name } }))
