@@ -1,7 +1,7 @@
-/** Changes that are remembered: at one digest per round, longer than any silence of a live peer. */
+/** The number of periods to keep. At one digest per round, they cover more than any silence of a live peer. */
 const maxRemembered = 64
 
-/** From `fromMs` on digests contained that share of the peers. `sumMs`: the shares of the time before, added up. */
+/** From `fromMs` on, digests covered `share` of the peers. `sumMs` is the integral of the share up to `fromMs`. */
 interface Period {
   readonly fromMs: number
   readonly share: number
@@ -9,13 +9,13 @@ interface Period {
 }
 
 /**
- * What share of the peers this node's digests contained over time. A peer is heard of that much less often, so its silence is judged by
- * the digests that were sent while it lasted. The share changes: digests contain thousands of peers while maps change, and
+ * The share of the peers that this node's digests covered over time. With half the coverage, heartbeats of a peer arrive
+ * half as often, so phi must expect longer silences. Digests cover thousands of peers while values change, and
  * `maxDigestPeers` at rest.
  */
 export class DigestCoverage {
   readonly #periods: [Period, ...Period[]]
-  /** The last of them, which is read at each heartbeat that arrives. */
+  /** The last period. It is cached because every arriving heartbeat reads it. */
   #newest: Period
 
   constructor(nowMs: number) {
@@ -38,12 +38,12 @@ export class DigestCoverage {
 
   /** The average share since then. */
   since(fromMs: number, nowMs: number): number {
-    // exactly, however the sums are rounded: complete is more than nearly complete
+    // Within one period, return the exact share: rounding must not turn 1 into 0.999.
     if (fromMs >= Math.min(nowMs, this.#newest.fromMs)) return this.#newest.share
     return (this.#sumAt(nowMs) - this.#sumAt(fromMs)) / (nowMs - fromMs)
   }
 
-  /** The share summed over time until then. Before the oldest period it is taken to have been the same. */
+  /** The integral of the share up to `ms`. The oldest period extends into the past. */
   #sumAt(ms: number): number {
     const { fromMs, share, sumMs } = this.#periods.findLast((period) => period.fromMs <= ms) ?? this.#periods[0]
     return sumMs + share * (ms - fromMs)

@@ -7,11 +7,11 @@ export interface IndirectProbing {
   readonly startedMs: number
   /** The nodes that were asked to probe the peer. */
   readonly helpers: ReadonlySet<PeerName>
-  /** Those of them that could not connect to it either. */
+  /** The helpers that could not connect to the peer. */
   readonly unreachableFrom: Set<PeerName>
 }
 
-/** The probes of one peer that failed since its last sign of life, as this node saw them. */
+/** This node's failed probes of one peer since the peer's last ack or fresh heartbeat. */
 export class FailedProbes {
   /** Probes without an ack in time. */
   unanswered = 0
@@ -24,7 +24,7 @@ export class FailedProbes {
 
   /**
    * @param staleHeartbeat Heartbeats up to this one may be older than the first failed probe: other nodes still pass them on, and they
-   * are no sign of life.
+   * do not prove that the peer is alive.
    */
   constructor(readonly staleHeartbeat: number) {}
 

@@ -2,7 +2,7 @@
 const memory = 64
 /** The rate that is assumed at first, and how many exchanges this counts as. */
 const [priorRate, priorWeight] = [0.1, 4] as const
-/** No network is taken to be better or worse than that. */
+/** The estimate is clamped to this range. */
 const [minRate, maxRate] = [0.02, 0.95] as const
 
 /** An estimate of how many exchanges with live peers fail. */
@@ -14,10 +14,11 @@ export interface LossEstimate {
 }
 
 /**
- * How many exchanges with live peers fail here, because a message was lost. The worse the network, the less an unanswered probe says, so
- * the failure detector needs no option for loss.
+ * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the
+ * failure detector needs no option for loss.
  *
- * A plain mean at first, so that a bad network is recognised after a few exchanges, and a fading one in the long run.
+ * It starts as a plain mean, which recognises a bad network after a few exchanges, and continues as an exponential moving
+ * average.
  */
 export class LossRate {
   #rate: number = priorRate

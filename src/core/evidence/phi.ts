@@ -14,12 +14,12 @@ export interface PhiSettings {
 }
 
 /**
- * The standard deviation is at least this share of the mean, as gossip delivers heartbeats by chance. Measured in simulated clusters at 0
- * to 25 % loss: with it, phi is right down to one in a hundred thousand, and a short window that happens to be regular does no harm.
+ * The standard deviation is at least this share of the mean, because gossip delivers heartbeats at random times. With this
+ * minimum, phi is accurate up to 5 in simulated clusters with 0 to 25 % loss.
  */
 const minDeviationShare = 0.75
 
-/** The greatest phi: a number that dashboards can draw. */
+/** Phi is capped so that dashboards can plot it. */
 export const maxPhi = 100
 
 const deviationOf = ({ meanMs, deviationMs }: IntervalEstimate, minDeviationMs: number): number =>
@@ -62,8 +62,8 @@ const deviationsReaching = (threshold: number): number => {
 }
 
 /**
- * The tail of the normal distribution in its logistic approximation (Bowling et al. 2009). It can be computed far out, where 1 - CDF is
- * lost to rounding. There it shows the size of phi, not its last digits.
+ * Phi from the logistic approximation of the normal distribution (Bowling et al. 2009). It stays finite far out in the
+ * tail, where 1 - CDF rounds to 0, but is only a rough estimate there.
  */
 export const normalPhi = (silentMs: number, meanMs: number, deviationMs: number): number => {
   const y = (silentMs - meanMs) / deviationMs

@@ -1,12 +1,12 @@
 /** Round-trip times that are remembered: those of the last half minute, at one exchange per round. */
 const remembered = 24
-/** An ack is overdue after twice the longest remembered time, of which this many are left out as outliers. */
+/** An ack is overdue after twice the longest remembered time. The three longest times are ignored as outliers. */
 const [timeoutFactor, outliers] = [2, 3] as const
-/** An ack that takes this many times as long as `exchangeTimeoutMs` is as good as none. */
+/** The ack timeout is at most this multiple of `exchangeTimeoutMs`. */
 const maxTimeouts = 8
 
 /**
- * How long exchanges take from here: from that it follows when an ack is overdue, and how long a peer has to refute a suspicion.
+ * The round-trip times of this node's exchanges. They determine the ack timeout and the suspicion timeout.
  *
  * A fixed timeout would be too short on a slow network or for overloaded processes. Each exchange would count as unanswered then, and
  * lead to more probes.
@@ -20,7 +20,7 @@ export class RoundTripTimes {
   #timeoutMs: number
   #medianMs = 0
 
-  /** Acks are awaited for at most this long, and later ones teach nothing. */
+  /** The longest ack timeout. Later acks are not sampled. */
   readonly maxMs: number
 
   /**

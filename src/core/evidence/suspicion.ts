@@ -65,7 +65,7 @@ export class Suspicion {
   }
 }
 
-/** Returns whether any of them was new and had room. */
+/** Adds names up to `maxReporters`. Returns whether the set grew. */
 const addSome = (reporters: Set<PeerName>, names: readonly PeerName[]): boolean => {
   const { size } = reporters
   for (const name of names) if (reporters.size < maxReporters) reporters.add(name)

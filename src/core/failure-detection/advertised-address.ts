@@ -2,7 +2,7 @@ import { formatAddress, isSameAddress } from '../lib/address.js'
 import type { InnerMessage, SuspicionReport } from '../messages/message.js'
 import type { Context } from '../step.js'
 
-/** Heartbeats without a digest at the own address before this is reported. In a healthy cluster about one arrives per round. */
+/** The node waits this many heartbeats for a digest at its address. In a healthy cluster one arrives every round or two. */
 const heartbeatsToReport = 6
 
 /**
@@ -12,7 +12,7 @@ const heartbeatsToReport = 6
  * suspects the node, and that no digest has ever arrived that was sent to its address.
  */
 export class AdvertisedAddress {
-  /** The address at which a peer has reached this node last. */
+  /** The last address at which a peer reached this node. */
   #reachedAt: string | undefined
   /** The last suspicion of this node that is not reported yet. */
   #suspicion: SuspicionReport | undefined
@@ -22,7 +22,7 @@ export class AdvertisedAddress {
 
   constructor(private readonly context: Context) {}
 
-  /** Takes each message of a peer. */
+  /** Call it with each message from a peer. */
   heard(message: InnerMessage): void {
     this.#isConnected = true
     this.#compare(message)
@@ -33,7 +33,7 @@ export class AdvertisedAddress {
     this.#suspicion = suspicion ?? this.#suspicion
   }
 
-  /** To be called with each heartbeat. Time in which this node receives nothing does not count: then it is cut off. */
+  /** Call it with each heartbeat. Intervals without any message do not count, because the node may be isolated. */
   heartbeat(): void {
     if (this.#isConnected) this.#heartbeats += 1
     this.#isConnected = false

@@ -3,8 +3,8 @@ import type { FailureDetector } from './failure-detector.js'
 import type { Reachability } from './reachability.js'
 
 /**
- * When the failure detector evaluates the peers in doubt: when an ack is overdue, a suspicion expires, or a probe is to be repeated. At
- * rest there is nothing to evaluate, and no timer.
+ * Schedules the failure detector. An evaluation is due when an ack is overdue, a suspicion expires, or a probe must be
+ * repeated.
  */
 export class EvaluationSchedule {
   #nextMs = Infinity
@@ -21,8 +21,8 @@ export class EvaluationSchedule {
   }
 
   /**
-   * To be called after each input. An evaluation that this input made due takes place at once. One that was due before waits for its
-   * timer: the timer's delay shows how late this process is for everything.
+   * Call it after each input. If the input makes an evaluation due, it runs at once. An evaluation that was already due
+   * waits for its timer, because `PauseDetector` measures overload by the delay of that timer.
    */
   follow(isEvaluation: boolean): void {
     const nowMs = this.context.now.monotonicMs

@@ -42,7 +42,7 @@ export class FailureDetector {
     private readonly backoff: SuspicionBackoff,
   ) {}
 
-  /** When the next evaluation is due on the monotonic clock; `Infinity` while no peer is in doubt. */
+  /** The monotonic time of the next evaluation; `Infinity` if there is nothing to evaluate. */
   get nextMs(): number {
     if (this.#isUrgent) return -Infinity
     let nextMs = Math.min(...this.#redialsMs.values())
@@ -55,7 +55,7 @@ export class FailureDetector {
     return nextMs
   }
 
-  /** Decides about the peers in doubt, and each `evaluationIntervalMs` probes them again. */
+  /** Advances each peer in doubt through steps 3 to 5, and repeats the probes every `evaluationIntervalMs`. */
   evaluate(): void {
     const { now, settings, random } = this.context
     this.#isUrgent = false
@@ -86,8 +86,8 @@ export class FailureDetector {
   }
 
   /**
-   * A reply arrived: the ack of the peer that sent it. If it came from another process than the one that was probed, that one is gone
-   * from its address.
+   * Handles a reply as the ack of its sender. If another process answered at the probed peer's address, that peer is
+   * unreachable.
    */
   replied({ exchange, sender }: ReplyMessage, channel: Channel): void {
     const probed = this.exchange.initiator.pending.peerOf(exchange)
@@ -148,7 +148,7 @@ export class FailureDetector {
     const { now, settings } = context
     const { suspicion, failedProbes } = replica
     if (suspicion !== undefined) {
-      // The peer may never have received a suspicion that no second node confirms. So its heartbeats must have stopped as well.
+      // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
       const isCredible = isShared(peers.live, suspicion) || isSilent(context, replica)
       const isExpired = now.monotonicMs >= this.#expiresMs(suspicion)
       if (isExpired && isCredible) declareFailed(context, replica, phiOf(context, replica))

@@ -17,8 +17,9 @@ interface Request {
 }
 
 /**
- * Indirect probes (SWIM's ping-req, section 3.1): before a node suspects a peer it asks a few others to probe it, as it may be the link
- * between the two that is broken. A helper reports an ack, and also that it could not connect either (Lifeguard's nack).
+ * Indirect probes (SWIM's ping-req, section 3.1). Before a node suspects a peer, it asks a few helpers to probe it, because
+ * only its own link may be broken. A helper reports an ack or a failure to connect. Unlike Lifeguard's nack, it reports
+ * nothing if the peer is merely silent.
  */
 export class IndirectProbes {
   /** The requests of other nodes, by the peer to probe. */
@@ -31,7 +32,7 @@ export class IndirectProbes {
     private readonly backoff: SuspicionBackoff,
   ) {}
 
-  /** Whether the helpers had the time to reach the peer, or enough of them say that they cannot connect to it. */
+  /** Whether the indirect probes have timed out, or this node and enough helpers cannot connect to the peer. */
   areOver({ indirect, unreachable }: FailedProbes): boolean {
     if (indirect === undefined) return false
     const isUnreachable =

@@ -26,7 +26,7 @@ export class LocalHealth {
     this.#pauses = new PauseDetector(settings, now.monotonicMs)
   }
 
-  /** To be called with each input: discounts the time for which this node was paused or is late. `evaluationMs`: when one was due. */
+  /** Call it with each input. Discounts pauses and overload. `evaluationMs` is the time at which the next evaluation is due. */
   noticePause(kind: Input['kind'], evaluationMs: number): void {
     const nowMs = this.context.now.monotonicMs
     const { heartbeatIntervalMs, evaluationIntervalMs } = this.context.settings
@@ -43,9 +43,9 @@ export class LocalHealth {
   }
 
   /**
-   * The part of a message that can be trusted. Entries that expire travel with their remaining time. If the message waited during a pause
-   * of this node, it is unknown how much of that is over: deltas end before them, and the next exchange brings the rest. The reply to an
-   * exchange that began after the pause did not wait.
+   * Cuts the deltas of a message that may have been queued during a pause of this node. The remaining time of an expiring
+   * entry is then out of date, so each delta ends before its first such entry. The next exchange brings the rest. A reply
+   * to an exchange that began after the pause stays whole.
    */
   trusted<M extends Message>(message: M): M {
     if (!('deltas' in message) || this.context.now.monotonicMs >= this.#backlogUntilMs) return message

@@ -4,17 +4,17 @@ import type { Settings } from '../settings.js'
 export interface Delay {
   /** The part that was not reported before. */
   readonly newMs: number
-  /** How long no input came at all until now; 0 if others did. */
+  /** How long the process handled no input at all; 0 if it kept handling inputs. */
   readonly pausedMs: number
-  /** How late this timer is, pauses excluded; 0 for an input that no timer brings. */
+  /** How late this timer is, pauses excluded; 0 if the input is not a timer. */
   readonly lateMs: number
 }
 
 /**
  * Notices that this process was paused (garbage collection, a blocked event loop, a suspended machine) or is overloaded.
  *
- * A running node has a heartbeat each `heartbeatIntervalMs`, and an evaluation when one is due. If neither comes within half an
- * `evaluationIntervalMs` after its time, the process was paused if no other input came either, and else works off a backlog.
+ * A running node has a heartbeat each `heartbeatIntervalMs`, and an evaluation when one is due. Such a timer is late after
+ * half an `evaluationIntervalMs`. If no other input was handled meanwhile, the process was paused. Otherwise it is overloaded.
  */
 export class PauseDetector {
   readonly #toleranceMs: number

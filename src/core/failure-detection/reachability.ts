@@ -50,7 +50,7 @@ export class Reachability {
     if (waiting.some(({ isGivenUp }) => !isGivenUp)) this.#seedFailed(address, detail)
   }
 
-  /** This node could not send to that address. That is a local problem and no failed probe. */
+  /** This node could not send to that address. That is a local problem, not a failed probe. */
   unsent(address: string, detail: string): void {
     this.exchange.initiator.pending.settleAllTo(address)
     const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`

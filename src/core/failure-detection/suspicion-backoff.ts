@@ -4,9 +4,9 @@ import type { PeerName } from '../messages/message.js'
 import { maxBackoffRounds, maxBackoffs, minBackoffRounds } from './tuning.js'
 
 /**
- * Peers that turned out to be alive though they did not answer this node: perhaps only the link between the two is broken. For a while
- * their failed probes do not count, unless their heartbeats stop as well. Each such case costs the probes of several nodes, so the backoff
- * doubles until the peer answers this node again.
+ * Tracks peers that failed a probe but proved to be alive, as happens when a link is cut. For a while their failed probes
+ * do not count, unless their heartbeats stop too. Each false alarm costs several nodes a probe, so the backoff doubles
+ * until the peer answers this node again.
  */
 export class SuspicionBackoff {
   readonly #backoffs = new BoundedMap<PeerName, Backoff>(maxBackoffs)

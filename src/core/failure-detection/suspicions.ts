@@ -19,7 +19,7 @@ import { maxChannels, maxHeartbeatsAhead, refutationPushes } from './tuning.js'
 export class Suspicions {
   /** The newest connection that each of these peers opened to this node. */
   readonly #channels = new BoundedMap<PeerName, Channel>(maxChannels)
-  /** The last suspicion of itself that this node refuted. */
+  /** The last suspicion that this node refuted. */
   #refuted = { heartbeat: 0, atMs: -Infinity }
 
   constructor(

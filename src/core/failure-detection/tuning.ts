@@ -3,17 +3,17 @@
  * suit slow networks as well.
  */
 
-/** Phi of an attempt to connect that was refused or timed out: a live process, even a paused one, fails one in a thousand. */
+/** Phi of a refused or timed-out connection. It assumes that 1 in 1,000 attempts to connect to a live process fails. */
 export const unreachablePhi = 3
 
-/** Phi of its own failed probes at which a node confirms a suspicion: one unanswered probe on a good network. */
+/** A node confirms a suspicion when its own failed probes reach this phi. On a good network, one probe is enough. */
 export const confirmPhi = 1
 
 /** Nodes asked to probe a peer: at least 3, as in SWIM, and more on a network with loss. */
 export const minHelpers = 3
 export const maxHelpers = 12
 
-/** Indirect probes of a live peer that may all fail: one request in a thousand. It decides how many helpers are asked. */
+/** The accepted probability that all indirect probes of a live peer fail. It determines the number of helpers. */
 export const indirectFailureRate = 1 / 1000
 
 /** Indirect probes are awaited for this many ack timeouts: a request and a probe, over links that may be slower than most. */
@@ -25,7 +25,7 @@ export const maxProbesAtOnce = 8
 /** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
 export const maxScanned = 256
 
-/** Reporters in a suspicion; more add nothing. */
+/** A suspicion lists at most this many reporters of each kind. More would not shorten its timeout. */
 export const maxReporters = 3
 
 /** Two nodes that cannot connect to a peer rule out a mere pause. */
@@ -58,17 +58,17 @@ export const refutationPushes = 5
 /** A suspicion is ignored if its heartbeat is further ahead than this. No honest node lags by 18 hours of heartbeats. */
 export const maxHeartbeatsAhead = 65_536
 
-/** The first backoff of a peer whose failed probes do not count, and the longest. */
+/** The first and the longest `SuspicionBackoff`. */
 export const minBackoffRounds = 8
 export const maxBackoffRounds = 64
 
-/** Peers with a backoff that are remembered. In a larger cluster a node rarely probes the same peer twice. */
+/** The most peers with a backoff. In a larger cluster a node rarely probes the same peer twice. */
 export const maxBackoffs = 256
 
-/** Peers whose indirect probes for others are remembered. */
+/** The most peers that this node probes as a helper, and the most requesters for each. */
 export const maxRequests = 64
 
-/** Peers whose last connection to this node is remembered. Each node keeps a few connections to its gossip targets. */
+/** The most inbound connections that are remembered for notifying suspects. Only a few peers dial each node regularly. */
 export const maxChannels = 16
 
 /** After a peer recovers, a node probes up to 4 other failed peers at each of the next 3 heartbeats. Some of them may really be dead. */

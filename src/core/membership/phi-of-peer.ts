@@ -10,13 +10,13 @@ export const silencePhi = ({ now, settings }: Context, replica: Replica): number
 export const isSilent = (context: Context, replica: Replica): boolean =>
   silencePhi(context, replica) >= context.settings.phiThreshold
 
-/** Phi of the probes of a peer that failed here. */
+/** Phi of this node's failed probes of a peer. */
 export const probesPhi = ({ lossRate }: Context, { failedProbes }: Replica): number =>
   failedProbes?.phi(lossRate.estimate) ?? 0
 
 /**
- * Phi of a peer: of its silence and of its failed probes, and `phiThreshold` where other nodes suspect it or hold it as failed, as each
- * of them has reached that. Both are logarithms of probabilities, so they add up.
+ * The total phi of a peer. Its parts are logarithms of probabilities, so they add up: the silence, the failed probes, and
+ * `phiThreshold` if another node suspects the peer or has declared it failed.
  */
 export const phiOf = (context: Context, replica: Replica, silence = silencePhi(context, replica)): number => {
   const { own, settings } = context

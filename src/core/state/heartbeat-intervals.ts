@@ -7,7 +7,7 @@ export interface IntervalEstimate {
   readonly deviationMs: number
 }
 
-/** What is assumed of the intervals of a new peer. */
+/** The prior for the intervals of a new peer. */
 export interface AssumedIntervals extends IntervalEstimate {
   /** How many measured intervals the assumption counts as. */
   readonly weight: number
@@ -18,32 +18,32 @@ export interface IntervalSettings {
   /** How many intervals count, the assumption included. */
   readonly phiWindow: number
   readonly assumedIntervals: AssumedIntervals
-  /** A longer interval is an outage and no sample. */
+  /** A longer interval counts as an outage and is not sampled. */
   readonly maxIntervalMs: number
 }
 
 /**
- * Mean and variance of the intervals between the heartbeats of each peer, by slot: what phi is computed from.
+ * The mean and variance of each peer's heartbeat intervals, from which phi is computed.
  *
- * They are kept as running moments (Welford 1962). Once `phiWindow` intervals count, the oldest fade out exponentially (West 1979). The
- * phi accrual paper keeps a window of intervals instead: the estimate is as good, and a peer takes a few dozen bytes.
+ * Running moments (Welford 1962) replace the sampling window of the phi accrual paper, so a peer needs only a few dozen
+ * bytes. After `phiWindow` intervals, old samples fade out exponentially (West 1979).
  *
- * They are kept as they would be if digests contained all peers. Where digests contain half of them, an interval counts half, and so does
- * a silence. So an estimate stays useful when digests change.
+ * Samples are scaled to full digest coverage: if digests cover half of the peers, an interval counts as half as long. So
+ * the estimate stays valid when the coverage changes.
  */
 export class HeartbeatIntervals {
-  /** A heartbeat that arrives until then may have waited. */
+  /** Heartbeats that arrive before this time may have been queued during a pause of this node. */
   #backlogUntilMs = -Infinity
 
   constructor(
     private readonly records: PeerRecords,
     private readonly settings: IntervalSettings,
     private readonly coverage: DigestCoverage,
-    /** The flag of a peer whose current interval contains an outage or a pause, and is no sample. */
+    /** Marks a peer whose current interval contains an outage or a pause and must not be sampled. */
     private readonly skipFlag: number,
   ) {}
 
-  /** A new peer: its intervals are assumed. */
+  /** Starts a new peer with the prior. */
   begin(slot: number, nowMs: number): void {
     const { records, settings } = this
     const { meanMs, deviationMs, weight } = settings.assumedIntervals
@@ -77,8 +77,8 @@ export class HeartbeatIntervals {
   }
 
   /**
-   * The intervals to expect since the last heartbeat, given what digests contained meanwhile. Where that was a part of the peers, they are
-   * at least as long as assumed at first.
+   * The expected intervals at the digest coverage since the last heartbeat. With partial coverage, the mean is at least the
+   * prior.
    */
   expectedUntil(slot: number, untilMs: number): IntervalEstimate {
     const lastMs = this.lastMs(slot)
@@ -89,31 +89,31 @@ export class HeartbeatIntervals {
     return { meanMs: Math.max(meanMs, this.settings.assumedIntervals.meanMs) / share, deviationMs: deviationMs / share }
   }
 
-  /** The peer answered a probe. Its silence starts again, so slower heartbeats than expected are learnt bit by bit. */
+  /** An ack restarts the peer's silence. The estimate therefore adapts gradually to a peer with slow heartbeats. */
   acknowledged(slot: number, nowMs: number): void {
     this.records.set(slot, field.lastArrivalMs, nowMs)
   }
 
-  /** The time between the last heartbeat and the next is no sample: the peer had failed, or this node was paused. */
+  /** Excludes the current interval from the samples, because the peer had failed or this node was paused. */
   skip(slot: number): void {
     this.records.setFlags(slot, this.records.flags(slot) | this.skipFlag)
   }
 
   /**
-   * Heartbeats that arrive until then may have waited for this node, all of them together. The long interval before them is no sample, so
-   * the short ones must not be either.
+   * Takes no samples before `untilMs`. After a pause, queued heartbeats arrive in a burst. The long interval before the
+   * burst is skipped, so sampling the short ones would lower the mean.
    */
   skipBacklog(untilMs: number): void {
     this.#backlogUntilMs = untilMs
   }
 
-  /** Moves the last arrival by time in which this node was paused, late or cut off; not beyond now. */
+  /** Moves the last arrival forward by the time for which this node was paused or overloaded, at most to now. */
   shift(slot: number, byMs: number, nowMs: number): void {
     this.records.set(slot, field.lastArrivalMs, Math.min(nowMs, this.lastMs(slot) + byMs))
     this.skip(slot)
   }
 
-  /** The interval as it would be if digests had contained all peers: not below the assumed mean, unless it was shorter as measured. */
+  /** Scales an interval to full digest coverage. Scaling never takes it below the prior mean. */
   #withFullDigests(intervalMs: number, nowMs: number): number {
     const share = this.coverage.since(nowMs - intervalMs, nowMs)
     return Math.max(intervalMs * share, Math.min(intervalMs, this.settings.assumedIntervals.meanMs))
