@@ -61,7 +61,7 @@ export class Running implements Stepper {
   }
 
   /**
-   * Whether a question was sent to the address of another peer. With keys only somebody who has recorded it can bring it here, and
+   * Whether a digest was sent to the address of another peer. With keys only somebody who has recorded it can bring it here, and
    * must not get an answer.
    */
   #isForOther(message: Message): boolean {

@@ -19,7 +19,7 @@ export interface KnownRun {
  * The runs from which this node has accepted messages.
  *
  * A run that is not known here may have ended long ago, and its message may be a recording. So its first message counts only if
- * it was sent after this node started, or if it answers a question of this node. See `SealingCodec`.
+ * it was sent after this node started, or if it answers a digest of this node. See `SealingCodec`.
  */
 export class KnownRuns {
   readonly #runs = new Map<string, KnownRun>()

@@ -22,7 +22,7 @@ type Decoded = Either<WireError, Message>
  * fresh:
  *
  * - From a run that this node knows, its number must be new (`ReplayWindow`).
- * - From another run, it must have been sent after this node started, by the clocks of both, or answer a question of this node.
+ * - From another run, it must have been sent after this node started, by the clocks of both, or answer a digest of this node.
  *   Otherwise it is `stale`: it may be a recording, or come from a node whose clock is behind. The core then asks the node at the
  *   sender's address, and the answer makes its run known.
  */

@@ -10,7 +10,7 @@ type Options = Partial<AllOptions>
 /** Turns rumors off. */
 const byRounds = { newsFanout: 0 }
 
-/** Six nodes of which these publish 100 KB each, a while ago; each but `a` has room for what `limits` say. */
+/** Six nodes. The writers have published 100 KB each. All nodes except `a` have the given limits. */
 const filled = (writers: readonly string[], limits: Options, options: Options = {}): SimulatedCluster => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
   for (const name of names) cluster.start(name, name === 'a' ? {} : { options: limits })
@@ -39,13 +39,13 @@ describe('maps for which there is no room', () => {
   it.each([
     ['as all together are too large', names, { maxStateBytes: 150_000 }, 142_000],
     ['as one has too many keys', ['a'], { maxKeysPerPeer: 10 }, 29_000],
-  ])('are offered ever more rarely, %s', (_, writers, limits, inEachExchange) => {
+  ])('are offered with a growing backoff, %s', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
     expect(traffic(cluster, 120)).toBeLessThan(inEachExchange / 6)
   })
 
-  it('do not keep the writes of others from coming', () => {
+  it('do not block the writes of other peers', () => {
     const cluster = filled(['a'], { maxKeysPerPeer: 10 }, byRounds)
     for (let i = 0; i < 20; i++) {
       cluster.gossip('b').set('k', i)

@@ -13,11 +13,11 @@ const names = Array.from({ length: 10 }, (_, i) => `n${i}`)
 
 const link = (loss: number) => ({ latencyMs: 2, jitterMs: 2, loss })
 
-/** Runs it, looks at memory each tick, and returns how long after the last write all were equal, and who was declared failed. */
+/** Runs the writer and checks memory at each tick. Returns the time to converge and the peers that were declared failed. */
 const run = (seed: number, loss: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed, link: link(loss) })
   const nodes = cluster.startMany(names)
-  // on a bad network somebody may look for its seed a while
+  // on a lossy network, joining can take a while
   const knowAll = () => nodes.every(({ peers }) => peers.size === names.length - 1)
   expect(cluster.runUntil(knowAll, 120_000)).toBeDefined()
   cluster.advanceBy(5000)
@@ -44,7 +44,7 @@ const run = (seed: number, loss: number) => {
   return { equalMs, failed, most, published: own.maxVersion, asked, differences: differencesOf(cluster) }
 }
 
-test.each([1, 2, 3, 4])('all are equal within 2 s of the last write, seed %i', (seed) => {
+test.each([1, 2, 3, 4])('all nodes converge within 2 s of the last write, seed %i', (seed) => {
   const { equalMs, failed, most, published, asked, differences } = run(seed, 0)
   expect(equalMs).toBeLessThanOrEqual(2000)
   expect(differences).toEqual([])
@@ -57,7 +57,7 @@ test.each([1, 2, 3, 4])('all are equal within 2 s of the last write, seed %i', (
   expect(published).toBeLessThan(asked) // so it did have to wait
 })
 
-test.each([1, 6])('on a network that loses every fourth message rounds do the rest, seed %i', (seed) => {
+test.each([1, 6])('at 25 percent loss, anti-entropy delivers what rumors missed, seed %i', (seed) => {
   const { equalMs, failed } = run(seed, 0.25)
   expect(equalMs).toBeLessThanOrEqual(10_000)
   expect(failed).toEqual([])

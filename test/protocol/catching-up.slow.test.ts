@@ -5,7 +5,7 @@ import { messageBytes } from '../../src/wire/message-bytes.js'
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 200 }, (_, i) => `k${i}`)
 const valueBytes = 1000
-/** What all publish together: some twenty messages. */
+/** The total state: about twenty messages. */
 const stateBytes = names.length * keys.length * valueBytes
 
 const started = ({ latencyMs = 2, loss = 0 } = {}): SimulatedCluster => {
@@ -15,7 +15,7 @@ const started = ({ latencyMs = 2, loss = 0 } = {}): SimulatedCluster => {
   return cluster
 }
 
-/** Has each of these write all keys, a few a second. */
+/** Each given node writes all keys, a few per second. */
 const write = (cluster: SimulatedCluster, writers: readonly string[], letter: string): void => {
   for (const key of keys) {
     for (const name of writers) cluster.gossip(name).set(key, letter.repeat(valueBytes))
@@ -32,7 +32,7 @@ const counted = (cluster: SimulatedCluster): { bytes: number } => {
 }
 
 describe('a newcomer', () => {
-  it('knows all at once, however much they publish, and soon what they publish', () => {
+  it('learns all peers at once and their values soon after', () => {
     const cluster = started()
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -77,7 +77,7 @@ describe('a newcomer', () => {
   })
 })
 
-test('a newcomer among many knows all at once, though one message does not introduce them', () => {
+test('a newcomer learns all peers at once, even if they do not fit into one message', () => {
   const options = { maxMessageBytes: 4096, maxEntryBytes: 512 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
   const many = Array.from({ length: 60 }, (_, i) => `n${i}`)
@@ -133,7 +133,7 @@ test('catch-up does not bypass flow control', () => {
   })
   cluster.startMany(names)
   cluster.advanceBy(5000)
-  // what they write in a first minute is caught up with
+  // the writes of the first minute still count as catch-up
   for (let i = 0; i < 700; i++) {
     for (const name of names) cluster.gossip(name).set(`k${i % 50}`, 'x'.repeat(500))
     cluster.advanceBy(100)

@@ -9,7 +9,7 @@ const left = { status: 'left' } as const
 const goodbye = heard(newsFrom('b', delta('b', 2, [], left)))
 
 describe('leaving', () => {
-  test('pushes a goodbye with a raised heartbeat to those who are live, once', () =>
+  test('pushes one goodbye with a raised heartbeat to the live peers', () =>
     inVirtualTime((time) => {
       const commands = time.hot('---l---', { l: leave })
       const received = time.hot('n------', { n: known })
@@ -40,7 +40,7 @@ describe('leaving', () => {
         .toBe(sends, { g: { to: 'b:9000', message }, h: { to: 'c:9000', message } })
     }))
 
-  test('takes along what was written just before', () =>
+  test('includes the latest writes', () =>
     inVirtualTime((time) => {
       const commands = time.hot('--wl---', { w: set('load', 1), l: leave })
       const received = time.hot('n------', { n: known })

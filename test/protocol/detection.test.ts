@@ -55,7 +55,7 @@ describe('a failed peer', () => {
   test.each([
     { heartbeat: 4, expected: 'j 601ms f' },
     { heartbeat: 9, expected: 'j 601ms f 399ms r' },
-  ])('recovers by a heartbeat that it cannot have sent before: $heartbeat', ({ heartbeat, expected }) =>
+  ])('recovers only by a heartbeat from after the failure: $heartbeat', ({ heartbeat, expected }) =>
     inVirtualTime((time) => {
       const received = time.hot('n 1001ms b', { ...beats, b: beat(heartbeat) })
       const sources = { received, problems: time.hot('--r', { r: refused }), rounds: time.hot('-r') }
@@ -76,7 +76,7 @@ describe('a pause of this node', () => {
   const paused = { ...pace, evaluationIntervalMs: 1000 }
   const until = '       21s !'
 
-  /** A process that stands still from just after 2 s until 12 s. */
+  /** A process that is paused from just after 2 s until 12 s. */
   const pausing = ({ scheduler }: VirtualTime): NodeTime => {
     const process = new NodeTime(scheduler)
     scheduler.schedule(() => process.pause(), 2001)
@@ -98,14 +98,14 @@ describe('a pause of this node', () => {
       time.expectObservable(diagnostics$, until).toBe(reported, { p: { kind: 'own-pause', message } })
     }))
 
-  test('is also the time by which ticks are late because there is too much else to do', () =>
+  test('includes the delay of timers under overload', () =>
     inVirtualTime((time) => {
       const core = new SimulatedCore(time.scheduler)
       time.scheduler.schedule(() => {
         core.costMs = 9999
         core.run(() => (core.costMs = 0))
       }, 2001)
-      // what its timers bring waits until 12 s
+      // its timers are delayed until 12 s
       const received = time.hot(`n 999ms 2 999ms 3 ${' 399ms 3'.repeat(24)}     `, beats)
       const expected = `         j 999ms - 999ms -`
       const reported = '         - 999ms - 999ms - 9999ms p'

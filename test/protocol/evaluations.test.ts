@@ -12,7 +12,7 @@ const options = pace
 const b = heard(newsFrom('b', delta('b', 1)))
 const bc = heard(newsFrom('c', delta('b', 1), delta('c', 1)))
 
-/** The times at which b is sent a question. */
+/** The times at which b is sent a digest. */
 const asked = (time: VirtualTime, sources: Sources) => {
   const heartbeats = heartbeatTicks(1000, time.scheduler)
   return play(time, nodeA(options), { heartbeats, ...sources }).sends$.pipe(
@@ -22,7 +22,7 @@ const asked = (time: VirtualTime, sources: Sources) => {
 }
 
 describe('an evaluation', () => {
-  test('comes at the very moment at which an answer is late', () =>
+  test('runs exactly when an ack becomes overdue', () =>
     inVirtualTime((time) => {
       const received = time.hot('n                ', { n: b })
       const rounds = time.hot('  599ms r          ')
@@ -47,7 +47,7 @@ describe('an evaluation', () => {
         rounds,
         received,
       })
-      // each question is answered after 5 ms, by who has heard of b and c in that very second
+      // each digest gets a reply after 5 ms, with current heartbeats of b and c
       const answers$ = sends$.pipe(
         filter(({ message }) => message.type === 'digest'),
         delay(5, time.scheduler),

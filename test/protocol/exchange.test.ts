@@ -18,7 +18,7 @@ describe('a digest', () => {
       time.expectObservable(play(time, nodeA(), { commands, received }).replies$).toBe(replies, { r })
     }))
 
-  test('is answered with what is newer than its row alone', () =>
+  test('is answered with only the entries that are newer than its row', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: false, rows: [row('a', 1, { maxVersion: 1 })] }))
       const news = [entry('role', 2, 'api')]
@@ -41,7 +41,7 @@ describe('a digest', () => {
       time.expectObservable(events$).toBe(nothing) // a row creates nobody
     }))
 
-  test('that is complete and lacks a peer learns of it, even with an empty map', () =>
+  test('that is complete gets a delta for a missing peer, even one without values', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: true, rows: [row('b', 1)] }))
       const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('b')], deltas: [delta('a', 1)] }) }
@@ -50,7 +50,7 @@ describe('a digest', () => {
       time.expectObservable(play(time, nodeA(), { received }).replies$).toBe(replies, { r })
     }))
 
-  test('that is a subset and lacks a peer is not', () =>
+  test('that is partial gets no delta for a missing peer', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: false, rows: [row('b', 1)] }))
       const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('b')], deltas: [] }) }
@@ -99,7 +99,7 @@ describe('an exchange', () => {
       time.expectObservable(played.sends$).toBe(sends, { s: { to: 'b:9000', message: digestA } })
     }))
 
-  test('tells of a third peer what is newer here, and relays its map', () =>
+  test('relays the newer state of a third peer', () =>
     inVirtualTime((time) => {
       const known = heard(newsFrom('c', delta('c', 9, [role])))
       const behind = heard(digestFrom('b', { complete: false, rows: [row('c', 4)] }))

@@ -20,7 +20,7 @@ describe('expiry', () => {
       })
     }))
 
-  test('set again before its time it lives on; set without one it stays', () =>
+  test('a new write extends the deadline, and a write without expiry removes it', () =>
     inVirtualTime((time) => {
       const received = time.hot('s--t------u----------', { s: lease(1, 'x', 5), t: lease(2, 'y', 9), u: lease(3, 'z') })
       const updates = '          S--T------U----------'
@@ -32,7 +32,7 @@ describe('expiry', () => {
       })
     }))
 
-  test('several, each at its own time', () =>
+  test('several values expire at their own deadlines', () =>
     inVirtualTime((time) => {
       const values = [entry('x', 1, 'x', 8), entry('y', 2, 'y', 6), entry('z', 3, 'z', 7)]
       const received = time.hot('s---------', { s: heard(newsFrom('b', delta('b', 1, values))) })

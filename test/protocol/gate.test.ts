@@ -81,7 +81,7 @@ describe('invalid data', () => {
         .toBe(reported, { d: { kind: 'refused-message', message, address: 'somewhere:40000' } })
     }))
 
-  test('of another protocol version: told so, with both numbers', () =>
+  test('of another protocol version gets a refusal that names both versions', () =>
     inVirtualTime((time) => {
       const detail = 'protocol version 2, this node speaks 1'
       const received = time.hot('-j---', { j: junk({ kind: 'unknown-version', detail }) })

@@ -7,7 +7,7 @@ test.each([
   ['two rows', 22, 1024],
   ['one row', 100, 1400],
   ['one row, of the longest names', 255, 2048],
-])('where a digest holds %s all get to know each other in rounds alone', (_, length, maxMessageBytes) => {
+])('if a digest holds %s, rounds alone introduce all nodes', (_, length, maxMessageBytes) => {
   const options = { maxMessageBytes, maxEntryBytes: 128, newsFanout: 0 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
   for (const host of hosts) cluster.start(host, { seeds: ['a', 'b'], options: { name: host.repeat(length) } })

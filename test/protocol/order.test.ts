@@ -10,7 +10,7 @@ const role = newsFrom('b', delta('b', 1, [entry('role', 1, 'api')]))
 describe('a subscriber that writes during an emission', () => {
   const noTime = new VirtualTimeScheduler() // never set in motion
 
-  /** Two subscribers, of which the first acts on each effect; what they are told, in order. */
+  /** Records what two subscribers receive. The first one reacts to each effect. */
   const toldToTwo = (act: (effect: Effect, commands: Subject<Command>, received: Subject<Incoming>) => void) => {
     const commands = new Subject<Command>()
     const received = new Subject<Incoming>()
@@ -70,7 +70,7 @@ describe('a subscriber that writes during an emission', () => {
 })
 
 describe('the protocol as a stream', () => {
-  test('ends when all of its sources have, whatever would expire later', () =>
+  test('completes with its sources, even if values have yet to expire', () =>
     inVirtualTime((time) => {
       const expiring = heard(newsFrom('b', delta('b', 1, [entry('x', 1, 1, 50)])))
       const received = time.hot('       u--|  ', { u: expiring })

@@ -16,7 +16,7 @@ const started = (inputCostMs: number) => {
   return { cluster, log, allKnowAllMs }
 }
 
-/** How much is sent in a while, a node and second, and how much of the core that takes. */
+/** Measures the messages per node and second, and the load of the core. */
 const inAWhile = (cluster: SimulatedCluster) => {
   const { busyMs } = cluster.core
   const messages = messagesWithin(cluster, 20_000) / (20 * nodes)
@@ -42,7 +42,7 @@ describe('nodes that share a core', () => {
 
   it('slow down under permanent overload without false failures', () => {
     const { cluster, log, allKnowAllMs } = started(5)
-    expect(allKnowAllMs).toBeLessThan(35_000) // 58 s when news is gathered for no longer than usual
+    expect(allKnowAllMs).toBeLessThan(35_000) // 58 s if overloaded nodes do not collect rumors for longer
     cluster.advanceBy(60_000)
     const { messages, coreShare } = inAWhile(cluster)
     expect(coreShare).toBeGreaterThan(0.95)

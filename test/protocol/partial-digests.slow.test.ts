@@ -2,7 +2,7 @@ import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 
 const names = Array.from({ length: 200 }, (_, i) => `n${i}`)
 
-/** Nodes that know each other, whose digests hold 20 of the 200; how many each digest of a round held, and who was declared failed. */
+/** 200 nodes whose digests cover 20 peers. Records the size of each round's digest, and all failures. */
 const settled = (loss: number) => {
   const options = { maxDigestPeers: 20 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, loss }, options })
@@ -24,7 +24,7 @@ describe.each([0, 0.25])('digests that hold a tenth of the peers, where %d of th
     cluster.advanceBy(20_000)
     held.length = 0
     cluster.advanceBy(40_000)
-    expect(new Set(held)).toEqual(new Set([20])) // after one that was not read, they would be in sections and hold all
+    expect(new Set(held)).toEqual(new Set([20])) // an unreadable digest would cause one with sections that covers all peers
     expect(failed).toEqual([])
   })
 })

@@ -28,7 +28,7 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
 }
 
 describe('a node that was paused until others forgot a dead peer', () => {
-  it.each([6, 12])('does not offer them the map of the dead again and again, among %d', (count) => {
+  it.each([6, 12])('does not offer them the state of the dead peer again and again, among %d', (count) => {
     const { cluster, still, dead } = afterLong(count)
     expect(cluster.gossip(still).peers.get(dead)?.status).toBe('failed')
     expect(cluster.gossip('n0').peers.has(dead)).toBe(false)

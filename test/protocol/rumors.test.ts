@@ -3,7 +3,7 @@ import { delta, deltasFrom, digestFrom, entry, heard, newsFrom, replyFrom, row }
 import { nodeA, play, set } from '../support/node.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
-// b is known, by hearsay: that is no news.
+// b was introduced by another node, so it causes no rumor.
 const known = heard(deltasFrom('x', delta('b', 1)))
 const load = entry('load', 1, 0.5)
 const role = entry('role', 2, 'api')
@@ -21,7 +21,7 @@ describe('rumors', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [load])) })
     }))
 
-  test('the pause gathers what else is written', () =>
+  test('writes during the pause share one push', () =>
     inVirtualTime((time) => {
       const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
       const received = time.hot('n----------', { n: known })
@@ -31,8 +31,8 @@ describe('rumors', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [load, role])) })
     }))
 
-  // what is due when the application writes has its turn after all that is written in one go
-  test('a value that is overwritten in one go never leaves, though a push is due', () =>
+  // a due push waits until the application returns to the event loop
+  test('a value that is overwritten synchronously is never sent, even if a push is due', () =>
     inVirtualTime((time) => {
       const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
       const received = time.hot('n----------', { n: known })

@@ -59,7 +59,7 @@ describe('a seed that does not answer', () => {
       const heartbeats = heartbeatTicks(1000, time.scheduler).pipe(take(24))
       const node = nodeA({ ...pace, seeds: ['s:9000'], evaluationIntervalMs: 500, exchangeTimeoutMs: 1500 })
       const { diagnostics$ } = play(time, node, { rounds: eachSecond(time, 24), heartbeats })
-      const reported = '13250ms d' // 1.5 s after the first question since 10 s of silence
+      const reported = '13250ms d' // 1.5 s after the first digest that follows 10 s of silence
       const message = expect.stringContaining('s:9000 does not answer (no answer within 1500 ms)') as string
       time
         .expectObservable(diagnostics$, '20s !')
@@ -143,7 +143,7 @@ describe('seeds', () => {
         .toBe(reported, { d: { kind: 'self-as-seed', message, address: 'service:9000' } })
     }))
 
-  test('are not reported for a digest that only looks like an own one', () =>
+  test('are not reported for a digest that only resembles an echo', () =>
     inVirtualTime((time) => {
       const forged = heard(digestFrom('a', { to: '10.0.0.1:9000', exchange: 77, rows: [row('a', 1)] }))
       const rounds = eachSecond(time, 2)

@@ -18,7 +18,7 @@ const failedWhilePausing = (pauseMs: number) => {
   return log.of('failed')
 }
 
-describe('own pauses that are too short to be noticed', () => {
+describe('local pauses that are too short to be noticed', () => {
   it('fail nobody, on either side', () => {
     expect(failedWhilePausing(900)).toEqual([])
   })

@@ -3,8 +3,8 @@ import { differences } from '../../src/testing/views.js'
 import { messageBytes } from '../../src/wire/message-bytes.js'
 
 /**
- * A cluster of which the last dies, with a map of 20 KB, and the second forgets it after 20 s, where the others remember it for
- * 400 s and speak of it for half of that.
+ * The last node crashes with 20 KB of state. The second node forgets it after 20 s. The others remember it for 400 s and
+ * gossip it for 200 s.
  */
 const afterDeath = (count: number): { cluster: SimulatedCluster; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)
@@ -19,7 +19,7 @@ const afterDeath = (count: number): { cluster: SimulatedCluster; dead: string } 
   return { cluster, dead: `${last}:7000` }
 }
 
-describe('a node that forgets those who are gone sooner than the others', () => {
+describe('a node that forgets failed peers sooner than the others', () => {
   it.each([6, 12])('is not offered their maps again and again, among %d', (count) => {
     const { cluster, dead } = afterDeath(count)
     expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')

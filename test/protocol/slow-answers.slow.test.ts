@@ -28,7 +28,7 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
     { where: 'everywhere', cluster: () => atRest({ latencyMs: 200 }) },
     { where: 'by chance', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
     { where: 'between two regions', cluster: () => atRest({ latencyMs: 2 }, 10, { latencyMs: 150 }) },
-  ])('sees hardly more messages than another: $where', ({ cluster }) => {
+  ])('carries hardly more messages than a fast one: $where', ({ cluster }) => {
     expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
   })
 
@@ -36,7 +36,7 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
     expect(messagesWithin(atRest({ latencyMs: 1500 }), minuteMs) / near).toBeLessThan(2.5)
   })
 
-  it('sees a death, and nobody else declared failed', () => {
+  it('detects a crash without false failures', () => {
     const cluster = atRest({ latencyMs: 400 })
     const failed: string[] = []
     for (const name of names) cluster.gossip(name).failures$.subscribe(({ peer }) => failed.push(peer))

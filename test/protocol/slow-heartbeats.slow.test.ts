@@ -15,17 +15,17 @@ const withSlow = (heartbeatIntervalMs: number) => {
 }
 
 describe.each([20_000, 60_000])('a peer with a heartbeat interval of %i ms instead of 1000', (ms) => {
-  it('is not declared failed while it answers, nor asked all the time', () => {
+  it('is neither declared failed nor probed constantly while it answers', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(5000)
     let digests = 0
     cluster.network.tap(({ type }) => (digests += type === 'digest' ? 1 : 0))
     cluster.advanceBy(600_000)
     expect(failed).toEqual([])
-    expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // of which 1 is the round's
+    expect(digests / 600 / cluster.names.length).toBeLessThan(1.3) // rounds account for 1
   })
 
-  it('is declared failed by all when it does not answer any more, as soon as any other', () => {
+  it('is declared failed as quickly as any other peer when it stops answering', () => {
     const { cluster, failed } = withSlow(ms)
     cluster.advanceBy(300_000)
     cluster.crash('slow')

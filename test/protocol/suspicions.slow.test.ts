@@ -1,12 +1,12 @@
 import { SimulatedCluster, type SimulatedClusterOptions } from '../../src/testing/index.js'
 import { MembershipLog } from '../support/membership-log.js'
 
-/** With such digests nodes of some dozens hear of each other as rarely as thousands do, and so small a share of them asks. */
+/** Small digests and few probers make dozens of nodes behave like thousands. */
 const small = { maxDigestPeers: 16, probers: 10 }
 
 const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
 
-/** So many nodes that have known each other for long, with what they see and what is told of suspicions from then on. */
+/** A settled cluster. Records its events and suspicions from now on. */
 const settled = (count: number, { options = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
   const log = new MembershipLog()
   const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, options, watch: log.watch })
@@ -24,8 +24,8 @@ const settled = (count: number, { options = {}, seed = 3 }: SimulatedClusterOpti
 const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
   cluster.gossip(observer).peers.get(`${peer}:7000`)?.status
 
-describe('a death', () => {
-  it('is seen by all of 120 within ten seconds, though digests hold 16 and anybody is heard of rarely', () => {
+describe('a crash', () => {
+  it('is detected by all 120 nodes within ten seconds, although digests cover only 16', () => {
     const { cluster, log } = settled(120, { options: small })
     cluster.crash('n7')
     const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
@@ -35,7 +35,7 @@ describe('a death', () => {
     expect(log.of('recovered')).toEqual([])
   })
 
-  it('is explained by who asked in vain', () => {
+  it('has evidence that names the nodes whose probes failed', () => {
     const { cluster, log } = settled(50, { options: small })
     cluster.crash('n7')
     cluster.advanceBy(15_000)
@@ -45,8 +45,8 @@ describe('a death', () => {
   })
 })
 
-describe('a peer that stands still for four seconds among a hundred', () => {
-  it('is called failed by nobody, and is not suspected any more afterwards', () => {
+describe('a peer that is paused for four seconds among a hundred', () => {
+  it('is declared failed by nobody, and is not suspected any more afterwards', () => {
     const { cluster, log, told } = settled(100, { options: small })
     for (const name of ['n3', 'n40', 'n77']) {
       cluster.pause(name)
@@ -91,8 +91,8 @@ describe('two nodes that cannot reach each other', () => {
   })
 })
 
-describe('two nodes that cannot reach each other, whose hearts beat rarely', () => {
-  it.each([1, 2])('suspect each other before nobody: an answer to another is a sign of life (%d)', (seed) => {
+describe('two nodes with slow heartbeats that cannot reach each other', () => {
+  it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
     const { cluster, told } = settled(30, { seed, options: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
     cluster.network.cut('n3', 'n5')
     cluster.network.cut('n5', 'n3')
@@ -101,8 +101,8 @@ describe('two nodes that cannot reach each other, whose hearts beat rarely', () 
   })
 })
 
-describe('a split of eight seconds', () => {
-  it('is over for everybody some seconds after it healed', () => {
+describe('a partition of eight seconds', () => {
+  it('leaves no peer failed a few seconds after it heals', () => {
     const { cluster, log } = settled(60, { options: small })
     cluster.network.partition(hosts(20))
     cluster.advanceBy(8000)

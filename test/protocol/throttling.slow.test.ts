@@ -14,7 +14,7 @@ test('a burst of a thousand writes is published at once', () => {
   expect(b.entries('a:7000').size).toBe(1000)
 })
 
-test('over the limit the latest write of each key waits, is read at once, and goes when its turn comes', () => {
+test('above the limit, the latest write of each key is readable at once and published later', () => {
   const busy: SimulatedCluster = cluster()
   const [a, b] = busy.startMany(['a', 'b'])
   busy.advanceBy(5000)
@@ -51,7 +51,7 @@ test('leave publishes waiting writes', () => {
   expect(b.entries('a:7000').size).toBeGreaterThan(500) // what fits into the goodbye
 })
 
-test('a value whose time runs out while it waits leaves a tombstone of the one before', () => {
+test('a write that expires while it waits replaces the previous value with a tombstone', () => {
   const busy: SimulatedCluster = cluster()
   const [a, b] = busy.startMany(['a', 'b'])
   busy.advanceBy(5000)
@@ -73,7 +73,7 @@ test('limits have recovered an hour after an overload', () => {
   const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, newsFanout: 0 })
   const nodes = loaded.startMany(['a', 'b', 'c', 'd'])
   loaded.advanceBy(10_000)
-  // what a first minute brings is caught up with
+  // the writes of the first minute count as catch-up
   for (let round = 0; round < 80; round++) {
     for (const node of nodes) for (let i = 0; i < 100; i++) node.set(`k${i}`, `${round}${'x'.repeat(200)}`)
     loaded.advanceBy(1000)

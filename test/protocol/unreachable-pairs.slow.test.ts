@@ -3,7 +3,7 @@ import { messagesWithin } from '../support/messages-within.js'
 
 const names = Array.from({ length: 40 }, (_, i) => `n${i}`)
 
-/** How many messages are sent in a minute where so large a share of the links lets nothing through. */
+/** Counts the messages of one minute with this share of the links cut. */
 const messagesWithCuts = (share: number): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   cluster.startMany(names)
@@ -14,13 +14,13 @@ const messagesWithCuts = (share: number): number => {
 }
 
 // Each suspicion of a live peer, and its refutation, goes to all nodes. The backoff keeps them rare.
-test('a tenth of the links cut costs less than half as many messages again, and three tenths less than six times as many', () => {
+test('messages grow less than 1.5 times with a tenth of the links cut, and less than 6 times with three tenths', () => {
   const all = messagesWithCuts(0)
   expect(messagesWithCuts(0.1) / all).toBeLessThan(1.5)
   expect(messagesWithCuts(0.3) / all).toBeLessThan(6)
 })
 
-/** How many false failures there are where only the first of eight nodes is reached by all, while writing goes on and pauses. */
+/** Counts false failures in a star of eight nodes that write in bursts. */
 const falseFailuresInStar = (): number => {
   const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
   const nodes = cluster.startMany(names.slice(0, 8))

@@ -31,7 +31,7 @@ const evidence = (time: VirtualTime, fate: 'lost' | 'unsent') => {
 }
 
 describe('a message that this node could not send', () => {
-  test('is no failed probe of the peer: it is reported, and nothing else', () =>
+  test('is reported and does not count as a failed probe', () =>
     inVirtualTime((time) => {
       const { reported$, unanswered$ } = evidence(time, 'unsent')
       time.expectObservable(unanswered$).toBe('')
@@ -40,7 +40,7 @@ describe('a message that this node could not send', () => {
       })
     }))
 
-  test('is one if it was sent and lost', () =>
+  test('differs from a lost message, which counts as a failed probe', () =>
     inVirtualTime((time) => {
       time.expectObservable(evidence(time, 'lost').unanswered$).toBe('6750ms z', { z: 15 })
     }))

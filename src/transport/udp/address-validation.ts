@@ -26,7 +26,7 @@ interface Challenge {
 }
 
 /**
- * Protects third parties from this node. The sender's address of a datagram can be forged, so that a short question makes the node send a
+ * Protects third parties from this node. The sender's address of a datagram can be forged, so that a short request makes the node send a
  * long answer to a victim. The node therefore sends a short challenge first, and the answer once the challenge has come back.
  * (QUIC does the same: RFC 9000, section 8.1.)
  */

@@ -5,7 +5,7 @@ import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
 import { channel, membershipOf, takeSent } from '../support/membership.js'
 
-/** A node that holds the peer `p` and so many others, on a network that loses nothing. */
+/** A node that knows the peer `p` and some others, on a network without loss. */
 const among = (others: number, settings: Partial<Settings> = {}) => {
   const parts = new Parts({ newsFanout: 3, newsRepeats: 1, evaluationIntervalMs: 250, ...settings })
   const p = parts.meet('p', { heartbeat: 10 })
@@ -14,7 +14,7 @@ const among = (others: number, settings: Partial<Settings> = {}) => {
   for (let i = 0; i < 100; i++) parts.context.lossRate.answered()
   const members = membershipOf(parts)
   const { detector, exchange, indirectProbes, news } = members
-  /** Lets time pass, in which others are heard, and evaluates. Returns what was sent: to whom, and what it is. */
+  /** Advances time while the other peers send heartbeats, and evaluates. Returns the receiver and kind of each message. */
   const after = (ms: number): string[] => {
     parts.nowMs += ms
     for (const late of exchange.initiator.pending.mark('isLate', 250, parts.nowMs)) detector.unanswered(late)
@@ -180,7 +180,7 @@ describe('a suspicion that other nodes report', () => {
     [['n0', 'n1', 'n2'], [], 3000],
     [['n0'], ['n1'], 4200],
     [[], ['n0', 'n1'], 600],
-  ])('expires the sooner the more confirm it: %j, %j after %d ms', (unansweredBy, unreachableFrom, ms) => {
+  ])('expires sooner with more confirmations: %j, %j after %d ms', (unansweredBy, unreachableFrom, ms) => {
     expect(suspected(unansweredBy, unreachableFrom).failsAfter()).toBe(ms)
   })
 
@@ -213,7 +213,7 @@ describe('a suspicion that other nodes report', () => {
   })
 })
 
-describe('a peer that another node holds as failed', () => {
+describe('a peer that another node has declared failed', () => {
   it('is probed, and nothing follows if it answers', () => {
     const { p, exchange, after } = among(3)
     p.addFailedProbes(10).reportedFailedBy.add('n0')

@@ -35,20 +35,20 @@ describe('the arrivals of a peer', () => {
     expect(window.meanMs).toBeCloseTo(3000 - 2000 * 0.9 ** 50, 2)
   })
 
-  it('takes an interval above the maximum for an outage', () => {
+  it('treats an interval above the maximum as an outage', () => {
     const window = met().arrived(1000, 6000, 11_001, 12_001)
     expect([window.weight, window.lastMs]).toEqual([3, 12_001])
     expect(window.meanMs).toBeCloseTo(7000 / 3, 2)
   })
 
-  it('takes no sample of what lies across a failure', () => {
+  it('does not sample an interval that spans a failure', () => {
     const window = met().arrived(1000)
     window.skip()
     window.arrived(2500, 3500)
     expect([window.weight, window.meanMs]).toEqual([2, 1000])
   })
 
-  it('moves the last arrival by an own pause, and takes no sample across it', () => {
+  it('moves the last arrival by a local pause, and does not sample that interval', () => {
     const window = met().arrived(1000)
     window.shift(3000, 4200)
     expect(window.lastMs).toBe(4000)
@@ -101,7 +101,7 @@ describe('the arrivals of a peer', () => {
   })
 })
 
-describe('where digests hold a part of the peers', () => {
+describe('with partial digest coverage', () => {
   const assumed: AssumedIntervals = { meanMs: 2000, deviationMs: 1000, weight: 0 }
   const metAmongMany = (share: number, fromMs = 0): IntervalsOfOne => {
     const window = new IntervalsOfOne(10, assumed, 0)
@@ -131,7 +131,7 @@ describe('where digests hold a part of the peers', () => {
     expect(window.expectedUntil(12_000).meanMs).toBe(window.meanMs)
   })
 
-  it('no more often than is assumed', () => {
+  it('the expected interval is at least the prior', () => {
     const window = new IntervalsOfOne(10, assumed, 0).arrived(1000, 2000)
     expect(window.expectedUntil(3000).meanMs).toBe(1000)
     window.coverage.record(0.5, 2000)

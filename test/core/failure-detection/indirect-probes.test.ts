@@ -3,7 +3,7 @@ import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
 import { membershipOf, takeNews, takeSent } from '../support/membership.js'
 
-/** A node that holds p and twenty others, where so many of ten exchanges fail. */
+/** A node that knows p and twenty others. The given number of every ten exchanges fails. */
 const node = (failing = 0) => {
   const parts = new Parts({ newsFanout: 3 })
   const p = parts.meet('p')
@@ -24,7 +24,7 @@ describe('a node that cannot reach a peer', () => {
     [0, 3],
     [3, 10],
     [8, 12],
-  ])('asks more others to probe it the more exchanges fail: %d in ten, %d', (failing, helpers) => {
+  ])('asks more helpers at higher loss: %d failures in ten, %d helpers', (failing, helpers) => {
     const { parts, p, indirectProbes } = node(failing)
     indirectProbes.start(p, p.addFailedProbes(0))
     const asked = results(parts)
@@ -44,7 +44,7 @@ describe('a node that cannot reach a peer', () => {
     expect(indirectProbes.areOver(failed)).toBe(true)
   })
 
-  it('takes no result of a node that it did not ask', () => {
+  it('ignores a result from a node that it did not ask', () => {
     const { parts, p, indirectProbes, probe, sender } = node()
     const failed = p.addFailedProbes(0)
     indirectProbes.start(p, failed)
@@ -55,19 +55,22 @@ describe('a node that cannot reach a peer', () => {
 })
 
 describe('a node that is asked to probe a peer', () => {
-  it.each(['ack', 'unreachable'] as const)('does so once for all who ask, and tells them the result: %s', (result) => {
-    const { parts, p, indirectProbes, probe, sender } = node()
-    indirectProbes.receive(probe(undefined), sender('n1'))
-    indirectProbes.receive(probe(undefined), sender('n2'))
-    expect(takeSent(parts).map(({ to, said }) => [to, said.type])).toEqual([['p', 'digest']])
-    indirectProbes.conclude(p, result)
-    expect(results(parts)).toEqual([
-      ['n1', result],
-      ['n2', result],
-    ])
-    indirectProbes.conclude(p, result)
-    expect(results(parts)).toEqual([])
-  })
+  it.each(['ack', 'unreachable'] as const)(
+    'sends one probe for all requesters, and reports the result: %s',
+    (result) => {
+      const { parts, p, indirectProbes, probe, sender } = node()
+      indirectProbes.receive(probe(undefined), sender('n1'))
+      indirectProbes.receive(probe(undefined), sender('n2'))
+      expect(takeSent(parts).map(({ to, said }) => [to, said.type])).toEqual([['p', 'digest']])
+      indirectProbes.conclude(p, result)
+      expect(results(parts)).toEqual([
+        ['n1', result],
+        ['n2', result],
+      ])
+      indirectProbes.conclude(p, result)
+      expect(results(parts)).toEqual([])
+    },
+  )
 
   it('probes again for a node that asks just after the result was sent', () => {
     const { parts, p, indirectProbes, probe, sender } = node()
@@ -78,7 +81,7 @@ describe('a node that is asked to probe a peer', () => {
     expect(takeSent(parts)).toMatchObject([{ to: 'p' }])
   })
 
-  it('leaves the conclusions to those who asked, for a while', () => {
+  it('leaves the decision to the requesters for a while', () => {
     const { parts, indirectProbes, probe, sender } = node()
     expect(indirectProbes.isHelping('p')).toBe(false)
     indirectProbes.receive(probe(undefined), sender('n1'))

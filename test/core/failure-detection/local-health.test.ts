@@ -12,7 +12,7 @@ const news: Message = { type: 'news', ...envelope, deltas: [lease] }
 
 const question = { to: 'p:1', peer: 'p', isProbe: false, sentDigest: undefined }
 
-/** A node that had a heartbeat at 0 and stands still from then on, having asked a question before. */
+/** A node that starts an exchange, has a heartbeat at 0, and is then paused. */
 const node = () => {
   const parts = new Parts()
   const pending = new PendingExchanges()
@@ -35,8 +35,8 @@ const { heartbeatIntervalMs, evaluationIntervalMs } = new Parts().context.settin
 const stoodStillMs = heartbeatIntervalMs + evaluationIntervalMs
 const cut = [{ ...lease, toVersion: 2, entries: [set(1, 'lasting')] }]
 
-describe('a node that stood still for longer than it takes to have a heartbeat and an evaluation', () => {
-  it('believes what was sent meanwhile up to what expires, and all of it an evaluation later', () => {
+describe('a node that was paused for longer than a heartbeat interval and an evaluation interval', () => {
+  it('cuts deltas before the first expiring entry, for one evaluation interval', () => {
     const { parts, input, believes } = node()
     input(stoodStillMs)
     expect(believes(news)).toEqual(cut)
@@ -46,7 +46,7 @@ describe('a node that stood still for longer than it takes to have a heartbeat a
     expect(believes(news)).toEqual([lease])
   })
 
-  it('believes the answer to a question asked since, not that to one from before, nor deltas that nobody asked for', () => {
+  it('accepts expiring entries only in replies to exchanges that began after the pause', () => {
     const { input, believes, before, ask } = node()
     input(stoodStillMs)
     const since = ask()
@@ -55,7 +55,7 @@ describe('a node that stood still for longer than it takes to have a heartbeat a
     expect(believes({ ...news, type: 'deltas' })).toEqual(cut)
   })
 
-  it('believes what does not expire, and rows', () => {
+  it('accepts rows and entries that do not expire', () => {
     const { localHealth, input } = node()
     input(stoodStillMs)
     const lasting: Message = { type: 'news', ...envelope, deltas: [delta({ entries: [set(1, 'lasting')] })] }
@@ -66,36 +66,36 @@ describe('a node that stood still for longer than it takes to have a heartbeat a
 })
 
 describe('a node that', () => {
-  it('stood still for less than that believes all', () => {
+  it('was paused only briefly accepts whole messages', () => {
     const { parts, input, believes } = node()
     input(stoodStillMs - 1)
     expect(parts.diagnostics).toEqual([]) // less than a heartbeat was missed
     expect(believes(news)).toEqual([lease])
   })
 
-  it('never stood still believes all, and is late for nothing as long as other input comes', () => {
+  it('is late but keeps handling inputs accepts whole messages', () => {
     const { input, believes } = node()
     input(heartbeatIntervalMs)
     input(heartbeatIntervalMs + 1, 'message')
     expect(believes(news)).toEqual([lease])
     input(2 * heartbeatIntervalMs)
     input(2 * heartbeatIntervalMs + 1, 'message')
-    input(3 * heartbeatIntervalMs + evaluationIntervalMs, 'message') // late, but heard meanwhile
+    input(3 * heartbeatIntervalMs + evaluationIntervalMs, 'message') // late, but not paused
     expect(believes(news)).toEqual([lease])
   })
 })
 
-describe('the time for which a node stood still', () => {
+describe('the duration of a pause', () => {
   const pauseMs = 30_000
 
-  it("is nobody's lateness: questions from before are late as much later", () => {
+  it('extends the timeouts of pending exchanges', () => {
     const { input, pending } = node()
     input(pauseMs)
     expect(pending.mark('isLate', heartbeatIntervalMs + 1, pauseMs)).toEqual([])
     expect(pending.mark('isLate', heartbeatIntervalMs, pauseMs)).toHaveLength(1)
   })
 
-  it('is no time in which another of its name was watched', () => {
+  it('does not count towards watching another process with the same name', () => {
     const { parts, identity, input } = node()
     const elsewhere = addressOf('elsewhere')
     identity.heard(delta({ name: 'me', generation: parts.own.generation + 1, address: elsewhere }))
@@ -104,7 +104,7 @@ describe('the time for which a node stood still', () => {
     expect(parts.own.generation).toBe(generationAt(0))
   })
 
-  it('is told of, and so is by how much a process is late for all it does', () => {
+  it('is reported, as is the delay of an overloaded process', () => {
     const { parts, input } = node()
     input(pauseMs)
     expect(parts.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('paused for 29000 ms')])
@@ -116,7 +116,7 @@ describe('the time for which a node stood still', () => {
   })
 })
 
-test('the same time is discounted once, however much comes at that moment', () => {
+test('a pause is discounted once, however many inputs follow it', () => {
   const { parts, input } = node()
   parts.meet('p')
   input(10_000, 'message')

@@ -1,6 +1,6 @@
 import { PauseDetector } from '../../../src/core/failure-detection/pause-detector.js'
 
-/** The guard of a node with a heartbeat a second, the last at that time, and no evaluation due unless it is said. */
+/** A pause detector with one heartbeat per second, the last at the given time. By default no evaluation is due. */
 const guardFrom = (nowMs: number) => {
   const guard = new PauseDetector({ heartbeatIntervalMs: 1000, evaluationIntervalMs: 500 }, nowMs)
   return {
@@ -16,7 +16,7 @@ describe('the pause detector', () => {
     expect([tick(2000), tick(3250), tick(4100, 4000), tick(4250), input(5340)]).toEqual(Array(5).fill(undefined))
   })
 
-  it('sees for how long the node was paused after a heartbeat was due, or an evaluation', () => {
+  it('measures a pause from the time at which a heartbeat or evaluation was due', () => {
     const { input } = guardFrom(0)
     expect(input(1251)).toEqual({ newMs: 251, pausedMs: 251, lateMs: 0 })
     expect(input(60_000)).toEqual({ newMs: 58_749, pausedMs: 58_749, lateMs: 0 })
@@ -37,7 +37,7 @@ describe('the pause detector', () => {
     expect(tick(4300)).toBeUndefined()
   })
 
-  it('the same of an evaluation', () => {
+  it('reports an overdue evaluation in the same way', () => {
     const { input, tick } = guardFrom(0)
     expect(input(400, 250)).toBeUndefined()
     expect(input(600, 250)).toEqual({ newMs: 350, pausedMs: 0, lateMs: 0 })

@@ -8,7 +8,7 @@ import { generationAt } from '../support/settings.js'
 
 const seed = addressOf('s')
 
-/** A node that holds p, and has just begun an exchange with it and with a seed. */
+/** A node that knows p, and has just begun an exchange with it and with a seed. */
 const asking = () => {
   const parts = new Parts()
   const p = parts.meet('p')
@@ -36,7 +36,7 @@ describe('an address at which a node of another cluster answers', () => {
     ...{ exchange, reason: 'cluster', expected: 'other', received: 'test' },
   })
 
-  it('is not where the peer is that was asked there, which counts as a question that it did not answer, once', () => {
+  it('counts as one unanswered probe of the peer that was expected there', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
     reachability.handleRefusal(refusal(ofP))
     expect(p.failedProbes?.unanswered).toBe(1)
@@ -45,7 +45,7 @@ describe('an address at which a node of another cluster answers', () => {
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
-  it('adds nothing to an answer that was late already', () => {
+  it('does not count again if the reply was already overdue', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
     at(timeoutMs)
     expect(p.failedProbes?.unanswered).toBe(1)
@@ -60,7 +60,7 @@ describe('an address at which a node of another cluster answers', () => {
     expect(reported()).toEqual([])
   })
 
-  it.each([undefined, 77])('tells nothing by a refusal of what was not asked: %p', (exchange) => {
+  it.each([undefined, 77])('ignores a refusal of an unknown exchange: %p', (exchange) => {
     const { p, reachability } = asking()
     reachability.handleRefusal(refusal(exchange))
     expect(p.failedProbes).toBeUndefined()
@@ -84,7 +84,7 @@ describe('an address at which nobody is reached', () => {
     expect(p.failedProbes).toMatchObject({ unanswered: 1, unreachable: 1 })
   })
 
-  it('to which nothing could be sent says nothing of who is there, and is reported', () => {
+  it('is reported without a failed probe if this node could not send', () => {
     const { p, reachability, at, reported } = asking()
     reachability.unsent('p:1', 'EMFILE')
     at(60_000)
@@ -112,11 +112,11 @@ describe('a digest that came back', () => {
     ['name', ({ own }) => ({ sender: { name: 'x', address: own.address, generation: own.generation } })],
     ['run', ({ own }) => ({ sender: { name: own.name, address: own.address, generation: own.generation + 1 } })],
     ['address', ({ own }) => ({ sender: { name: own.name, address: addressOf('x'), generation: own.generation } })],
-  ])('of another %s is none', (_, said) => {
+  ])('is not an echo if it has another %s', (_, said) => {
     expect(outcome(said)).toEqual([false, ''])
   })
 
-  it('is one that says nothing where no such question was asked there', () => {
+  it('is ignored if it matches no pending exchange', () => {
     expect(outcome(() => ({ exchange: 77 }))).toEqual([true, ''])
     expect(outcome(() => ({ to: 'elsewhere:1' }))).toEqual([true, ''])
   })

@@ -8,12 +8,12 @@ const after = (...times: readonly number[]): RoundTripTimes => {
 const many = (count: number, ms: number): number[] => Array<number>(count).fill(ms)
 
 describe('the ack timeout', () => {
-  it('is the shortest one on an ordinary network, and before anything was measured', () => {
+  it('is the minimum on a fast network, and before the first sample', () => {
     expect(after().timeoutMs).toBe(250)
     expect(after(...many(30, 20)).timeoutMs).toBe(250)
   })
 
-  it('is twice a long round trip on a slow one, also if only some peers are far away', () => {
+  it('is twice the longest round trip on a slow network, even if only some peers are distant', () => {
     expect(after(...many(30, 400)).timeoutMs).toBe(800)
     expect(after(...many(10, 20), ...many(8, 400)).timeoutMs).toBe(800)
   })
@@ -23,7 +23,7 @@ describe('the ack timeout', () => {
     expect(after(...many(30, 1900), ...many(21, 20)).timeoutMs).toBe(250)
   })
 
-  it('is never longer than eight times that of an exchange', () => {
+  it('is at most eight times the exchange timeout', () => {
     expect(after(...many(30, 60_000)).timeoutMs).toBe(16_000)
   })
 })

@@ -1,7 +1,7 @@
 import { SilentPeers } from '../../../src/core/failure-detection/silent-peers.js'
 import { Parts } from '../support/context.js'
 
-/** How many probes so many peers get in ten heartbeats that have been silent for so long. */
+/** Counts the probes that a node sends to silent peers in ten heartbeats. */
 const probed = (peers: number, silentMs: number): number => {
   const parts = new Parts({ probers: 8 })
   for (let i = 0; i < peers; i++) parts.meet(`n${i}`)
@@ -17,7 +17,7 @@ test('peers that are silent for longer than usual are probed', () => {
   expect(probed(4, 10_000)).toBe(40)
 })
 
-test('each of them by a few nodes only, whatever the size of the cluster', () => {
+test('only a few nodes probe each silent peer, in a cluster of any size', () => {
   // 8 of 100 nodes probe it at each heartbeat: this one has 100 such peers
   expect(probed(100, 10_000)).toBeGreaterThan(50)
   expect(probed(100, 10_000)).toBeLessThanOrEqual(80)

@@ -1,6 +1,6 @@
 import { SuspicionBackoff } from '../../../src/core/failure-detection/suspicion-backoff.js'
 
-/** After how many rounds a backoff is over that begins then. */
+/** The length in rounds of a backoff that begins at the given time. */
 const roundsOf = (backoff: SuspicionBackoff, fromMs: number): number => {
   backoff.begin('p', fromMs)
   let rounds = 0
@@ -15,7 +15,7 @@ test('the backoff doubles with each refuted suspicion, up to a minute', () => {
   expect(lengths).toEqual([8, 16, 32, 64, 64])
 })
 
-test('it ends, and is short again, once the peer answers this node', () => {
+test('the backoff resets when the peer answers this node', () => {
   const backoff = new SuspicionBackoff(1000)
   roundsOf(backoff, 0)
   backoff.begin('p', 8000)
@@ -24,7 +24,7 @@ test('it ends, and is short again, once the peer answers this node', () => {
   expect(roundsOf(backoff, 9000)).toBe(8)
 })
 
-test('each peer has its own', () => {
+test('each peer has its own backoff', () => {
   const backoff = new SuspicionBackoff(1000)
   backoff.begin('p', 0)
   expect([backoff.isActive('p', 1), backoff.isActive('q', 1)]).toEqual([true, false])

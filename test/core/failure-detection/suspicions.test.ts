@@ -9,25 +9,25 @@ const ofP = (parts: Partial<SuspicionReport> = {}): SuspicionReport => ({
   ...parts,
 })
 
-/** A node that holds p and three others. */
+/** A node that knows p and three others. */
 const node = () => {
   const parts = new Parts({ newsFanout: 3, newsRepeats: 1 })
   const [p] = ['p', 'q', 'r', 's'].map((name) => parts.meet(name, { heartbeat: 10 })) as [ReturnType<Parts['meet']>]
   const { news, suspicions, learning } = membershipOf(parts)
-  /** The suspicions that were pushed once the pause of gossip is over. */
+  /** The suspicions in the next push. */
   const pushed = (): readonly SuspicionReport[] => {
     parts.nowMs = Math.max(parts.nowMs, Math.min(news.nextPushMs, parts.nowMs + 1000))
     news.push()
     return takeNews(parts)[0]?.said.suspicions ?? []
   }
-  /** What is answered over a connection, as `effects` that reply. */
+  /** The messages of the `reply` effects. */
   const replies = (): RumorMessage[] =>
     parts.effects.splice(0).flatMap((effect) => (effect.kind === 'reply' ? [effect.message as RumorMessage] : []))
   return { parts, p, news, suspicions, learning, pushed, replies }
 }
 
 describe('a suspicion of a peer', () => {
-  it('is passed on when it says more than was known, and not else', () => {
+  it('is passed on only if it contains something new', () => {
     const { suspicions, pushed } = node()
     suspicions.receive(ofP(), channel)
     expect(pushed()).toEqual([ofP()])
@@ -56,7 +56,7 @@ describe('a suspicion of a peer', () => {
     expect(p.suspicion?.heartbeat).toBe(10 + 5 + 6)
   })
 
-  it('is told to the peer over the connection that it opened, at once and whenever it speaks', () => {
+  it('is sent to the suspect over its own connection, at once and with each of its digests', () => {
     const { p, suspicions, replies } = node()
     suspicions.heard(p, channel)
     expect(replies()).toEqual([])

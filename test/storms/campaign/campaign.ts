@@ -26,11 +26,11 @@ export interface CampaignOptions {
   readonly config?: StormConfig
   /** Gives up after so many failures. Default 5. */
   readonly mostFailures?: number
-  /** Told after each run. */
+  /** Called after each run. */
   readonly progress?: (done: number, failed: number) => void
 }
 
-/** Runs the storms of a band of seeds. */
+/** Runs the storms of a range of seeds. */
 export const runCampaign = (options: CampaignOptions): CampaignResult => {
   const { from, seeds, config = defaultStormConfig, mostFailures = 5, progress } = options
   const census: Census = {}

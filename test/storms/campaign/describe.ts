@@ -17,7 +17,7 @@ export const describeFailure = ({ seed, storm, violations }: Failed): string => 
   ].join('\n')
 }
 
-/** A storm, one line an action. */
+/** Formats a storm with one line per action. */
 export const describeStorm = ({
   seed,
   family,

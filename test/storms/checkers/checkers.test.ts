@@ -37,7 +37,7 @@ test('an honest exchange breaks no rule', () => {
   expect(check(stepOf(a, news(delta([entry(1, 'k')]))))).toEqual([])
 })
 
-describe('never goes back', () => {
+describe('counters never decrease', () => {
   test('a max version', () => {
     const check = neverGoesBack()
     const { node, first, replica } = held('a', entry(2, 'k'))
@@ -123,8 +123,8 @@ describe('nothing comes back', () => {
   })
 })
 
-describe('the forgotten stay away', () => {
-  test('without a newer heartbeat', () => {
+describe('a forgotten peer', () => {
+  test('must not return without a newer heartbeat', () => {
     const check = theForgottenStayAway(new Ledger(), () => 10)
     const { node, first } = held()
     expect(check(first)).toBeUndefined()
@@ -149,27 +149,27 @@ describe('the forgotten stay away', () => {
     return check(stepOf(node, news(delta([], { generation: after }))))
   }
 
-  test('nor as a former run', () => {
+  test('must not return as an earlier run', () => {
     expect(returnsAs([generation, generation + 9], [generation + 9], generation)).toMatch(/returned without a newer/)
   })
 
-  test('and may return as a later one, though its clock is behind that of the former', () => {
+  test('may return as a later run whose clock is behind', () => {
     expect(returnsAs([generation + 9, generation], [generation + 9], generation)).toBeUndefined()
   })
 
   const far = generation + 1024 * (farFutureMs + 1)
 
-  test('nor as one that was held before a run from a far future', () => {
+  test('must not return as a known run that preceded a far-future run', () => {
     expect(returnsAs([generation, far], [generation, far], generation)).toMatch(/returned without a newer/)
     expect(returnsAs([generation, far], [generation + 9, far], generation)).toMatch(/returned without a newer/)
   })
 
-  test('and may return as one before a run from a far future to a node that never held it', () => {
+  test('may return as an unknown run that preceded a far-future run', () => {
     expect(returnsAs([generation, far], [far], generation)).toBeUndefined()
     expect(returnsAs([generation, far], [generation - 9, far], generation)).toBeUndefined()
   })
 
-  test('and may return with one', () => {
+  test('may return with a newer heartbeat', () => {
     const check = theForgottenStayAway(new Ledger(), () => 10)
     const { node, first } = held()
     check(first)
@@ -195,7 +195,7 @@ describe('updates in order', () => {
     expect(updatesInOrder()(forged(nodeNamed('a'), effects))).toMatch(words)
   })
 
-  test('a value that was never told', () => {
+  test('a value without an update', () => {
     const { node } = held('a', entry(1, 'k'))
     expect(updatesInOrder()(forged(node))).toMatch(/k is "k1", told was nothing/)
   })
@@ -217,7 +217,7 @@ describe('events in order', () => {
     expect(check(first)).toMatch(/b joined while alive/)
   })
 
-  test('a status that no event told of', () => {
+  test('a status without an event', () => {
     const check = eventsInOrder()
     const { node, first, replica } = held()
     check(first)
@@ -225,7 +225,7 @@ describe('events in order', () => {
     expect(check(forged(node))).toMatch(/is failed, the events say alive/)
   })
 
-  test('events of another run than is held', () => {
+  test('an event with the wrong generation', () => {
     const { node, first } = held()
     const effects = first.effects.map((effect) =>
       effect.kind === 'membership' ? { ...effect, event: { ...effect.event, generation: 7 } } : effect,
@@ -252,7 +252,7 @@ describe('peers are real', () => {
     expect(check(stepOf(node, news(delta([], { status: 'left' }))))).toMatch(/said to have left and did not/)
   })
 
-  test('a run that never was', () => {
+  test('a run that never existed', () => {
     expect(peersAreReal(new Ledger())(held().first)).toMatch(/never ran/)
   })
 })
@@ -266,7 +266,7 @@ describe('indexes match', () => {
     return check(forged(known.node))
   }
 
-  test('somebody in the wrong group', () => {
+  test('a peer in the wrong group', () => {
     const { node, replica } = held()
     node.peers.store.records.setFlags(replica.slot, 1)
     expect(indexesMatch()(forged(node))).toMatch(/b stands among the alive/)
@@ -392,7 +392,7 @@ describe('messages fit', () => {
 describe('no false name conflicts', () => {
   const yields: Effect[] = [{ kind: 'yielded', message: 'a conflict', rival: undefined }]
 
-  test('where no other process of the name ever ran', () => {
+  test('a node must not give up a name that no other process used', () => {
     const check = noFalseNameConflicts()
     const node = nodeNamed('a')
     expect(check(forged(node))).toBeUndefined()
@@ -400,7 +400,7 @@ describe('no false name conflicts', () => {
     expect(check(forged(node, yields))).toMatch(/a yielded its name/)
   })
 
-  test('nor to a former run of the own name', () => {
+  test('a node must not give up its name to its own earlier run', () => {
     const check = noFalseNameConflicts()
     check(forged(nodeNamed('a')))
     const later = nodeNamed('a')
@@ -408,7 +408,7 @@ describe('no false name conflicts', () => {
     expect(check(forged(later, yields))).toMatch(/a yielded its name/)
   })
 
-  test('but to one that runs at the same time', () => {
+  test('a node may give up its name to a concurrent process', () => {
     const check = noFalseNameConflicts()
     const [one, other] = [nodeNamed('a'), nodeNamed('a')]
     for (const node of [one, other]) check(forged(node))
@@ -426,12 +426,12 @@ describe('no false failures', () => {
   const recovered: Effect = { kind: 'membership', event: { kind: 'recovered', ...peer } }
   const node = nodeNamed('a')
 
-  test('but a stopped node may fail, and a live one may recover', () => {
+  test('a stopped node may fail, and a live one may recover', () => {
     expect(noFalseFailures(() => false)(forged(node, [failed]))).toBeUndefined()
     expect(noFalseFailures(() => true)(forged(node, [recovered]))).toBeUndefined()
   })
 
-  test('in the generation that runs', () => {
+  test('only a failure of the running generation is false', () => {
     const runs = jest.fn(() => true)
     expect(noFalseFailures(runs)(forged(node, [failed]))).toMatch(/^a: b runs, and is called failed: .*"unanswered":1/)
     expect(runs).toHaveBeenCalledWith('b', generation)

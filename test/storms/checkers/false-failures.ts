@@ -2,7 +2,7 @@ import type { Generation } from '../../../src/core/generation.js'
 import type { PeerName } from '../../../src/core/messages/message.js'
 import { type Checker, only } from './step.js'
 
-/** Whether that run of that name is there. */
+/** Whether this generation of the node is running. */
 export type Runs = (name: PeerName, generation: Generation) => boolean
 
 /** No live node is declared failed. This holds only after the storm. */

@@ -51,8 +51,8 @@ export const theForgottenStayAway = (ledger: Ledger, memoryOf: (node: GossipNode
 }
 
 /**
- * Whether that word of a run says nothing newer than what was known. A run that began more than a year later by its own word
- * may have been from a far future, and says nothing of that one.
+ * Whether a generation and heartbeat are no newer than the known ones. A known run that is more than a year ahead does not
+ * count, because its clock may have been wrong.
  */
 const saysNothingNew = (heartbeats: ReadonlyMap<number, number>, generation: number, heartbeat: number): boolean => {
   for (const [run, known] of heartbeats) {

@@ -11,12 +11,12 @@ interface Run {
   readonly rank: number
 }
 
-/** Everything that every owner ever wrote, by (name, generation, version), and how far its heartbeat came. */
+/** Every write by (name, generation, version), and the highest heartbeat of each run. */
 export class Ledger {
   readonly #runs = new Map<string, Map<number, Run>>()
   #begun = 0
 
-  /** To be called with a node after each of its steps, before anybody looks anything up. */
+  /** Call it after each step of a node, before the checkers run. */
   record({ own }: Pick<GossipNode, 'own'>): void {
     const run = this.#run(own.name, own.generation)
     if (own.maxVersion > run.recorded) {
@@ -30,7 +30,7 @@ export class Ledger {
     run.left ||= own.status === 'left'
   }
 
-  /** What the owner wrote as that version; for an expired one, what it was before. */
+  /** The owner's write with this version. For an expired entry, it is the original value. */
   written(name: string, generation: number, version: number): Entry | undefined {
     return this.#runs.get(name)?.get(generation)?.writes.get(version)
   }

@@ -4,10 +4,10 @@ import { type Checker, only, PerPeer } from './step.js'
 
 type Shown = 'alive' | 'failed' | 'left' | undefined
 
-/** What an observer made of the events about a peer. */
+/** The state of a peer according to its membership events. */
 interface Told {
   readonly status: Shown
-  /** Of which run the last of them was. */
+  /** The generation in the last event. */
   readonly generation: number
 }
 

@@ -11,7 +11,7 @@ const replays = ['repeated', 'stale']
  * half of the limit.
  */
 export const messagesFit = (codec: Codec): Checker => {
-  const fitting = new WeakSet<Message>() // one digest goes to several
+  const fitting = new WeakSet<Message>() // several peers may get the same digest
   const fault = (message: Message): string | undefined => {
     if (fitting.has(message)) return undefined
     fitting.add(message)

@@ -4,7 +4,7 @@ import { type Checker, PerPeer } from './step.js'
 
 interface Seen {
   readonly generation: Generation
-  /** Version at which each key was last seen alive, or below which it is buried. */
+  /** For each key, the version of its last value, or the version below which it is deleted. */
   readonly live: Map<string, number>
   readonly buried: Map<string, number>
 }

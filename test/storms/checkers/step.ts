@@ -11,7 +11,7 @@ export interface Step {
 /** Describes the invariant that a step violated, or returns `undefined`. It may keep state between steps. */
 export type Checker = (step: Step) => string | undefined
 
-/** Memory by node and name: a restarted process is another node and starts with none. */
+/** A checker's state by node and peer name. A restarted process starts with none. */
 export class PerPeer<T> {
   readonly #byNode = new WeakMap<GossipNode, Map<string, T>>()
 

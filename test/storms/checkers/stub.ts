@@ -33,7 +33,7 @@ export const stepOf = (node: GossipNode, input: Input, ms = 0): Step => ({
   effects: node.step(input, atMs(ms)),
 })
 
-/** A step that a node is only said to have taken. */
+/** A forged step. */
 export const forged = (node: GossipNode, effects: readonly Effect[] = []): Step => ({
   node,
   input: { kind: 'wake' },

@@ -3,15 +3,15 @@ import type { Entry } from '../../../src/core/state/entry.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { type Checker, PerPeer } from './step.js'
 
-/** What a subscriber makes of one peer's updates. */
+/** The state of a peer according to its updates. */
 interface Fold {
   last: number
   readonly shown: Map<string, { readonly value: string; readonly version: number }>
 }
 
 /**
- * Every subscriber sees each peer's updates in version order, each once (`expired` repeats its set's version, and removals
- * that a resync finds have no version but the collection's), and folding them gives what `entries()` shows.
+ * Each peer's updates arrive once, in version order, and add up to `entries()`. An `expired` update repeats the version of
+ * its `set`. A deletion that a resync finds has the gc version.
  */
 export const updatesInOrder = (): Checker => {
   const folds = new PerPeer<Fold>()

@@ -17,7 +17,7 @@ const stormOfFive = (seed: number, { options, ...rest }: Pick<Storm, 'options' |
   })
 
 test('a node at its peer limit still resyncs its known peers', () => {
-  // what the unknown one has, twenty numbers and deep, leaves no room for anything else in the messages to such a node
+  // the state of the unknown peer would fill every message to this node
   const deep = Array.from({ length: 24 }, (_, i) => `k${(i * 7) % 20}`)
   const gone = ['k14', 'k15', 'k16', 'k17', 'k18', 'k19']
   const seen = { full: 0, copied: 0 }
@@ -56,7 +56,7 @@ test('a waiting peer is accepted when capacity becomes free', () => {
 })
 
 test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'a node that is full takes in what is left once others have deleted (seed %i)',
+  'a full node accepts the remaining state after its peers delete keys (seed %i)',
   (seed) => {
     const { cluster, of, violations } = observed({ ...small, maxStateBytes: 2048 }, { seed })
     const [a, b, c] = cluster.startMany(hosts(3))

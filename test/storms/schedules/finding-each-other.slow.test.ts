@@ -2,7 +2,7 @@ import { hosts, observed } from './support.js'
 
 const seedBackoffCapMs = 10_000
 
-test('a node that was alone for longer than anybody is remembered comes back by its seeds', () => {
+test('a node that was isolated until all peers forgot it rejoins through its seeds', () => {
   const { cluster, of, violations, settlesWithin } = observed({ failedGraceMs: 20_000, seedBackoffCapMs })
   const nodes = cluster.startMany(hosts(6))
   cluster.advanceBy(10_000)
@@ -28,7 +28,7 @@ test('a node that is started before its seed finds it once it runs', () => {
   expect(settlesWithin(seedBackoffCapMs + 5000)).toBeDefined()
 })
 
-test('two seeds that are started at the same moment merge, with those who know but one of them', () => {
+test('two seeds that start together merge, including nodes that know only one seed', () => {
   const { cluster, violations, settlesWithin } = observed({ seedBackoffCapMs }, { link: { latencyMs: 50, loss: 0.1 } })
   for (const name of ['s0', 's1']) cluster.start(name, { seeds: ['s0', 's1'] })
   for (let i = 0; i < 10; i++) cluster.start(`n${i}`, { seeds: [`s${i % 2}`] })
@@ -36,7 +36,7 @@ test('two seeds that are started at the same moment merge, with those who know b
   expect(violations).toEqual([])
 })
 
-test('two halves that grew apart become one when a link between their seeds is there', () => {
+test('two separate clusters merge when their seeds can reach each other', () => {
   const { cluster, of, violations, settlesWithin } = observed({ seedBackoffCapMs })
   const [left, right] = [hosts(5, 'l'), hosts(5, 'r')]
   cluster.network.partition(left, right)
@@ -73,7 +73,7 @@ test('a rolling restart is seen as such: one restart each, and no failure', () =
   expect(settlesWithin(20_000)).toBeDefined()
   for (const name of names) {
     cluster.crash(name)
-    cluster.advanceBy(500) // a crash is declared after 0.8 s
+    cluster.advanceBy(500) // a crash is declared after 0.6 s
     cluster.restart(name)
     expect(settlesWithin(15_000)).toBeDefined()
   }

@@ -1,6 +1,6 @@
 import { observed } from './support.js'
 
-/** How long a death takes to be seen, with room to spare. */
+/** A generous bound for detecting a crash. */
 const detectionMs = 12_000
 const failedGraceMs = 30_000
 
@@ -11,12 +11,12 @@ test('a dead peer is forgotten by all within its grace, though newcomers come al
   cluster.crash('dead')
   const diedMs = cluster.scheduler.now()
   for (let i = 0; i < 24; i++) {
-    // each finds the cluster by the one before it, who knows the dead only by hearsay
+    // each joins through the previous newcomer, which never met the dead peer
     cluster.start(`new${i}`, { seeds: [i === 0 ? 'b' : `new${i - 1}`, 'a'] })
     cluster.advanceBy(2500)
   }
   const about = events.filter(({ peer, atMs }) => peer === 'dead' && atMs > diedMs)
-  // who came after the failure is told of nobody's death, and sees nobody join
+  // nodes that joined after the failure get no events about the dead peer
   const announced = about.filter(({ kind }) => kind === 'joined')
   for (const { atMs } of announced) expect(atMs).toBeLessThan(diedMs + detectionMs)
   const forgotten = about.filter(({ kind }) => kind === 'forgotten')

@@ -2,7 +2,7 @@ import { hosts, observed } from './support.js'
 
 const nodes = 100
 
-/** Digests that each host was sent, second by second, around a death. */
+/** The digests sent to each host per second, around a crash. */
 const aroundDeath = (options: { probers?: number }) => {
   const { cluster, of } = observed(options, { checked: false })
   cluster.startMany(hosts(nodes))
@@ -26,7 +26,7 @@ test.each([[100], [5]])('a dead node among a hundred is not flooded with probes,
   const { dead, healthy, of, sum } = aroundDeath({ probers })
   // four evaluations a second; chance may double it for a moment
   expect(Math.max(...dead)).toBeLessThanOrEqual(2 * 4 * Math.min(probers, nodes) + 5)
-  // doubts last for some seconds; then the failed one is tried about once a round
+  // probing lasts a few seconds; then the failed peer is contacted about once per round
   expect(sum).toBeLessThan(6 * nodes)
   expect(Math.max(...dead.slice(10))).toBeLessThan(8)
   expect(Math.max(...healthy)).toBeLessThan(12)

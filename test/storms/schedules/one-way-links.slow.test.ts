@@ -4,7 +4,7 @@ import { hosts, observed } from './support.js'
 const names = hosts(8)
 const observeFor = 180_000
 
-/** Runs a cluster that knows itself for three minutes with those directions cut. */
+/** Runs a settled cluster for three minutes with these one-way cuts. */
 const withCuts = (cuts: readonly (readonly [string, string])[]) => {
   const { cluster, of, violations } = observed()
   const nodes = cluster.startMany(names)
@@ -30,7 +30,7 @@ test('a link of which only one direction works makes nobody fail', () => {
   expectWhole(cluster)
 })
 
-test('nor do several such links, the directions all around', () => {
+test('several one-way links cause no failure', () => {
   const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
   expect(failures).toEqual([])
   expectWhole(cluster)
@@ -38,7 +38,7 @@ test('nor do several such links, the directions all around', () => {
 
 const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
 
-// What little is heard of such a node is now and then too little for its detector; but only where it is concerned.
+// Few heartbeats pass such links, so false failures can occur. They must all involve this node.
 test.each([
   ['hears all and reaches but one other', farFrom.map((other) => ['n3', other] as const)],
   ['reaches all and hears but one other', farFrom.map((other) => [other, 'n3'] as const)],

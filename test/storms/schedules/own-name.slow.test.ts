@@ -3,7 +3,7 @@ import { hosts, observed } from './support.js'
 
 const hour = 3_600_000
 
-test('a node does not outbid its own echoes, however late, often and shuffled they come', () => {
+test('a node keeps its generation when its own state returns late, duplicated or reordered', () => {
   const { cluster, of, violations } = observed(
     { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 500, maxIntervalMs: 60_000 },
     { link: { latencyMs: 100, jitterMs: 900, duplication: 0.5, reordering: 0.3, loss: 0.1 } },
@@ -41,7 +41,7 @@ describe('a node whose clock went back', () => {
     expect(violations).toEqual([])
   })
 
-  it('again and again is back each time, and nobody takes it for two processes', () => {
+  it('repeatedly rejoins each time, without a name conflict', () => {
     const { cluster, of, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     cluster.advanceBy(5000)
@@ -82,7 +82,7 @@ test('two nodes with one name discover the conflict after a third, on the only s
       { atMs: 2000, kind: 'namesake', node: 'n0', to: 's0', clockOffsetMs: hour },
       { atMs: 2000, kind: 'namesake', node: 'n0', to: 's1', clockOffsetMs: 2 * hour },
     ],
-    endsMs: 30_000, // then whoever is back on the seed has the clock that is behind
+    endsMs: 30_000, // the process that then restarts on the seed has a clock that is behind
   })
   expect(violations).toEqual([])
   expect(census.yielded).toBe(2)

@@ -2,7 +2,7 @@ import { observed } from './support.js'
 
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512, tombstoneGraceMs: 5000, failedGraceMs: 600_000 }
 
-/** An owner of sixty keys that sets and deletes five times a second, and one that was away for longer than the grace. */
+/** An owner of sixty keys that sets and deletes five times per second, and a peer that was away beyond the tombstone grace. */
 const withOneBehind = () => {
   const world = observed(options, { link: { latencyMs: 20 } })
   const { cluster } = world

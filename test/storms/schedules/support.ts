@@ -13,10 +13,10 @@ export type Node = Gossip<Record<string, Json>>
 
 export interface Event {
   readonly atMs: number
-  /** Host of who saw it. */
+  /** The host that saw the event. */
   readonly at: string
   readonly kind: MembershipEvent['kind'] | 'outbid'
-  /** Host of whom it is about. */
+  /** The host that the event is about. */
   readonly peer: string
 }
 
@@ -29,7 +29,7 @@ interface Plan {
   readonly checked?: boolean
 }
 
-/** A cluster whose every step is checked, with a list of all that happened in peers' lives. */
+/** A cluster that checks every step and records membership events. */
 export const observed = (options: Partial<GossipOptions> = {}, { link = {}, seed = 1, checked = true }: Plan = {}) => {
   const config = parseOptions({ cluster: 'simulation', ...options })
   if (config._tag === 'Left') throw new Error(config.left)
@@ -50,7 +50,7 @@ export const observed = (options: Partial<GossipOptions> = {}, { link = {}, seed
       }
     },
   })
-  /** How long it takes until all agree; `undefined` if longer than that. */
+  /** The time to converge; `undefined` after a timeout. */
   const settlesWithin = (ms: number): number | undefined =>
     cluster.runUntil(() => differences(cluster).length === 0, ms, 100)
   const of = (...kinds: readonly Event['kind'][]): Event[] => events.filter(({ kind }) => kinds.includes(kind))

@@ -4,10 +4,10 @@ import { simulationEpochMs } from '../../../src/testing/node-time.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { type Fault, seedsOf, type Storm } from './storm.js'
 
-/** What an entry takes besides the text that fills it up, at most. */
+/** The largest overhead of an entry, without its padding. */
 const aroundValueBytes = 80
 
-/** What the application on a host wrote last under each key: `undefined` for deleted. One that expires is not kept. */
+/** The last write of each key on a host; `undefined` for a deletion. Expiring values are left out. */
 export type LastWritten = ReadonlyMap<string, Json | undefined>
 
 /** Applies faults to a cluster; numbers its writes, so that no two values are equal. */
@@ -73,7 +73,7 @@ export class FaultInjector {
     return true
   }
 
-  /** Lets a node run on a host: the one that was there last, or else one of those that are elsewhere. */
+  /** Starts a node on a host: the last one that ran there, or else one from another host. */
   occupy(host: string): void {
     if (this.cluster.names.includes(host)) return
     if (this.#owners.has(host)) this.start(host, 0)
@@ -138,7 +138,7 @@ export class FaultInjector {
         return this.#kill(node)
       case 'leave':
         cluster.resume(node)
-        if (!cluster.names.includes(node)) return // what was due meanwhile made it yield
+        if (!cluster.names.includes(node)) return // it has just stopped because of a name conflict
         this.#ends(node)
         return cluster.leave(node)
       case 'pause':

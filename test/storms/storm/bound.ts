@@ -8,12 +8,12 @@ const oneIn = 1e9
 /** The number of tries after which an event of this probability is missed only once in `oneIn`. */
 const triesUntilSure = (probability: number): number => Math.ceil(Math.log(oneIn) / -Math.log1p(-probability))
 
-/** Within how many ms what one node knows has reached all others of a calm cluster, by rounds alone. */
+/** The longest time in which rounds alone spread a change to all nodes of a cluster without faults. */
 export const spreadBoundMs = (
   { roundIntervalMs, partners }: Pick<Settings, 'roundIntervalMs' | 'partners'>,
   nodes: number,
 ): number => {
-  // where there are many more it may have to be one who first becomes a partner
+  // in a larger cluster, the peer may first have to enter the active view
   const rounds = partners === 0 || nodes - 1 <= 2 * partners ? nodes : contactsPerReplacement * nodes
   return (triesUntilSure(1 / rounds) + (Math.log2(nodes) + 1) * rounds) * roundIntervalMs
 }
@@ -26,28 +26,21 @@ export const identityMs = (settings: Settings, nodes: number): number =>
   2 * (spreadBoundMs(settings, nodes) + (watchedBeats + 1) * settings.heartbeatIntervalMs)
 
 /**
- * Within how many ms of calm a cluster of which a seed runs must have converged, from whatever state a storm left it in.
+ * The time within which a cluster must converge after any storm, if a seed runs. It is the sum of these parts:
  *
- * - **Time gone by the clock.** What expires does so within `longestTtlMs`; `tombstoneGraceMs` and a heartbeat later its
- *   tombstone is collected.
- * - **Detection.** A window of intervals of at most `maxIntervalMs` (M) has a mean of at most M and a deviation of at most
- *   M / 2. A normal tail reaches phi 8 at 5.6 deviations: M + pause + 2.8 M; an exponential one at M x threshold x ln 10.
- *   One evaluation later it is seen. A ghost's last heartbeat may arrive again for as long as a row takes to spread.
- * - **Forgetting.** `failedGraceMs` after that, at the next heartbeat.
- * - **Finding each other.** At worst every node is alone. A seed that did not answer is left alone for the backoff cap;
- *   then each round contacts one of the two seeds with a probability of at least 2 / (live + failed), at least half of
- *   the time the one that runs: 1 / nodes in a round at the least.
- * - **Whose name it is.** See `identityMs`. Who yields is a ghost from then on: hence before detection.
- * - **Writes that wait.** One for each key at most; the limit is never below `minWritesPerSecond`.
- * - **Far clocks.** Who was started by a clock more than a year ahead is started again in the calm, and is like any other
- *   that was.
- * - **Caps.** A place among `maxPeers` that a ghost takes is free once it is forgotten at the latest; whoever is then met takes it, and
- *   each node contacts those it holds by itself. Room in `maxStateBytes` is not awaited: see `unsettled`.
- * - **Spread.** A node lacks something that a live one has. Each round it contacts, or is contacted by, a given other one
- *   with a probability of at least 1 / nodes, or of one in `contactsPerReplacement` of that where there are more than twice as many others as
- *   partners; log2(nodes) such steps in a row carry it to everybody.
- * - **Room.** A message carries at least one entry of progress, and a whole map is fetched at once, piece after piece; a
- *   resync may have to be restarted once, by what was collected before the calm: two passes of `longestMap` exchanges.
+ * - **Waiting writes.** At most one waits for each key, and a node publishes at least `minWritesPerSecond`.
+ * - **Tombstones.** Values expire within `longestTtlMs`. Their tombstones are collected `tombstoneGraceMs` and a heartbeat later.
+ * - **Name conflicts.** See `identityMs`. The process that stops must then be detected and forgotten.
+ * - **Detection.** An allowance for the silence after which phi is high: 3.8 x `maxIntervalMs` with the normal distribution, and
+ *   `phiThreshold` x ln 10 x `maxIntervalMs` with the exponential one. Probes and the suspicion timeout have no term of their own.
+ * - **Forgetting.** A failed peer is forgotten after `failedGraceMs` and a heartbeat. This frees its place among `maxPeers`.
+ * - **Finding each other.** At worst every node is alone. After the seed backoff, each round reaches the running seed with a
+ *   probability of about 1 / nodes.
+ * - **Spread.** In each round, two given nodes meet with a probability of at least 1 / nodes. An active view divides this by
+ *   `contactsPerReplacement`. A change reaches all nodes after log2(nodes) such meetings in a row.
+ * - **Message size.** Each exchange carries at least one entry, and a resync may restart once: 2 x `longestMap` exchanges.
+ *
+ * Nodes with far-future generations are restarted when the faults end. State beyond `maxStateBytes` need not converge (`unsettled`).
  */
 export const convergenceBoundMs = (
   settings: Settings,

@@ -12,7 +12,7 @@ export interface Run {
   readonly cluster: SimulatedCluster
   readonly injector: FaultInjector
   readonly storm: Storm
-  /** Those of the slowest. */
+  /** The slowest settings of any node. */
   readonly settings: Settings
 }
 
@@ -56,7 +56,7 @@ const occupySeed = ({ cluster, injector, storm }: Run): boolean => {
   return true
 }
 
-/** Starts again whoever runs under a generation that nobody with a right clock would believe. Returns how many those are. */
+/** Restarts the nodes with far-future generations. Returns their number. */
 const restartFarAhead = ({ cluster, injector }: Run): number => {
   const wallMs = simulationEpochMs + cluster.scheduler.now()
   const ahead = cluster.names.filter((host) => isFromFarFuture(cluster.node(host).own.generation, wallMs))

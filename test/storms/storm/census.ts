@@ -13,7 +13,7 @@ import type { Fault, Storm } from './storm.js'
 /** How often each fault and protocol event occurred. */
 export type Census = Record<string, number>
 
-/** Everything that a campaign wants to have seen: faults, and what they are meant to bring about. */
+/** The faults and protocol events that must occur in a campaign. */
 export const wanted: readonly string[] = [
   ...['links', 'link', 'cut', 'partition', 'heal', 'core', 'crash', 'leave', 'restart', 'clock back', 'clock forward'],
   ...['pause', 'resume', 'step', 'drift', 'write', 'expiring write', 'delete'],
@@ -139,7 +139,7 @@ export class Counter {
     if (positional === undefined) return
     this.#count(positional.sections === undefined ? 'columns' : 'columns in sections')
     if (typeof positional.versions === 'number') this.#count('maps in one number')
-    if (positional.firstPosition > 0) this.#count('columns of some') // all of them begin with the first
+    if (positional.firstPosition > 0) this.#count('columns of some') // a digest of all peers starts at position 0
   }
 
   #maps({ node, effects }: Step): void {
@@ -153,7 +153,7 @@ export class Counter {
         if (was.resync !== undefined && was.resync === resync && resync.maxVersion > was.staged) {
           this.#count('resync continued')
         }
-        const swapped = resync === undefined && gcVersion > was.maxVersion // only a swap takes in such a collection
+        const swapped = resync === undefined && gcVersion > was.maxVersion // only a finished resync raises the gc version so far
         if (swapped || (was.resync !== undefined && resync === undefined)) {
           this.#count('resync ended')
           const removals = effects.filter((e) => e.kind === 'update' && e.update.version === gcVersion)

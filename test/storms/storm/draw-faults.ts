@@ -8,7 +8,7 @@ export type Draw = (dice: Dice, hosts: readonly string[]) => Fault
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** How far a clock is off after a restart, as a rule: not at all. */
+/** The clock offsets after a restart. Most are 0. */
 const usualOffsetsMs = [0, 0, 0, -hourMs, -10_000, 10_000, hourMs]
 /** Generations more than a year ahead are not believed. */
 const farOffsetsMs = [0, 0, 400 * dayMs, 400 * dayMs, 1100 * dayMs, -400 * dayMs]
@@ -79,7 +79,7 @@ const drift: Draw = (dice, hosts) => ({
   rate: dice.one([0.7, 0.9, 0.99, 1.01, 1.1, 1.4]),
 })
 
-/** At rest a node has some eight inputs a second: 20 ms each are too much for seven nodes, 50 ms for three. */
+/** An idle node has about eight inputs per second. At 20 ms each, seven nodes overload a core; at 50 ms, three do. */
 const core: Draw = (dice) => ({ kind: 'core', costMs: dice.one([0, 0, 1, 5, 20, 50]) })
 
 export const writes: Draw = (dice, hosts) => ({

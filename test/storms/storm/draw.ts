@@ -22,7 +22,7 @@ export const defaultStormConfig: StormConfig = {
   encodeEvery: 10,
 }
 
-/** Hosts on which nothing runs at first, for those who move. */
+/** Spare hosts for nodes that move. */
 const spareHosts = ['s0', 's1']
 
 /** The storm of a seed: the same seed and configuration give the same list. */
@@ -72,7 +72,7 @@ const drawOptions = (dice: Dice): Storm['options'] => ({
   phiWindow: dice.one([10, 50]),
 })
 
-/** One node that writes and deletes all the time: what makes resyncs race with collections. */
+/** One node writes and deletes constantly, so that resyncs race with tombstone collection. */
 const steadyWork = (dice: Dice, family: Family, hosts: readonly string[], endsMs: number): Action[] => {
   const host = dice.one(hosts)
   const everyMs = dice.one(family.writeEveryMs)

@@ -20,11 +20,11 @@ export interface Family {
   /** Multiplies the number of nodes. */
   readonly crowd: number
   readonly stableNames: (dice: Dice) => boolean
-  /** What differs from the options of the others. */
+  /** The options that this family overrides. */
   readonly options: (dice: Dice, nodes: number) => Partial<GossipOptions>
   /** Settings that have no option. */
   readonly settings: (dice: Dice) => Storm['settings']
-  /** From what its faults are drawn. */
+  /** The faults to draw from. */
   readonly faults: (dice: Dice, stableNames: boolean) => readonly Draw[]
   /** How many nodes write all the time. */
   readonly busy: (dice: Dice, nodes: number) => number
@@ -32,7 +32,7 @@ export interface Family {
   readonly steadyDraws: readonly (readonly Draw[])[]
 }
 
-/** Each storm prefers some faults: one that has a bit of everything seldom gets deep into anything. */
+/** Each storm favours a few faults, because an even mix rarely reaches rare states. */
 const favourites = (dice: Dice, special: readonly Draw[]): readonly Draw[] => {
   const all = [...special, ...lifeFaults, ...networkFaults, ...writeFaults, ...writeFaults]
   return dice.chance(0.4) ? all : [...writeFaults, ...special, ...dice.some(all, dice.between(2, 6))]
@@ -43,7 +43,7 @@ const general: Family = {
   crowd: 1,
   stableNames: (dice) => dice.chance(0.5),
   options: () => ({}),
-  // so few nodes would all speak by name
+  // by default, so few nodes would not use positional digests
   settings: (dice) => ({ positionalDigestMinPeers: dice.one([2, 4, Infinity]) }),
   faults: (dice, stableNames) => favourites(dice, stableNames ? moves : []),
   busy: (dice) => dice.one([0, 1, 2, 4]),
@@ -51,7 +51,7 @@ const general: Family = {
   steadyDraws: [[writes, deletes], [writes, deletes, expiring], [writes, deletes, deletes, expiring], [expiring]],
 }
 
-/** Two processes under one name: one of them has to yield. */
+/** Two processes with one name. One of them must stop. */
 const conflicts: Family = {
   ...general,
   name: 'name conflicts',
@@ -78,7 +78,7 @@ const caps: Family = {
   busy: (dice) => dice.one([1, 2, 4]),
 }
 
-/** More writes than gossip can carry: limits are halved and levelled, and writes wait. */
+/** More writes than gossip can carry: limits are halved and balanced, and writes wait. */
 const pressure: Family = {
   ...general,
   name: 'write pressure',
@@ -102,7 +102,7 @@ const crowds: Family = {
   busy: (dice) => dice.one([0, 1]),
 }
 
-/** Digests hold a part of the peers at rest: suspicions take the place of silence. */
+/** Digests cover only some peers at rest, so heartbeats arrive rarely. */
 const suspicions: Family = {
   ...crowds,
   name: 'suspicions',
@@ -119,7 +119,7 @@ export const smallMessages = (
   maxEntryBytes: Math.min(1024, Math.floor(maxMessageBytes / 4)),
 })
 
-/** A storm in so many is of each. */
+/** The families and their frequencies. */
 export const families: readonly Family[] = [
   general,
   general,

@@ -56,7 +56,7 @@ export const optionsOn = ({ options, own = {} }: Pick<Storm, 'options' | 'own'>,
   ...own[host],
 })
 
-/** The same, checked and completed. */
+/** The validated settings of a host, with defaults. */
 export const configOn = (storm: Pick<Storm, 'options' | 'own'>, host: string): Config => {
   const config = parseOptions({ cluster: 'simulation', ...optionsOn(storm, host) })
   if (isLeft(config)) throw new Error(config.left)

@@ -17,7 +17,7 @@ export interface Outcome {
   /** Empty when all is well. */
   readonly violations: readonly Violation[]
   readonly census: Census
-  /** How long after the calm began the cluster had converged; `undefined` when it had not. */
+  /** The time from the end of the faults to convergence; `undefined` if the cluster did not converge. */
   readonly convergedMs: number | undefined
 }
 
@@ -28,10 +28,10 @@ const staysMs = 5000
 /** This many rounds after the storm, all of its messages and replies have arrived. */
 const roundsToQuieten = 5
 
-/** How often a cluster that cannot settle by itself is helped. */
+/** How often the run intervenes, as an operator would, in a cluster that cannot converge by itself. */
 const mostHelped = 3
 
-/** Runs a storm, then calm. `log` sees every step of every node. */
+/** Runs a storm, then lets the cluster converge. `log` sees every step of every node. */
 export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void): Outcome => {
   const hosts = new Map(hostsOf(storm).map((host) => [host, configOn(storm, host).settings]))
   const settingsOn = (host: string): Settings => hosts.get(host) as Settings
@@ -100,9 +100,9 @@ const settle = (
     return undefined
   }
   cluster.advanceBy(staysMs)
-  // a value runs out later for those whom it took long to reach, by each leg of its way
+  // each hop delays the expiry of a value by its latency
   const lateMs = storm.nodes.length * (cluster.network.traffic.slowestMs + cluster.core.mostLateMs)
-  // and what is collected just then takes its time to reach everybody
+  // and the last tombstone collection needs time to spread
   const withinMs = staysMs + lateMs + spreadBoundMs(settings, storm.nodes.length)
   const stays = cluster.runUntil(() => open().length === 0, withinMs)
   if (stays === undefined) violations.push({ rule: 'stays converged', detail: open().join('; ') })

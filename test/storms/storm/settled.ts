@@ -5,7 +5,7 @@ import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js
 import { mapDifferences } from '../../../src/testing/views.js'
 import type { LastWritten } from './apply.js'
 
-/** The caps that decide what is promised. */
+/** The limits that may keep a node from storing all state. */
 export type Caps = Pick<Settings, 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
 /**
@@ -103,10 +103,7 @@ const notCopied = (
   return found
 }
 
-/**
- * What a replica may need, beyond what it takes now, to become equal to its owner. A map that is resynced counts in place
- * of the visible one once it is larger.
- */
+/** The additional space that a replica may need to equal its owner. During a resync, the larger of its two copies counts. */
 const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes }: Replica, own: OwnPeer): number => {
   const isBehind = maxVersion < own.gcVersion && gcVersion < own.gcVersion
   const isAnew = resync === undefined ? isBehind : resync.goal < own.gcVersion

@@ -13,13 +13,13 @@ export type Fault =
   | { readonly kind: 'cut'; readonly from: string; readonly to: string }
   | { readonly kind: 'partition'; readonly groups: readonly (readonly string[])[] }
   | { readonly kind: 'heal' }
-  /** From now on each message and each timer takes so long on the core that all share. */
+  /** Sets the CPU time of each message and timer on the core that all nodes share. */
   | { readonly kind: 'core'; readonly costMs: number }
   | { readonly kind: 'crash'; readonly node: string }
   | { readonly kind: 'leave'; readonly node: string }
-  /** Kills it if it runs, and starts it with its wall clock off by so much. */
+  /** Restarts the node with this wall clock offset. */
   | { readonly kind: 'restart'; readonly node: string; readonly clockOffsetMs: number }
-  /** The same, but it comes back on another host, which must be free: needs a name that is not its address. */
+  /** Restarts the node on another, free host. Its name must not be its address. */
   | { readonly kind: 'move'; readonly node: string; readonly to: string; readonly clockOffsetMs: number }
   /** Starts a second process under its name on another host. */
   | { readonly kind: 'namesake'; readonly node: string; readonly to: string; readonly clockOffsetMs: number }
@@ -27,7 +27,7 @@ export type Fault =
   | { readonly kind: 'resume'; readonly node: string }
   | { readonly kind: 'step'; readonly node: string; readonly byMs: number }
   | { readonly kind: 'drift'; readonly node: string; readonly rate: number }
-  /** Sets each of the keys to `bytes` of text, or what fits, 0 for a number; `ttlMs` makes them expire. */
+  /** Sets each key to up to `bytes` of text, or to a number if `bytes` is 0. `ttlMs` makes the values expire. */
   | {
       readonly kind: 'write'
       readonly node: string
@@ -42,13 +42,13 @@ export type Action = Fault & { readonly atMs: number }
 
 /** The complete description of a run. Any part of its actions may be left out. */
 export interface Storm {
-  /** Decides what the nodes and the network draw. */
+  /** The random seed of the nodes and the network. */
   readonly seed: number
-  /** What it is mostly about. */
+  /** The family of the storm. */
   readonly family: string
-  /** Their hosts; they are started one after the other, and the first two are everybody's seeds. */
+  /** The hosts of the nodes, in start order. The first two are the seeds. */
   readonly nodes: readonly string[]
-  /** Whether each goes by the name of its first host, wherever it runs; else its address is its name. */
+  /** Whether a node keeps the name of its first host when it moves. Otherwise its address is its name. */
   readonly stableNames: boolean
   readonly options: Partial<GossipOptions>
   /** The options that differ on some hosts. */
@@ -58,7 +58,7 @@ export interface Storm {
   /** Whether messages go through the wire format. */
   readonly encode: boolean
   readonly actions: readonly Action[]
-  /** When the calm begins. */
+  /** When the faults end. */
   readonly endsMs: number
 }
 
