@@ -68,8 +68,10 @@ describe('the wire format in docs/protocol.md', () => {
       ([, name = '', generation]) => hashOf({ name, generation: Number(generation) }),
     )
     const [a = 0, b = 0] = numbers
-    expect(runs).toContain(`has the number ${a}, and`)
-    expect(runs).toContain(`has ${b}. So it comes first, and the fingerprint of the two is ${addHash(a, b)}.`)
+    expect(runs).toContain(`has the hash ${a}, and`)
+    expect(runs).toContain(
+      `has ${b}. So the second run comes first, and the fingerprint of the two is ${addHash(a, b)}.`,
+    )
     expect(b).toBeLessThan(a)
     const { truncatedHeartbeats, checksum } = truncateHeartbeats([12, 0, 2 ** 32 + 1])
     expect(heartbeats).toBe(
