@@ -64,7 +64,7 @@ describe('the wire format in docs/protocol.md', () => {
   it('gives hashes to check another implementation by', () => {
     const [, runs = '', heartbeats = '', maps = ''] =
       /^For example, (`.*?) Heartbeats of (.*?) Maps at (.*)$/m.exec(wire) ?? []
-    const numbers = [...runs.matchAll(/`(\S+)` of generation (\d+) has (?:the number )?(\d+)/g)].map(
+    const numbers = [...runs.matchAll(/`(\S+)` of generation (\d+) has (?:the hash )?(\d+)/g)].map(
       ([, name = '', generation]) => hashOf({ name, generation: Number(generation) }),
     )
     const [a = 0, b = 0] = numbers
