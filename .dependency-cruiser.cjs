@@ -4,11 +4,19 @@ const layer = (...names) => `^src/(${names.join('|')})(/|\\.ts$)`
 
 const core = (...names) => `^src/core/(${names.join('|')})/`
 
-/**
- * The folders of the core, from the lowest to the highest. A folder may import lower ones. The state of a peer includes what the failure
- * detector records about it, so `state` and `membership` may import that one as well.
- */
-const coreFolders = ['lib', 'messages', 'state', 'flow-control', 'membership', 'anti-entropy', 'dissemination']
+/** The folders of the core, from the lowest to the highest. A folder may import lower ones. */
+const coreFolders = [
+  'lib',
+  'messages',
+  'evidence',
+  'state',
+  'flow-control',
+  'membership',
+  'anti-entropy',
+  'dissemination',
+  'failure-detection',
+  'observer',
+]
 const coreOrder = coreFolders.slice(0, -1).map((folder, i) => ({
   name: `core-${folder}-is-below`,
   comment: 'The folders of the core have an order. Move a type down, or pass a function in.',
@@ -22,11 +30,19 @@ module.exports = {
   forbidden: [
     ...coreOrder,
     {
-      name: 'core-detector-is-above',
-      comment: 'Exchanges and rumors work without the failure detector.',
+      name: 'no-circular-folders',
+      comment: 'Of two folders, only one may depend on the other. A subfolder is part of its parent.',
       severity: 'error',
-      from: { path: core('lib', 'messages', 'flow-control', 'anti-entropy', 'dissemination') },
-      to: { path: core('failure-detection') },
+      scope: 'folder',
+      from: { path: '^src/' },
+      to: { circular: true },
+    },
+    {
+      name: 'lib-knows-core-only',
+      comment: 'All other layers use these helpers.',
+      severity: 'error',
+      from: { path: layer('lib') },
+      to: { path: '^src/', pathNot: layer('lib', 'core') },
     },
     {
       name: 'no-circular',

@@ -102,7 +102,7 @@ describe('the wire format in docs/protocol.md', () => {
 describe('numbers in docs/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
     ['src/core/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
-    ['src/core/failure-detection/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
+    ['src/core/evidence/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
     ['src/core/failure-detection/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
     ['src/core/failure-detection/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
     ['src/core/evidence/loss-rate.ts', 'memory', /rests on, up to (\d+)/],

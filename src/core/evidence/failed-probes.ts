@@ -1,6 +1,6 @@
 import type { PeerName } from '../messages/message.js'
 import { type LossEstimate, unansweredPhi } from './loss-rate.js'
-import { unreachablePhi } from '../failure-detection/tuning.js'
+import { unreachablePhi } from './tuning.js'
 
 /** The state of the indirect probes of one peer. */
 export interface IndirectProbing {

@@ -1,4 +1,8 @@
-import type { IntervalEstimate } from '../state/heartbeat-intervals.js'
+/** The intervals between the arrivals of a peer's heartbeats. */
+export interface IntervalEstimate {
+  readonly meanMs: number
+  readonly deviationMs: number
+}
 
 /** How phi grows with silence. */
 export interface PhiSettings {

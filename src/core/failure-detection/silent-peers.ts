@@ -1,8 +1,7 @@
 import type { PeerTable } from '../membership/peer-table.js'
 import { type Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { IntervalEstimate } from '../state/heartbeat-intervals.js'
-import { silenceReaching } from '../evidence/phi.js'
+import { type IntervalEstimate, silenceReaching } from '../evidence/phi.js'
 import { maxProbesAtOnce, maxScanned } from './tuning.js'
 
 /**

@@ -1,7 +1,8 @@
 import type { PeerGroup } from '../membership/peer-group.js'
 import type { Context } from '../step.js'
 import type { Suspicion } from '../evidence/suspicion.js'
-import { maxReporters, timeToRefute, unconfirmedFactor, unreachableQuorum } from './tuning.js'
+import { maxReporters, unreachableQuorum } from '../evidence/tuning.js'
+import { timeToRefute, unconfirmedFactor } from './tuning.js'
 
 // `live` contains the suspect and not this node. So its size is the number of nodes that could report the suspect.
 

@@ -3,9 +3,6 @@
  * suit slow networks as well.
  */
 
-/** Phi of a refused or timed-out connection. It assumes that 1 in 1,000 attempts to connect to a live process fails. */
-export const unreachablePhi = 3
-
 /** A node confirms a suspicion when its own failed probes reach this phi. On a good network, one probe is enough. */
 export const confirmPhi = 1
 
@@ -24,12 +21,6 @@ export const maxProbesAtOnce = 8
 
 /** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
 export const maxScanned = 256
-
-/** A suspicion lists at most this many reporters of each kind. More would not shorten its timeout. */
-export const maxReporters = 3
-
-/** Two nodes that cannot connect to a peer rule out a mere pause. */
-export const unreachableQuorum = 2
 
 /**
  * A connection that the other side closed is dialled again after this time. A peer that leaves says goodbye first, and 40 ms are

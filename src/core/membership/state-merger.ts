@@ -9,7 +9,11 @@ import { applyDelta } from './apply-delta.js'
 import { emitMembership, heartbeatArrived, declareLeft, evictOneGone, introduceGone, isStale } from './lifecycle.js'
 import type { PeerTable } from './peer-table.js'
 import { unreachedHeartbeat } from './phi-of-peer.js'
-import type { Suspicions } from '../failure-detection/suspicions.js'
+
+/** Is told when a heartbeat refutes the suspicion of a peer. */
+interface RefutationSink {
+  readonly refuted: (replica: Replica) => void
+}
 
 /**
  * Merges rows and deltas from other nodes into the state of the peers.
@@ -24,7 +28,7 @@ export class StateMerger {
     private readonly peers: PeerTable,
     private readonly deadlines: Deadlines,
     private readonly news: RumorSink,
-    private readonly suspicions: Suspicions,
+    private readonly suspicions: RefutationSink,
   ) {
     this.#admission = new Admission(context, peers)
   }

@@ -1,11 +1,6 @@
 import { estimate, field, type PeerRecords } from './peer-records.js'
 import type { DigestCoverage } from '../evidence/digest-coverage.js'
-
-/** The intervals between the arrivals of a peer's heartbeats. */
-export interface IntervalEstimate {
-  readonly meanMs: number
-  readonly deviationMs: number
-}
+import type { IntervalEstimate } from '../evidence/phi.js'
 
 /** The prior for the intervals of a new peer. */
 export interface AssumedIntervals extends IntervalEstimate {

@@ -1,5 +1,5 @@
 import type { Address } from '../lib/address.js'
-import type { IntervalEstimate } from './heartbeat-intervals.js'
+import type { IntervalEstimate } from '../evidence/phi.js'
 import type { FailedProbes } from '../evidence/failed-probes.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import type { Generation } from '../generation.js'

@@ -1,8 +1,5 @@
-import {
-  HeartbeatIntervals,
-  type AssumedIntervals,
-  type IntervalEstimate,
-} from '../../../src/core/state/heartbeat-intervals.js'
+import type { IntervalEstimate } from '../../../src/core/evidence/phi.js'
+import { HeartbeatIntervals, type AssumedIntervals } from '../../../src/core/state/heartbeat-intervals.js'
 import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import { estimate, PeerRecords } from '../../../src/core/state/peer-records.js'
 
