@@ -83,7 +83,9 @@ export class DigestBuilder {
   /** A digest that requests these rows, and the peers that are known by name only; `undefined` if there are none. */
   makeRequest(more: readonly DigestRow[]): Digest | undefined {
     const { own, now } = this.context
-    const requests = [...more, ...this.peers.takeRequested().map(requestRow)]
+    const listed = new Set(more.map(({ name }) => name))
+    const unlisted = this.peers.takeRequested().filter((name) => !listed.has(name))
+    const requests = [...more, ...unlisted.map(requestRow)]
     return requests.length === 0
       ? undefined
       : this.#withDeclined(this.#of([...requests, digestRowOf(own, now.monotonicMs)]))
