@@ -46,7 +46,7 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       exchange.receive(message, channel)
       for (const report of message.suspicions ?? []) suspicions.receive(report, channel)
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
-      if (message.probes !== undefined) detector.indirectResult()
+      if (message.probes?.some(({ result }) => result !== undefined)) detector.indirectResult()
   }
 }
 
