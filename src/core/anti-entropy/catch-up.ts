@@ -10,6 +10,8 @@ import type { ExchangeInitiator } from './exchange-initiator.js'
 export class CatchUp {
   /** The number of the exchange that requested the last part; -1 if there was none. */
   #exchange = -1
+  /** The last node that had more to send while a request was open. */
+  #nextSource: Address | undefined
 
   constructor(
     private readonly context: Context,
@@ -20,9 +22,20 @@ export class CatchUp {
   /** Requests the next part. Returns false if the reply to the last request may still arrive. */
   requestNext(from: Address): boolean {
     const { now, roundTrips } = this.context
-    if (this.initiator.pending.isOpen(this.#exchange, now.monotonicMs - roundTrips.timeoutMs)) return false
+    if (this.initiator.pending.isOpen(this.#exchange, now.monotonicMs - roundTrips.timeoutMs)) {
+      this.#nextSource = from
+      return false
+    }
     this.#exchange = this.initiator.start(from, this.makeDigest())
     return true
+  }
+
+  /** The reply of an exchange left nothing to fetch from its sender. That node may lack state itself, so the next one is asked. */
+  exhausted(exchange: number): void {
+    const source = this.#nextSource
+    if (source === undefined || !this.isCatchUp(exchange)) return
+    this.#nextSource = undefined
+    this.requestNext(source)
   }
 
   /** Whether an exchange requested a part. */

@@ -136,8 +136,9 @@ export class Exchange {
     this.#sendDeltas(this.#withoutBacklog(comparison.missing, reply.exchange), channel)
 
     if (pending?.isProbe === false && !isIncomplete && repeated === undefined) this.hasCaughtUp = true
-    if (isIncomplete && repeated === undefined) this.#catchUp.requestNext(sender.address)
     if (repeated !== undefined) this.initiator.start(sender.address, repeated(), sender.name)
+    else if (isIncomplete) this.#catchUp.requestNext(sender.address)
+    else this.#catchUp.exhausted(reply.exchange)
     const request = sections.length > 0 ? this.#digestBuilder.makeRequest(comparison.requests) : undefined
     if (request !== undefined) this.initiator.start(sender.address, request, sender.name)
   }
