@@ -97,8 +97,11 @@ export class StateMerger {
     const isCut = delta.toVersion < delta.senderMaxVersion
     const isOld = isCut || (thisRun !== undefined && this.#isCatchingUp(thisRun))
     const replica = thisRun ?? this.#introduce(delta, held, sender)
-    if (thisRun !== undefined) this.#mergeLifecycle(thisRun, delta, sender)
+    // subscribers see a peer recover before its writes, and leave after them
+    const isGoodbye = delta.status === 'left'
+    if (thisRun !== undefined && !isGoodbye) this.#mergeLifecycle(thisRun, delta, sender)
     const applied = applyDelta(context, peers, this.deadlines, replica, delta)
+    if (thisRun !== undefined && isGoodbye) this.#mergeLifecycle(thisRun, delta, sender)
     const isFurther = replica.maxVersion > known.version
     if (applied === undefined || applied.overKeyLimit) peers.backPressure.decline(delta.name, context.now.monotonicMs)
     else if (isFurther) peers.backPressure.accept(delta.name)
