@@ -1,3 +1,4 @@
+import { ConfigError } from '../index.js'
 import type { Command, CommandEnvironment } from './command.js'
 import { leave, set } from './inspect/admin.js'
 import { agent } from './inspect/agent.js'
@@ -73,6 +74,6 @@ export const runCommand = async (argv: readonly string[], environment: CommandEn
     progress.clear()
     if (cause instanceof Interrupted) return 130
     stderr.write(`grapevine-rx: ${cause instanceof Error ? cause.message : String(cause)}\n`)
-    return cause instanceof UsageError ? 2 : 1
+    return cause instanceof UsageError || cause instanceof ConfigError ? 2 : 1
   }
 }

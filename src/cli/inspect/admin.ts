@@ -34,7 +34,11 @@ export const set: Command = async (argv, { stdout }) => {
   const { values: flags, positionals } = readFlags(argv, { ...adminFlags, 'ttl-ms': { type: 'string' } }, 1)
   if (flags.help) return void stdout.write(setHelp)
   const [key, value] = parseAssignment(positionals[0] ?? '')
-  const query = flags['ttl-ms'] === undefined ? '' : `?ttlMs=${encodeURIComponent(flags['ttl-ms'])}`
+  const ttlMs = flags['ttl-ms']
+  if (ttlMs !== undefined && !/^[1-9]\d*$/.test(ttlMs)) {
+    throw new UsageError(`--ttl-ms must be a whole number above 0, not "${ttlMs}"`)
+  }
+  const query = ttlMs === undefined ? '' : `?ttlMs=${ttlMs}`
   await call(flags, 'PUT', `values/${encodeURIComponent(key)}${query}`, JSON.stringify(value))
 }
 
@@ -55,6 +59,7 @@ const call = async ({ admin = '', token }: AdminFlags, method: string, path: str
   }
   const secret = readSecret('--token', token, 'INSPECTOR_TOKEN')
   if (secret === undefined) throw new UsageError('the token is missing: pass --token FILE, or set INSPECTOR_TOKEN')
+  if (!/^[!-~]+$/.test(secret)) throw new UsageError('the token must be one line of ASCII characters without spaces')
   const response = await fetch(`${admin.replace(/\/$/, '')}/${path}`, {
     method,
     body,

@@ -26,13 +26,18 @@ export const lineOf = (event: Update<AnyValues> | MembershipEvent, now: Date): s
   return `${start} ${keyText(event.key)}${event.kind === 'set' ? ` = ${valueText(event.value)}` : ''}`
 }
 
-/** Reads `KEY=VALUE`. A value that is not JSON is a text. */
+const rejectOverflow = (_key: string, value: unknown): unknown => {
+  if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError('the number is too large')
+  return value
+}
+
+/** Reads `KEY=VALUE`. A value that is not JSON is a text. So is one whose number overflows, such as the commit hash `12e4567`. */
 export const parseAssignment = (text: string): [key: string, value: Json] => {
   const end = text.indexOf('=')
   if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
   const [key, value] = [text.slice(0, end), text.slice(end + 1)]
   try {
-    return [key, JSON.parse(value) as Json]
+    return [key, JSON.parse(value, rejectOverflow) as Json]
   } catch {
     return [key, value]
   }

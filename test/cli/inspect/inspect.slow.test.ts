@@ -174,7 +174,9 @@ test('set and leave change a node through its inspector', async () => {
   const flags = ['--admin', url, '--token', fileWith('token', `${token}\n`)]
   expect(await run(['set', 'a/b=draining', '--ttl-ms', '60000', ...flags])).toEqual({ status: 0, out: '', err: '' })
   expect(ada.get('a/b')).toBe('draining')
-  await expectSentence(['set', 'a=1', '--ttl-ms', 'soon', ...flags], 'refuses')
+  await expectSentence(['set', `${'k'.repeat(600)}=1`, ...flags], 'refuses')
+  expect((await run(['set', 'commit=12e4567', ...flags])).status).toBe(0)
+  expect(ada.get('commit')).toBe('12e4567')
   await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'does not accept the token')
   expect((await run(['leave', ...flags])).status).toBe(0)
   expect(ada.status.kind).toBe('stopped')
@@ -187,6 +189,16 @@ describe('says in one sentence what is wrong', () => {
     expect((await run(['members', '--sead', 'x'])).err).toMatch(/unknown option '--sead'; see --help/)
     expect((await run(['list'])).err).toMatch(/there is no command "list"/)
     await expectSentence(['members', '-c', 'shop', '-s', 'x:1', '-k', '/nowhere'], 'cannot read that file (ENOENT)')
+  })
+
+  const admin = ['--admin', 'http://127.0.0.1:1']
+  test.each([
+    ['is not "host:port"', ['members', '-c', 'shop', '-s', 'http://x:1']],
+    ['65535', ['agent', '-c', 'shop', '--port', '99999']],
+    ['--ttl-ms must be', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
+    ['the token must be one line', ['leave', '--token', fileWith('lines', 'a\nb'), ...admin]],
+  ])('with the value of a flag, and exits with 2: %s', async (words, argv) => {
+    expect(await run(argv)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
   })
 
   test('with the cluster name, the key, the port or the terminal', async () => {
