@@ -365,15 +365,15 @@ describe('error storms', () => {
     expect((await received).content).toMatchObject({ right: message(99) })
   })
 
-  test('a reset of a connection we dialled is told, and the next message dials again', async () => {
+  test('a reset of an outbound connection is a disconnect and no error, and the next message dials again', async () => {
     const server = await rawServer()
     const node = await listening()
-    const told = problem(node, 'socket-error')
+    const told = next(node.transport.problems$)
     node.transport.send(server.address, message(1))
     await server.connections(1)
     await once(server.accepted[0]!.socket, 'data')
     server.accepted[0]!.socket.resetAndDestroy()
-    expect(await told).toMatchObject({ outbound: true, refused: false })
+    expect(await told).toMatchObject({ kind: 'disconnected', outbound: true, refused: false })
     node.transport.send(server.address, message(2))
     await server.connections(2)
   })
@@ -382,7 +382,7 @@ describe('error storms', () => {
     const node = await listening({}, jsonCodec())
     const raw = await rawClient(node.address)
     const received = next(node.transport.received$)
-    raw.socket.write(lineOf(message(1)))
+    raw.socket.write(lineOf(message(1)) + '[')
     const { reply } = await received
     const told = problem(node, 'socket-error')
     raw.socket.resetAndDestroy()

@@ -183,8 +183,10 @@ export class Connection implements Watched, LineReader {
     this.end('listening')
   }
 
-  #failed(error: Error): void {
-    if (this.#stage === 'open') this.#events.problem('socket-error', error.message)
+  /** A reset between two messages is no error: a peer that stops resets each connection on which it has unread data. */
+  #failed({ code, message }: NodeJS.ErrnoException): void {
+    const isClosedByPeer = (code === 'ECONNRESET' || code === 'EPIPE') && this.#lines === undefined
+    if (this.#stage === 'open' && !isClosedByPeer) this.#events.problem('socket-error', message)
     this.#reportDisconnected()
     this.destroy()
   }

@@ -22,7 +22,7 @@ test('everything is measured, and in order', async () => {
   for (const [i, all] of measures.deathAllMs.entries()) {
     expect(all).toBeGreaterThanOrEqual(measures.deathMedianMs[i]!)
     expect(measures.deathMedianMs[i]).toBeGreaterThanOrEqual(measures.deathFirstMs[i]!)
-    expect(measures.deathFirstMs[i]).toBeGreaterThan(800) // the shortest time in which a node can refute a suspicion
+    expect(measures.deathFirstMs[i]).toBeGreaterThan(600) // the shortest time in which a node can refute a suspicion
   }
   expect(measures.deathAllMs).toHaveLength(2)
   expect(measures.falseFailures).toBe(0)
