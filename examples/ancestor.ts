@@ -1,15 +1,13 @@
 // The example from the README of npm `grapevine`, the predecessor of this library.
 //
 // A seed and 20 peers form a cluster. Another node joins, and sets a permanent key and an expiring one. The output shows what the
-// 20 peers see. Rounds are ten times as fast as the defaults.
+// 20 peers see.
 import { createGossip, type Gossip, type Schema, type ValuesOf } from 'grapevine-rx'
-import { filter, take } from 'rxjs'
+import { filter, firstValueFrom, take } from 'rxjs'
 
 type Node = Gossip<ValuesOf<Schema>>
 
-const fast = { cluster: 'ancestor', roundIntervalMs: 100, roundJitterMs: 10 }
-
-const create = (name: string, seeds: string[]): Node => createGossip({ ...fast, name, seeds })
+const create = (name: string, seeds: string[]): Node => createGossip({ cluster: 'ancestor', name, seeds })
 
 // Create a seed peer.
 await using seed = create('seed', [])
@@ -50,8 +48,9 @@ console.log('All 20 know each other and the seed.')
 await using updater = create('updater', seeds)
 await updater.start()
 updater.set('somekey', 'somevalue')
-// With a time to live: 2 seconds from now it disappears, here and everywhere.
-updater.set('lease', 'mine', Date.now() + 2000)
+await Promise.all(peers.map((peer) => firstValueFrom(peer.values$('somekey').pipe(filter(({ size }) => size > 0)))))
+// With a time to live: 5 seconds from now it disappears, here and everywhere.
+updater.set('lease', 'mine', Date.now() + 5000)
 
 await seen
 const kept = peers.filter((peer) => peer.value('updater', 'somekey') === 'somevalue').length

@@ -185,7 +185,7 @@ export class Connection implements Watched, LineReader {
 
   /** A reset between two messages is no error: a peer that stops resets each connection on which it has unread data. */
   #failed({ code, message }: NodeJS.ErrnoException): void {
-    const isClosedByPeer = (code === 'ECONNRESET' || code === 'EPIPE') && this.#lines === undefined
+    const isClosedByPeer = (code === 'ECONNRESET' || code === 'EPIPE') && this.#reader === undefined
     if (this.#stage === 'open' && !isClosedByPeer) this.#events.problem('socket-error', message)
     this.#reportDisconnected()
     this.destroy()
