@@ -3,7 +3,7 @@
 // A seed and 20 peers form a cluster. Another node joins, and sets a permanent key and an expiring one. The output shows what the
 // 20 peers see.
 import { createGossip, type Gossip, type Schema, type ValuesOf } from 'grapevine-rx'
-import { filter, firstValueFrom, take } from 'rxjs'
+import { filter, take, takeWhile } from 'rxjs'
 
 type Node = Gossip<ValuesOf<Schema>>
 
@@ -48,7 +48,12 @@ console.log('All 20 know each other and the seed.')
 await using updater = create('updater', seeds)
 await updater.start()
 updater.set('somekey', 'somevalue')
-await Promise.all(peers.map((peer) => firstValueFrom(peer.values$('somekey').pipe(filter(({ size }) => size > 0)))))
+const hasKey = (node: Node) =>
+  node
+    .values$('somekey')
+    .pipe(takeWhile(({ size }) => size === 0))
+    .forEach(() => {})
+await Promise.all(peers.map(hasKey))
 // With a time to live: 5 seconds from now it disappears, here and everywhere.
 updater.set('lease', 'mine', Date.now() + 5000)
 

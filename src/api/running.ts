@@ -36,8 +36,9 @@ export class Running implements Stepper {
     const name = config.name ?? formatAddress(address)
     const seeds = otherSeeds(config, address)
     const generation = makeGeneration(now.wallMs, random)
-    // See `OwnExchanges`. More digits would make each message longer, and runs rarely have a number in common as it is.
-    const firstExchange = config.keys === undefined ? 1 : 1 + randomBelow(random, 2 ** 27)
+    // A late reply to an earlier run must not match an exchange of this one. With keys, a recorded reply must not match either
+    // (`OwnExchanges`), which is worth more digits in each message.
+    const firstExchange = 1 + (config.keys === undefined ? generation % 2 ** 16 : randomBelow(random, 2 ** 27))
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
   }
