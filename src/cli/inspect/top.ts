@@ -1,6 +1,6 @@
 import { emitKeypressEvents, type Key } from 'node:readline'
 import type { ReadStream } from 'node:tty'
-import { auditTime, defer, EMPTY, fromEvent, merge, Observable, takeUntil, takeWhile, tap, timer } from 'rxjs'
+import { auditTime, EMPTY, fromEvent, merge, Observable, takeUntil, takeWhile, tap, timer } from 'rxjs'
 import type { Command } from '../command.js'
 import { whenAborted } from './aborted.js'
 import { clusterFlags, clusterFlagsHelp, readFlags } from './flags.js'
@@ -37,9 +37,9 @@ export const top: Command = async (argv, { stdin, stdout, signal }) => {
   }
   await observe(flags, signal, async (gossip, source) => {
     const view = new TopView(flags.cluster ?? '', source, !process.env.NO_COLOR)
-    const keys$ = defer((): Observable<string> => (stdin?.isTTY === true ? keyPresses(stdin) : EMPTY))
+    const presses$: Observable<string> = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
     const changes$ = merge(
-      keys$.pipe(tap((key) => view.scroll(key))),
+      presses$.pipe(tap((key) => view.scroll(key))),
       gossip.membership$.pipe(tap((event) => view.add(event))),
       fromEvent(process, 'SIGWINCH'),
       timer(0, refreshMs),
