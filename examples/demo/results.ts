@@ -6,7 +6,7 @@ const claims = {
   write: 'a write reached every process',
   came: 'an expiring key reached every process',
   went: 'and it expired on every process',
-  failure: 'aborts the running chapter',
+  failure: 'every survivor reported the failure of the killed process',
   restart: 'it came back as the same peer, restarted',
   values: 'with its new values and none of the old, and it learnt what the others publish',
   left: 'everybody saw that one left, and its process ended by itself',

@@ -77,7 +77,7 @@ export interface PaceOptions {
   readonly partners?: number | undefined
   /** How often a node raises its heartbeat. Detecting a silent peer takes a few of these intervals. */
   readonly heartbeatIntervalMs?: number | undefined
-  /** How often the failure detector evaluates a silent peer. Also the resolution at which a node detects its own pauses. */
+  /** How often a peer in doubt is probed. Also the resolution at which a node detects its own pauses. */
   readonly evaluationIntervalMs?: number | undefined
   /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
   readonly exchangeTimeoutMs?: number | undefined
@@ -96,7 +96,7 @@ export interface PaceOptions {
   /** How many live peers receive each push of rumors. With 0, only rounds spread writes; suspicions are still pushed. */
   readonly newsFanout?: number | undefined
   /**
-   * How often each node pushes a rumor. The number grows with message loss, and above 100 nodes. A rumor costs about
+   * How many times each node pushes a rumor. The number grows with message loss, and above 100 nodes. A rumor costs about
    * `newsFanout` x `newsRepeats` messages for each node.
    */
   readonly newsRepeats?: number | undefined

@@ -140,7 +140,7 @@ const saysOfOptions: Partial<Record<OptionName | (string & {}), string>> = {
   fanout: 'Live peers contacted in each round.',
   partners: 'Live peers contacted in turn; 0 for a random one each time.',
   heartbeatIntervalMs: 'Time between two heartbeats.',
-  evaluationIntervalMs: 'Time between two evaluations of a silent peer.',
+  evaluationIntervalMs: 'Time between two probes of a peer in doubt.',
   exchangeTimeoutMs: 'How long a reply may take.',
   seedBackoffCapMs: 'Longest pause between attempts at a silent seed.',
   goodbyeFanout: 'Peers told directly when a node leaves.',

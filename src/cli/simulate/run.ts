@@ -173,7 +173,7 @@ export class SimulationRun {
     return this.#cluster.scheduler.now()
   }
 
-  /** Advances to a random moment within a round. */
+  /** A random delay of less than one round, in milliseconds. */
   #somePhase(): number {
     return randomBelow(this.#cluster.random, this.setup.options.roundIntervalMs ?? 1000)
   }

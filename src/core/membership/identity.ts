@@ -8,7 +8,7 @@ import { sharedAddressMessage } from './shared-address.js'
 
 /** If the node must outbid later runs more often, another process with its name outbids it in turn. */
 const maxOutbidsPerMinute = 3
-/** For this many heartbeats the node watches a later run at another address. Then it stops, or outbids that run. */
+/** For this many heartbeats the node watches a later run at another address. Then it yields to that run, or outbids it. */
 export const watchedBeats = 12
 /** A run that never answers counts as alive if its heartbeat rises during this many watches. */
 const maxWatches = 5

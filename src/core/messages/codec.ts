@@ -31,7 +31,7 @@ export interface Codec {
   readonly encode: (message: Message) => Encoded
   /** Takes what `encode` returned, or the bytes of its text. A `Left` says what is wrong. */
   readonly decode: (data: Encoded) => Either<WireError, Message>
-  /** The maximum size of an encoded message. */
+  /** The maximum size of an encoded message. Text counts as UTF-8. */
   readonly maxMessageBytes: number
 }
 

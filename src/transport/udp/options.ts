@@ -22,7 +22,7 @@ export interface UdpTransportOptions {
    * comes in while the process is busy. 0 leaves it as the system makes it.
    */
   readonly receiveBufferBytes: number
-  /** How long the addresses of a name are cached. A peer whose name gets a new address is unreachable for that time. */
+  /** How long the addresses of a name are cached. A peer whose name gets a new address is unreachable for up to that time. */
   readonly lookupCacheMs: number
   /** The timeout for resolving a name. Messages that wait for it are then lost. */
   readonly lookupTimeoutMs: number
