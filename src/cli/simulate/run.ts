@@ -142,14 +142,14 @@ export class SimulationRun {
   async #deaths(): Promise<Quantiles[]> {
     const { victims, withinMs, nodes } = this.setup
     const found: Quantiles[] = []
-    const condemned = pickSome(
+    const allVictims = pickSome(
       this.#cluster.random,
       this.#cluster.names.slice(1),
       Math.min(victims, Math.ceil(nodes / 5)),
     )
     const atOnce = Math.max(1, Math.floor(nodes / survivorsPerVictim))
-    for (let done = 0; done < condemned.length; done += atOnce) {
-      const group = condemned.slice(done, done + atOnce)
+    for (let done = 0; done < allVictims.length; done += atOnce) {
+      const group = allVictims.slice(done, done + atOnce)
       const sightings: (readonly [Sightings, number])[] = []
       for (const victim of group) {
         await this.#driver.pass(this.#somePhase(), 'deaths', [0.8, 0.8])
@@ -158,9 +158,9 @@ export class SimulationRun {
         this.#cluster.crash(victim)
       }
       const nodeCount = this.#cluster.names.length
-      const share = 0.8 + (0.2 * done) / condemned.length
+      const share = 0.8 + (0.2 * done) / allVictims.length
       const seen = (): number => Math.min(...sightings.map(([{ size }]) => size)) / nodeCount
-      await this.#driver.until(seen, withinMs, 'deaths', [share, share + (0.2 * group.length) / condemned.length])
+      await this.#driver.until(seen, withinMs, 'deaths', [share, share + (0.2 * group.length) / allVictims.length])
       for (const [sighting, atMs] of sightings) {
         for (const victim of group) sighting.delete(`${victim}:${simulatedPort}`) // what they saw before their own end
         found.push(quantilesOf(sighting, nodeCount, atMs))
