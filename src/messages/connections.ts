@@ -7,6 +7,12 @@ export interface ConnectionEvents {
   readonly closed: (detail: string) => void
 }
 
+/** What happens on a connection that this side opens. */
+export interface DialEvents extends ConnectionEvents {
+  /** The connection takes writes from now on. */
+  readonly connected: () => void
+}
+
 /** One end of an ordered and reliable stream of bytes. */
 export interface Connection {
   readonly write: (bytes: Buffer) => void
@@ -34,6 +40,6 @@ export interface Listener {
 export interface Connections {
   /** Rejects with a `BindError` if it cannot listen there. */
   readonly listen: (at: Address, accept: Accept) => Promise<Listener>
-  /** The connection takes writes at once. It closes if the peer cannot be reached. */
-  readonly connect: (peer: PeerName, at: Address, events: ConnectionEvents) => Connection
+  /** The connection closes if the peer cannot be reached. */
+  readonly connect: (peer: PeerName, at: Address, events: DialEvents) => Connection
 }

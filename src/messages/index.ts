@@ -5,7 +5,7 @@
  */
 export { createMessages, type MessagesEnvironment } from './create-messages.js'
 export type { MessagesOptions } from './options.js'
-export type { Accept, Caller, Connection, ConnectionEvents, Connections, Listener } from './connections.js'
+export type { Accept, Caller, Connection, ConnectionEvents, Connections, DialEvents, Listener } from './connections.js'
 export { RequestError } from './request-error.js'
 export type { MessageSchema, TopicSchema } from './topics.js'
 export type { LostMessage, Messages, Received, RequestOptions, TypedMessages } from './types.js'

@@ -1,6 +1,6 @@
 import type { Subscription } from 'rxjs'
 import type { PeerName } from '../index.js'
-import { batchOf, envelopesIn } from './batch.js'
+import { batchesOf, batchOf, envelopesIn } from './batch.js'
 import type { Connection } from './connections.js'
 import type { Context } from './context.js'
 import { type Endpoint, isSameEndpoint } from './directory.js'
@@ -33,6 +33,7 @@ export class Outgoing {
   #link: { readonly endpoint: Endpoint; readonly connection: Connection } | undefined
   #timer: Subscription | undefined
   #waitedMs = 0
+  #isConnected = false
   #hasEnded = false
 
   constructor(
@@ -56,12 +57,12 @@ export class Outgoing {
     this.#timer ??= this.context.scheduler.schedule(this.#tick, tickMs)
   }
 
-  /** Writes what was added, if the endpoint of the peer is known. */
-  flush(batchesOf: (envelopes: readonly Encoded[]) => readonly Buffer[]): void {
+  /** Writes what was added. Nothing is encrypted before the connection is established, because the keys may change until then. */
+  flush(toBatches: (envelopes: readonly Encoded[]) => readonly Buffer[]): void {
     if (this.#unwritten.length === 0) return
-    const connection = this.#link?.connection ?? this.#connect()
-    if (connection === undefined) return
-    for (const batch of batchesOf(this.#unwritten)) connection.write(this.#records.wrap(batch))
+    if (this.#link === undefined) return this.#connect()
+    if (!this.#isConnected) return
+    for (const batch of toBatches(this.#unwritten)) this.#link.connection.write(this.#records.wrap(batch))
     this.#unwritten = []
   }
 
@@ -81,19 +82,23 @@ export class Outgoing {
     this.ended(this.#unconfirmed.splice(0), { reason, detail })
   }
 
-  #connect(): Connection | undefined {
+  /** Does nothing while the endpoint of the peer is unknown. */
+  #connect(): void {
     const { connections, directory, gossip, name, run } = this.context
     const endpoint = directory.find(this.peer)
-    if (endpoint === undefined) return undefined
+    if (endpoint === undefined) return
+    const from: Endpoint = { host: gossip.address.host, port: this.own.port, run }
+    const hello = encode(['hello', version, name, from, endpoint.run, this.own.connection])
     const connection = connections.connect(this.peer, endpoint, {
+      connected: () => {
+        this.#isConnected = true
+        connection.write(this.#records.wrap(batchOf([hello])))
+        this.flush(batchesOf)
+      },
       received: (bytes) => this.#read(bytes),
       closed: (detail) => this.end('disconnected', detail),
     })
-    const from: Endpoint = { host: gossip.address.host, port: this.own.port, run }
-    const hello = encode(['hello', version, name, from, endpoint.run, this.own.connection])
-    connection.write(this.#records.wrap(batchOf([hello])))
     this.#link = { endpoint, connection }
-    return connection
   }
 
   #read(bytes: Buffer): void {

@@ -5,7 +5,7 @@ import { type Address, BindError, type PeerName } from '../index.js'
 import { withoutMapping } from '../transport/ip.js'
 import { readCertificate } from '../transport/tcp/tls/certificate.js'
 import type { Tls } from '../transport/tcp/tls/tls.js'
-import type { Accept, Caller, Connection, ConnectionEvents, Connections, Listener } from './connections.js'
+import type { Accept, Caller, Connection, ConnectionEvents, Connections, DialEvents, Listener } from './connections.js'
 
 const handshakeTimeoutMs = 10_000
 /** Twenty times the size of the clusters that a full mesh suits. */
@@ -19,7 +19,7 @@ export const tcpConnections = (tls?: Tls): Connections => ({
   connect: (peer, at, events) => {
     const socket = connect({ host: at.host, port: at.port, noDelay: true })
     if (tls !== undefined) return secure(socket, peer, events, tls)
-    follow(socket, events)
+    follow(socket.once('connect', events.connected), events)
     return { write: (bytes) => void socket.write(bytes), close: () => reset(socket) }
   },
 })
@@ -66,9 +66,8 @@ const accepted = (socket: Socket): Connection => ({
   },
 })
 
-/** Holds back all writes until the other side has presented a valid certificate for that peer. */
-const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: Tls): Connection => {
-  const heldBack: Buffer[] = []
+/** The connection is established when the other side has presented a valid certificate for that peer. */
+const secure = (socket: Socket, peer: PeerName, events: DialEvents, tls: Tls): Connection => {
   const handshake = new AbortController()
   let secured: Socket | undefined
   const fail = ({ message }: Error): void => {
@@ -84,14 +83,11 @@ const secure = (socket: Socket, peer: PeerName, events: ConnectionEvents, tls: T
     if (!isNamed(peer, names)) throw new Error(`its certificate is for ${names.join(', ') || 'no name'}`)
     secured = result.right.socket
     follow(secured, events)
-    for (const bytes of heldBack.splice(0)) secured.write(bytes)
+    events.connected()
   }
   socket.on('error', fail).once('connect', () => void shakeHands().catch((cause: unknown) => fail(cause as Error)))
   return {
-    write: (bytes) => {
-      if (secured === undefined) heldBack.push(bytes)
-      else secured.write(bytes)
-    },
+    write: (bytes) => void secured?.write(bytes),
     close: () => {
       handshake.abort()
       reset(socket, secured)

@@ -37,7 +37,7 @@ export class SimulatedMessaging {
   of(host: string, process: NodeTime): Connections {
     return {
       listen: ({ port }, accept) => this.#listen({ host, port }, process, accept),
-      connect: (_peer, at, events) => this.#connect({ host, process, events, inTransit: [] }, at),
+      connect: (_peer, at, events) => this.#connect({ host, process, events, inTransit: [] }, at, events.connected),
     }
   }
 
@@ -61,7 +61,7 @@ export class SimulatedMessaging {
     return Promise.resolve({ port: free, close })
   }
 
-  #connect(near: Required<End>, at: Address): Connection {
+  #connect(near: Required<End>, at: Address, connected: () => void): Connection {
     const far: End = { host: at.host, inTransit: [] }
     if (!this.#crashed.has(near.process)) this.#open.set(near, far).set(far, near)
     this.#send(near, () => {
@@ -70,6 +70,7 @@ export class SimulatedMessaging {
       const connection = { write: (bytes: Buffer) => this.#write(far, bytes), close: () => this.#close(far) }
       far.process = listener.process
       far.events = listener.accept(connection, { address: near.host })
+      this.#send(far, connected)
     })
     const reset = (): void => {
       near.inTransit.fill(() => undefined)

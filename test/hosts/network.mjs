@@ -57,7 +57,9 @@ export class Network {
   /** Makes the name "cluster" stand for these hosts, as seen by `host`. Each host also knows the names of all others. */
   setNames(host, members) {
     const lines = [...this.#hosts.map(({ ip, name }) => `${ip} ${name}`), ...members.map(({ ip }) => `${ip} cluster`)]
-    writeFileSync(`/etc/netns/${host.space}/hosts`, `127.0.0.1 localhost\n${lines.join('\n')}\n`)
+    // Overwrites in place. A lookup that found the file truncated would wait for the silent name server.
+    const text = `127.0.0.1 localhost\n${lines.join('\n')}`.padEnd(1024, '\n')
+    writeFileSync(`/etc/netns/${host.space}/hosts`, text, { flag: 'r+' })
   }
 
   /** Removes all names: lookups go to a name server that never answers. */

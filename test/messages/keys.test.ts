@@ -92,9 +92,11 @@ test('recorded and changed messages have no effect', async () => {
   const replay = (bytes: readonly Buffer[]): Promise<string> =>
     new Promise((resolve) => {
       const answers: Buffer[] = []
-      const events = { received: (answer: Buffer) => answers.push(answer), closed: () => resolve(String(answers[0])) }
-      const connection = tcp.connect('b', open[0]!.to, events)
-      for (const part of bytes) connection.write(part)
+      const connection = tcp.connect('b', open[0]!.to, {
+        connected: () => bytes.forEach(connection.write),
+        received: (answer) => answers.push(answer),
+        closed: () => resolve(String(answers[0])),
+      })
     })
   expect(await replay(record)).toContain('there is a later connection')
   const changed = record.map((part) => Buffer.from(part))
@@ -103,4 +105,14 @@ test('recorded and changed messages have no effect', async () => {
   expect(await replay([Buffer.from([0, 0, 0, 6, 0, 0, 0, 2, 1, 0x5b])])).toContain('is required')
   expect(await replay([Buffer.from([0, 1, 0, 0])])).toContain('too many') // before a hello
   expect(values).toEqual([1])
+})
+
+test('a message that waits for its connection is encrypted if the node gets a key meanwhile', async () => {
+  const key = generateKey()
+  const keys = new BehaviorSubject(['plain', key])
+  const { a, b, text } = await pair(keys)
+  a.send('b', 'x', 'a secret')
+  keys.next([key, 'plain'])
+  expect(await heard(b, 1)).toEqual(['a secret'])
+  expect(text()).not.toContain('secret')
 })

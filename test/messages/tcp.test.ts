@@ -17,8 +17,8 @@ test.each(['TCP', 'TLS'])(
       received: write,
       closed: (detail) => closed.next(detail),
     }))
-    const connection = connect('a', { host, port }, { received: () => connection.close(), closed: ignore })
-    connection.write(Buffer.from('echo'))
+    const connected = (): void => connection.write(Buffer.from('echo'))
+    const connection = connect('a', { host, port }, { connected, received: () => connection.close(), closed: ignore })
     expect(await firstValueFrom(closed)).toContain('ECONNRESET')
     await close()
   },

@@ -216,9 +216,9 @@ describe('slow readers', () => {
   })
 
   test('what waits for a connection is bounded', async () => {
-    const node = await listening({ maxQueuedBytes: 1_000, lookup: () => new Promise(() => undefined) })
+    const node = await listening({ lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'slow-reader')
-    for (let i = 0; i < 20; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i, 'x'.repeat(200)))
+    for (let i = 0; i <= 1024; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i))
     expect(await told).toMatchObject({
       address: 'peer.test:9000',
       detail: expect.stringContaining('not connected yet') as string,

@@ -4,6 +4,7 @@ import { heardBy, listeningUdp, rawUdp } from './datagrams.js'
 import { message } from './messages.js'
 import { closeAll, next, several } from './sockets.js'
 import type { DigestMessage, Message } from '../../src/core/messages/message.js'
+import { AddressValidation } from '../../src/transport/udp/address-validation.js'
 
 afterEach(closeAll)
 
@@ -93,4 +94,17 @@ test('two answers that wait for the same proof both arrive', async () => {
   b.transport.received$.subscribe(({ reply }) => reply(longAnswer()))
   for (const exchange of [1, 2]) a.transport.send(b.address, message(exchange))
   expect(await several(a.transport.received$, 2)).toHaveLength(2)
+})
+
+test('an answer whose challenge was lost does not leave with a much later proof', () => {
+  const now = jest.spyOn(performance, 'now').mockReturnValue(0)
+  const validation = new AddressValidation()
+  const sent: string[] = []
+  const send = (datagram: Uint8Array): number => sent.push(Buffer.from(datagram).toString().trimEnd())
+  validation.limit('peer:1', 10, send)(Buffer.from('old'.padEnd(100)))
+  now.mockReturnValue(5000)
+  validation.limit('peer:1', 10, send)(Buffer.from('new'.padEnd(100)))
+  validation.receive(Buffer.from(sent[1]!.replace('?', '!')), 'peer:1', send)
+  now.mockRestore()
+  expect(sent.slice(2)).toEqual(['new'])
 })

@@ -28,6 +28,7 @@ export type Encoded = string | Uint8Array
 
 /** Encodes and decodes messages. It never throws, and its text contains no newline. */
 export interface Codec {
+  /** Uses the current keys of the node. So a transport calls it when the message can leave, after any lookup or handshake. */
   readonly encode: (message: Message) => Encoded
   /** Takes what `encode` returned, or the bytes of its text. A `Left` says what is wrong. */
   readonly decode: (data: Encoded) => Either<WireError, Message>

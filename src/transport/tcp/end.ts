@@ -6,7 +6,6 @@ import { Connection, type ConnectionEvents } from './connection.js'
 import type { Context } from './context.js'
 import type { OpenConnection } from './open-connections.js'
 import type { PeerCertificate } from './tls/certificate.js'
-import { outgoing } from './outgoing.js'
 
 /** What inbound and outbound connections have in common: they pass messages and problems to the streams of the transport. */
 export abstract class End implements ConnectionEvents, OpenConnection {
@@ -50,7 +49,7 @@ export abstract class End implements ConnectionEvents, OpenConnection {
       from: this.from,
       content,
       ...(this.certificate === undefined ? {} : { names: this.certificate.names }),
-      reply: (message) => this.#reply(message),
+      reply: (message) => this.write(message),
     })
   }
 
@@ -61,10 +60,13 @@ export abstract class End implements ConnectionEvents, OpenConnection {
     return (this.connection = new Connection(socket, isInbound, guarded, this))
   }
 
-  #reply(message: Message): void {
-    const out = outgoing(this.context.codec, message)
-    if ('problem' in out) this.problem('oversized', out.problem)
-    else this.connection?.send(out.encoded)
+  /** Sends a message unless it is too long. The receiver would close the connection because of it, and lose other messages. */
+  protected write(message: Message): void {
+    const { codec } = this.context
+    const encoded = codec.encode(message)
+    const bytes = Buffer.byteLength(encoded)
+    if (bytes <= codec.maxMessageBytes) this.connection?.send(encoded)
+    else this.problem('oversized', `a message of ${bytes} bytes is not sent; ${codec.maxMessageBytes} are allowed`)
   }
 }
 

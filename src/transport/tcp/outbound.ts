@@ -2,19 +2,21 @@ import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { Message } from '../../core/messages/message.js'
 import { withoutMapping } from '../ip.js'
-import type { Encoded, Route, TransportProblem, WireError } from '../port.js'
+import type { Route, TransportProblem, WireError } from '../port.js'
 import type { Context } from './context.js'
 import { dial, type Dialled, type DialFailure, ignoreError } from './dial.js'
 import { End } from './end.js'
 import { CertificateError, HandshakeTimeout } from './tls/tls-client.js'
 import type { Tls } from './tls/tls.js'
 
+const maxWaitingMessages = 1024
+
 /** A connection that this node opens. It queues messages until it is established. */
 export class Outbound extends End {
   /** Cancels the connection attempt; `undefined` afterwards. */
   #dialling: AbortController | undefined = new AbortController()
-  #waiting: Encoded[] = []
-  #waitingBytes = 0
+  /** Not encoded yet, because the keys of the node may change before the connection is established. */
+  #waiting: Message[] = []
   #endWhenSent = false
   protected from: string
 
@@ -49,17 +51,10 @@ export class Outbound extends End {
     return this.connection?.drained ?? false
   }
 
-  send(message: Encoded): void {
-    if (this.connection !== undefined) {
-      this.connection.send(message)
-      return
-    }
-    if (this.#waitingBytes > this.context.options.maxQueuedBytes) {
-      this.problem('slow-reader', `not connected yet, and ${this.#waitingBytes} bytes wait`)
-      return
-    }
-    this.#waiting.push(message)
-    this.#waitingBytes += Buffer.byteLength(message)
+  send(message: Message): void {
+    if (this.connection !== undefined) this.write(message)
+    else if (this.#waiting.length < maxWaitingMessages) this.#waiting.push(message)
+    else this.problem('slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
   }
 
   /**
@@ -123,7 +118,7 @@ export class Outbound extends End {
       connection.destroy()
       return
     }
-    for (const message of waiting) connection.send(message)
+    for (const message of waiting) this.write(message)
     if (this.#endWhenSent) connection.end('muted')
   }
 
@@ -134,4 +129,4 @@ export class Outbound extends End {
   }
 }
 
-const nothing: Encoded[] = []
+const nothing: Message[] = []

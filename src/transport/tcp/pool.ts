@@ -1,5 +1,6 @@
 import { type Address, formatAddress, isDialable } from '../../core/lib/address.js'
-import type { Encoded, Route, TransportProblem } from '../port.js'
+import type { Message } from '../../core/messages/message.js'
+import type { Route, TransportProblem } from '../port.js'
 import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
 import type { Context } from './context.js'
 import { Outbound } from './outbound.js'
@@ -23,7 +24,7 @@ export class Pool {
     this.#context = context
   }
 
-  send(to: Address, message: Encoded, route: Route): void {
+  send(to: Address, message: Message, route: Route): void {
     const address = formatAddress(to)
     const outbound = (route === 'any' ? this.#take(address) : undefined) ?? this.#open(to, address, route)
     if (outbound === undefined) return

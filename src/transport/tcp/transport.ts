@@ -7,10 +7,8 @@ import { HostNames } from '../host-names.js'
 import { TransportStreams } from '../transport-streams.js'
 import type { Codec, Route, Transport } from '../port.js'
 import { Acceptor } from './acceptor.js'
-import type { Context } from './context.js'
 import { OpenConnections } from './open-connections.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
-import { outgoing } from './outgoing.js'
 import { Pool } from './pool.js'
 import type { TlsCredentials } from './tls/credentials.js'
 import { Tls, type TlsOwner } from './tls/tls.js'
@@ -49,7 +47,7 @@ class NssocketTransport implements Transport {
   readonly #names: HostNames
   readonly #tls: Tls | undefined
   #isListening = false
-  #node: { readonly context: Context; readonly acceptor: Acceptor; readonly pool: Pool } | undefined
+  #node: { readonly acceptor: Acceptor; readonly pool: Pool } | undefined
   #closing: Promise<void> | undefined
 
   readonly isProtected: boolean
@@ -94,7 +92,7 @@ class NssocketTransport implements Transport {
       tls: this.#tls,
     }
     const acceptor = new Acceptor(context, bind)
-    this.#node = { context, acceptor, pool: new Pool(context) }
+    this.#node = { acceptor, pool: new Pool(context) }
     try {
       return await acceptor.bound
     } catch (error) {
@@ -105,13 +103,9 @@ class NssocketTransport implements Transport {
 
   readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
     if (this.#closing !== undefined) return
-    if (this.#node === undefined) {
-      this.#lose(to, 'unreachable', 'sent before listening')
-      return
-    }
-    const out = outgoing(this.#node.context.codec, message)
-    if ('problem' in out) this.#lose(to, 'oversized', out.problem)
-    else this.#node.pool.send(to, out.encoded, route)
+    if (this.#node !== undefined) return this.#node.pool.send(to, message, route)
+    const detail = 'sent before listening'
+    this.#streams.report({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused: false, detail })
   }
 
   readonly prefetch = (host: string): void => this.#names.prefetch(host)
@@ -139,9 +133,5 @@ class NssocketTransport implements Transport {
     if (this.#closing !== undefined) return 'this transport was closed; make a new one'
     if (this.#isListening) return 'this transport listens already; make another one'
     return isAddress(bind) ? undefined : 'no host with a port from 0 to 65535'
-  }
-
-  #lose(to: Address, kind: 'unreachable' | 'oversized', detail: string): void {
-    this.#streams.report({ kind, address: formatAddress(to), outbound: true, refused: false, detail })
   }
 }

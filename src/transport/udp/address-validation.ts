@@ -7,6 +7,9 @@ const maxAmplification = 3
 /** How long a proof counts: the address may belong to another machine later. */
 const validForMs = 10 * 60_000
 
+/** How long an answer waits for the proof. It is already encoded, and the keys of the node may change. */
+const maxWaitMs = 2000
+
 const maxValidAddresses = 4096
 const maxChallenges = 64
 const maxAnswersPerChallenge = 4
@@ -42,7 +45,10 @@ export class AddressValidation {
         budgetBytes -= answer.length
         return send(answer)
       }
-      const token = this.#hold(address, () => send(answer))
+      const deadlineMs = performance.now() + maxWaitMs
+      const token = this.#hold(address, () => {
+        if (performance.now() < deadlineMs) send(answer)
+      })
       if (challengeBytes <= budgetBytes) send(Buffer.from(challengePrefix + token))
       budgetBytes = 0
     }

@@ -62,13 +62,15 @@ export class Endpoint {
   send(to: Address, message: Message, route: Route): void {
     const address = formatAddress(to)
     if (!isDialable(to)) return this.#report(address, 'unreachable', 'not an address that can be dialled')
-    const datagram = this.#encode(address, message)
-    if (datagram === undefined) return
+    if (this.#isFull) return this.#reportFull(address)
     const sendTo = (ip: string, isOnly: boolean, socket = this.socket): void => {
       if (!this.#unknown.admit(formatAddress({ host: ip, port: to.port }))) {
         this.#pendingSends.end()
         return this.#report(address, 'not-sent', tooManyUnknown)
       }
+      // Not before the lookup, because the keys of the node may change meanwhile.
+      const datagram = this.#encode(address, message)
+      if (datagram === undefined) return this.#pendingSends.end()
       const isSent = this.#sendTo({ socket, ip, port: to.port, address, datagram })
       // If one address of several refuses, that says nothing about the others.
       if (isSent && isOnly && message.type === 'digest') this.#portChecks.asked(ip, to.port, address)
@@ -121,22 +123,28 @@ export class Endpoint {
     }
     const answerWithinLimit = this.#validation.limit(from, datagram.length, answer)
     const reply = (message: Message): void => {
-      const encoded = this.#isOpen ? this.#encode(from, message) : undefined
+      if (!this.#isOpen) return
+      if (this.#isFull) return this.#reportFull(from)
+      const encoded = this.#encode(from, message)
       if (encoded !== undefined) answerWithinLimit(encoded)
     }
     this.streams.receive({ from, content, reply })
   }
 
-  /** Returns the message as a datagram, or `undefined` if it cannot be sent. */
+  get #isFull(): boolean {
+    return this.#pendingSends.count >= this.options.maxPendingSends
+  }
+
+  #reportFull(address: string): void {
+    const detail = `${this.options.maxPendingSends} messages are under way already; this one is lost`
+    this.#report(address, 'not-sent', detail)
+  }
+
+  /** Returns the message as a datagram, or `undefined` if it is too long. */
   #encode(address: string, message: Message): Uint8Array | undefined {
-    const { maxDatagramBytes, maxPendingSends } = this.options
-    if (this.#pendingSends.count >= maxPendingSends) {
-      this.#report(address, 'not-sent', `${maxPendingSends} messages are under way already; this one is lost`)
-      return undefined
-    }
     const encoded = this.codec.encode(message)
     const datagram = typeof encoded === 'string' ? Buffer.from(encoded) : encoded
-    const allowed = Math.min(maxDatagramBytes, this.codec.maxMessageBytes)
+    const allowed = Math.min(this.options.maxDatagramBytes, this.codec.maxMessageBytes)
     if (datagram.length <= allowed) return datagram
     this.#report(address, 'oversized', `a message of ${datagram.length} bytes is not sent; ${allowed} are allowed`)
     return undefined
