@@ -1,7 +1,6 @@
 import { map, type Observable, Subject } from 'rxjs'
 import type { Config } from '../options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
-import { randomBelow } from '../core/lib/random.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Diagnostic } from '../core/events.js'
 import type { Message, PeerName } from '../core/messages/message.js'
@@ -15,6 +14,7 @@ import { admitted } from './admission.js'
 import { otherSeeds } from './checks.js'
 import type { GossipEnvironment } from './environment.js'
 import { problemInput } from './problem-input.js'
+import { addressedTo, withAddressedReplies } from './receivers.js'
 import type { Json } from '../core/lib/json.js'
 
 /** Creates the state machine, and connects it to a bound transport, to timers and to the application. */
@@ -36,9 +36,8 @@ export class Running implements Stepper {
     const name = config.name ?? formatAddress(address)
     const seeds = otherSeeds(config, address)
     const generation = makeGeneration(now.wallMs, random)
-    // A late reply to an earlier run must not match an exchange of this one. With keys, a recorded reply must not match either
-    // (`OwnExchanges`), which is worth more digits in each message.
-    const firstExchange = 1 + (config.keys === undefined ? generation % 2 ** 16 : randomBelow(random, 2 ** 27))
+    // A late reply to an earlier run must not match an exchange of this one.
+    const firstExchange = 1 + (generation % 2 ** 16)
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
   }
@@ -49,9 +48,11 @@ export class Running implements Stepper {
     const { transport, scheduler, clock, random } = environment
     const { heartbeatIntervalMs, roundIntervalMs } = config.settings
     const { roundJitterMs } = config
+    const received$ =
+      config.keys === undefined ? transport.received$ : transport.received$.pipe(map(withAddressedReplies))
     const sources = {
       commands$: this.#commands.asObservable(),
-      received$: admitted(transport.received$, config.admit, (message) => this.#isForOther(message)),
+      received$: admitted(received$, config.admit, (message) => this.#isForOther(message)),
       problems$: transport.problems$.pipe(map(problemInput)),
       asides$: this.#asides.asObservable(),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),
@@ -99,11 +100,16 @@ export class Running implements Stepper {
 
   /** Sends the message of a `send` or `reply` effect. */
   perform(effect: Effect): void {
-    if (effect.kind === 'send') this.environment.transport.send(effect.to, effect.message, effect.route)
+    if (effect.kind === 'send') this.#send(effect)
     else if (effect.kind === 'reply') effect.channel.reply(effect.message)
     else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
       this.environment.transport.prefetch?.(effect.event.address.host)
     }
+  }
+
+  #send({ to, receiver, message, route }: Extract<Effect, { kind: 'send' }>): void {
+    const hasKeys = this.config.keys !== undefined
+    this.environment.transport.send(to, hasKeys ? addressedTo(receiver, message) : message, route)
   }
 
   /** Completes the effects after all earlier inputs have been handled. */

@@ -85,8 +85,8 @@ export class Gate {
     if (!this.#markReported('name', sender)) return
     this.#reportConflict(own.name, expected, received)
     const message = { type: 'refusal', cluster: settings.cluster, sender: senderOf(own), reason: 'name' } as const
-    for (const { address } of this.peers.live.pick(random, settings.goodbyeFanout)) {
-      emit({ kind: 'send', to: address, message: { ...message, expected, received } })
+    for (const receiver of this.peers.live.pick(random, settings.goodbyeFanout).map(senderOf)) {
+      emit({ kind: 'send', to: receiver.address, receiver, message: { ...message, expected, received } })
     }
   }
 

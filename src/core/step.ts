@@ -7,7 +7,7 @@ import type { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Diagnostic, Failure, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
 import type { WriteRates } from './flow-control/write-rates.js'
 import type { Json } from './lib/json.js'
-import type { Message, PeerName } from './messages/message.js'
+import type { Message, PeerName, Sender } from './messages/message.js'
 import type { Sizes } from './messages/sizes.js'
 import type { Random } from './lib/random.js'
 import type { Settings } from './settings.js'
@@ -54,8 +54,15 @@ export type Input =
 
 /** What a node wants to send or to tell. The layers around the core carry it out. */
 export type Effect =
-  /** `route: 'new'`: the address may stand for several nodes, and the message may go to any of them. */
-  | { readonly kind: 'send'; readonly to: Address; readonly message: Message; readonly route?: 'new' | undefined }
+  | {
+      readonly kind: 'send'
+      readonly to: Address
+      readonly message: Message
+      /** The run that the message is for. A digest has none, because it also finds out who is at the address. */
+      readonly receiver?: Sender
+      /** The address may stand for several nodes, and the message may go to any of them. */
+      readonly route?: 'new' | undefined
+    }
   | { readonly kind: 'reply'; readonly channel: Channel; readonly message: Message }
   | { readonly kind: 'update'; readonly update: Update }
   | { readonly kind: 'membership'; readonly event: MembershipEvent }

@@ -2,6 +2,7 @@ import type { KeyObject } from 'node:crypto'
 import type { ClusterKey } from './key.js'
 import { counterAt } from './message-counter.js'
 import { ReplayWindow } from './replay-window.js'
+import type { SealedFrame } from './sealed-frame.js'
 
 /** How many runs are remembered: more than a cluster has nodes, so that only ended runs are dropped. */
 const maxRuns = 32_768
@@ -19,29 +20,31 @@ export interface KnownRun {
  * The runs from which this node has accepted messages.
  *
  * A run that is not known here may have ended long ago, and its message may be a recording. So its first message counts only if
- * it was sent after this node started, or if it answers a digest of this node. See `SealingCodec`.
+ * it was sent after this node started, or if it is addressed to this run. See `SealingCodec`.
  */
 export class KnownRuns {
   readonly #runs = new Map<string, KnownRun>()
-  /** Messages of unknown runs up to this number may be recordings. */
-  #oldestFresh: number
+  /** The number of a message that was sent when this node started. */
+  readonly #startCounter: number
+  /** The highest number that arrived from a run that is no longer remembered. */
+  #droppedCounter = -1
 
   constructor(startedWallMs: number) {
-    this.#oldestFresh = counterAt(startedWallMs)
+    this.#startCounter = counterAt(startedWallMs)
   }
 
   get(runId: string): KnownRun | undefined {
     return this.#runs.get(runId)
   }
 
-  /** Whether a message of an unknown run was sent after this node started, by the clocks of both. */
-  isFresh(counter: number): boolean {
-    return counter >= this.#oldestFresh
+  /** Whether a message of an unknown run was sent after this node started, and cannot have arrived before. */
+  isFresh({ counter, isAddressed }: SealedFrame): boolean {
+    return counter > this.#droppedCounter && (isAddressed || counter >= this.#startCounter)
   }
 
   /** Accepts the first message of a run. Earlier messages of that run may be recordings: they are rejected from now on. */
   add(runId: string, key: ClusterKey, secret: KeyObject, counter: number): void {
-    const window = new ReplayWindow(Math.min(this.#oldestFresh, counter) - 1)
+    const window = new ReplayWindow(Math.max(this.#droppedCounter, Math.min(this.#startCounter, counter) - 1))
     window.tryAccept(counter)
     if (this.#runs.size >= maxRuns) this.#dropOldest()
     this.#runs.set(runId, { key, secret, window })
@@ -52,7 +55,7 @@ export class KnownRuns {
     const byAge = [...this.#runs].sort(([, a], [, b]) => a.window.latest - b.window.latest)
     for (const [runId, { window }] of byAge.slice(0, byAge.length / 2)) {
       this.#runs.delete(runId)
-      this.#oldestFresh = Math.max(this.#oldestFresh, window.latest + 1)
+      this.#droppedCounter = Math.max(this.#droppedCounter, window.latest)
     }
   }
 }

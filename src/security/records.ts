@@ -23,7 +23,7 @@ export class RecordSealer {
     this.#counter += 1
     if (key === plain) return bytes
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#id) }
-    return seal(this.#own.secret, key.id, this.#id, this.#counter, bytes)
+    return seal(this.#own.secret, { keyId: key.id, runId: this.#id, counter: this.#counter }, bytes)
   }
 }
 

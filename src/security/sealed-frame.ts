@@ -6,7 +6,7 @@ import { type KeyId, keyIdBytes } from './key.js'
  *
  * | bytes | content |
  * |---|---|
- * | 1 | 0xe1: no JSON text and no TLS record starts with it |
+ * | 1 | 0xe1, or 0xe3 if it is for one receiver. No JSON text and no TLS record starts with these |
  * | 4 | id of the key |
  * | 8 | id of the sender's run, random |
  * | 7 | number of the message in that run, big-endian |
@@ -14,17 +14,22 @@ import { type KeyId, keyIdBytes } from './key.js'
  * | 16 | authentication tag |
  *
  * The header needs no authentication of its own: the secret depends on key and run, and the nonce is the message's number, so a
- * changed header makes decryption fail.
+ * changed header makes decryption fail. The receiver does not travel: both sides pass it to the cipher as associated data.
  */
 export interface SealedFrame {
   readonly keyId: KeyId
   /** In hexadecimal digits. */
   readonly runId: string
   readonly counter: number
+  /** Whether only one receiver can decrypt it. */
+  readonly isAddressed: boolean
 }
 
 /** The first byte of an encrypted message. */
 export const sealedMark = 0xe1
+
+/** The first byte of an encrypted message for one receiver. */
+export const addressedMark = 0xe3
 
 const runIdBytes = 8
 const counterBytes = 7
@@ -46,17 +51,17 @@ export const newRunId = (): string => randomBytes(runIdBytes).toString('hex')
 /** Encrypts text or bytes under the secret of a run. The same secret and counter must never be used again. */
 export const seal = (
   secret: KeyObject,
-  keyId: KeyId,
-  runId: string,
-  counter: number,
+  { keyId, runId, counter }: Omit<SealedFrame, 'isAddressed'>,
   content: string | Buffer,
+  receiver?: Buffer,
 ): Buffer => {
   const frame = Buffer.allocUnsafe(sealBytes + Buffer.byteLength(content))
-  frame[0] = sealedMark
+  frame[0] = receiver === undefined ? sealedMark : addressedMark
   frame.write(keyId + runId, 1, 'hex')
   frame[counterStart] = Math.floor(counter / lowRange)
   frame.writeUIntBE(counter % lowRange, counterStart + 1, lowBytes)
   const cipher = createCipheriv(algorithm, secret, nonceIn(frame))
+  if (receiver !== undefined) cipher.setAAD(receiver)
   frame.set(cipher.update(content), headerBytes)
   cipher.final()
   frame.set(cipher.getAuthTag(), frame.length - tagBytes)
@@ -71,13 +76,15 @@ export const readFrame = (frame: Buffer): SealedFrame | undefined =>
         keyId: frame.toString('hex', 1, runIdStart),
         runId: frame.toString('hex', runIdStart, counterStart),
         counter: (frame[counterStart] as number) * lowRange + frame.readUIntBE(counterStart + 1, lowBytes),
+        isAddressed: frame[0] === addressedMark,
       }
 
-/** Decrypts a message; `undefined` if it was changed, or encrypted under another secret. */
-export const open = (secret: KeyObject, frame: Buffer): Buffer | undefined => {
+/** Decrypts a message; `undefined` if it was changed, or encrypted under another secret or for another receiver. */
+export const open = (secret: KeyObject, frame: Buffer, receiver?: Buffer): Buffer | undefined => {
   const end = frame.length - tagBytes
   const decipher = createDecipheriv(algorithm, secret, nonceIn(frame), { authTagLength: tagBytes })
   decipher.setAuthTag(frame.subarray(end))
+  if (receiver !== undefined) decipher.setAAD(receiver)
   const content = decipher.update(frame.subarray(headerBytes, end))
   try {
     decipher.final()

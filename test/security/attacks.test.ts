@@ -198,6 +198,31 @@ describe('somebody who records messages and repeats them', () => {
     expect(scene.isUnharmed).toBe(true)
   })
 
+  test('cannot bring a rumor to a node for which it was not meant', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    const rumors: Encoded[] = []
+    cluster.network.tap(({ type }, _from, to, encoded) => type === 'news' && to.host === 'c' && rumors.push(encoded!))
+    cluster.network.partition(['b', 'c'])
+    cluster.gossip('b').set('for', 'c')
+    cluster.advanceBy(100)
+    expect(rumors).not.toEqual([])
+    for (const rumor of [...rumors]) scene.send(rumor)
+    cluster.advanceBy(100)
+    expect(cluster.gossip('a').value(nameOf('b'), 'for')).toBeUndefined()
+  })
+
+  test('brings no old peer back to a node that restarted with its clock set back', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster, recorded } = scene
+    const old = recorded.map(({ encoded }) => encoded)
+    for (const name of names) cluster.crash(name)
+    const a = cluster.start('a', { seeds: [], clockOffsetMs: -3_600_000 })
+    for (const encoded of old) scene.send(encoded)
+    cluster.advanceBy(5000)
+    expect(a.peers.size).toBe(0)
+  })
+
   test('cannot hide that a peer has failed', () => {
     const scene = new Scene([generateKey()])
     const recorded = scene.recorded.filter(({ from }) => from === 'b').map(({ encoded }) => encoded)

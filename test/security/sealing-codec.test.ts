@@ -28,8 +28,9 @@ const faultOf = (decoded: Either<WireError, Message>): string => (isLeft(decoded
 const address = { host: '10.0.0.7', port: 9000 }
 const sender = { name: 'p', address, generation: 1 }
 const envelope = { cluster: 'test', sender }
-const question = (exchange: number): Message => ({
+const question = (exchange: number, from = sender): Message => ({
   ...envelope,
+  sender: from,
   type: 'digest',
   exchange,
   to: 'q:1',
@@ -38,14 +39,20 @@ const question = (exchange: number): Message => ({
 })
 const answerTo = (asked: Either<WireError, Message>): Message => {
   if (isLeft(asked) || asked.right.type !== 'digest') throw new Error('no question')
-  return { ...envelope, type: 'reply', exchange: asked.right.exchange, rows: [], deltas: [] }
+  return {
+    ...envelope,
+    type: 'reply',
+    receiver: asked.right.sender,
+    exchange: asked.right.exchange,
+    rows: [],
+    deltas: [],
+  }
 }
 
 describe('encrypted messages', () => {
   test('arrive as they were sent, and are 25 bytes longer', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        fc.pre(message.type !== 'reply') // it would answer nothing that the other side has asked
         const sealed = run().encode(message)
         const text = json.encode(message)
         expect(run().decode(sealed)).toEqual(json.decode(text))
@@ -69,7 +76,7 @@ describe('encrypted messages', () => {
   test('never make decode throw, whatever arrives', () => {
     const receiver = run()
     fc.assert(
-      fc.property(fc.constantFrom(0xe1, 0xe2, 0x7b), fc.uint8Array({ maxLength: 80 }), (first, rest) => {
+      fc.property(fc.constantFrom(0xe1, 0xe2, 0xe3, 0x7b), fc.uint8Array({ maxLength: 80 }), (first, rest) => {
         expect(isLeft(receiver.decode(Buffer.from([first, ...rest])))).toBe(true)
       }),
     )
@@ -103,20 +110,23 @@ describe('a recording', () => {
     expect(faultOf(restarted.decode(recorded))).toBe('repeated')
   })
 
-  test('of an answer has no effect although the node has used its exchange number long ago', () => {
-    const answer = recorder.encode(answerTo(run().decode(run().encode(question(7)))))
-    const longRunning = run([key], nowMs + 1000)
-    for (let exchange = 1; exchange < 100; exchange++) longRunning.encode(question(exchange))
-    expect(faultOf(longRunning.decode(answer))).toBe('stale')
-    expect(faultOf(longRunning.decode(recorder.encode(question(2))))).toBe('stale')
+  test.each([
+    ['a later run', { ...sender, generation: 2 }],
+    ['another node', { ...sender, name: 'q' }],
+  ])('of an answer does not decrypt in %s, whatever its clock and its exchange numbers', (_, other) => {
+    const answer = recorder.encode(answerTo(run().decode(run().encode(question(1)))))
+    const receiver = run([key], nowMs - 1000)
+    receiver.encode(question(1, other))
+    expect(faultOf(receiver.decode(answer))).toBe('repeated')
   })
 
-  test('of an answer does not answer a later run', () => {
-    const first = run()
-    const answer = recorder.encode(answerTo(run().decode(first.encode(question(1)))))
-    const second = run([key], nowMs + 1000)
-    second.encode(question(1001)) // each run starts at another number
-    expect(faultOf(second.decode(answer))).toBe('repeated')
+  test('cannot gain or lose its receiver by a change of the first byte', () => {
+    const marked = (mark: number, encoded: Encoded): Buffer => bytesOf(encoded).fill(mark, 0, 1)
+    const restarted = run([key], nowMs + 1000)
+    expect(faultOf(restarted.decode(marked(0xe3, recorded)))).toBe('repeated')
+    const answer = recorder.encode(answerTo(run().decode(restarted.encode(question(1)))))
+    expect(faultOf(restarted.decode(marked(0xe3, recorded)))).toBe('repeated')
+    expect(faultOf(run().decode(marked(0xe1, answer)))).toBe('forged')
   })
 })
 
@@ -126,7 +136,7 @@ test('a node whose clock is behind is believed once it answers a question', () =
   const first = node.decode(behind.encode(question(1)))
   expect(first).toMatchObject({ left: { kind: 'stale', sender: address } })
   const answer = answerTo(behind.decode(node.encode(question(1))))
-  expect(node.decode(behind.encode(answer))).toMatchObject({ right: answer })
+  expect(node.decode(behind.encode(answer))).toMatchObject({ right: { type: 'reply', exchange: 1 } })
   expect(faultOf(node.decode(behind.encode(question(2))))).toBe('accepted')
 })
 

@@ -1,10 +1,9 @@
-import type { Address } from '../lib/address.js'
 import { Hearsay } from '../membership/hearsay.js'
 import type { Identity } from '../membership/identity.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
 import type { StateMerger } from '../membership/state-merger.js'
-import type { Delta, DeltasMessage, DigestMessage, ReplyMessage, RumorMessage } from '../messages/message.js'
+import type { Delta, DeltasMessage, DigestMessage, ReplyMessage, RumorMessage, Sender } from '../messages/message.js'
 import { isBacklog } from '../state/backlog.js'
 import { type PeerState, senderOf } from '../state/peer-state.js'
 import type { Channel, Context } from '../step.js'
@@ -42,7 +41,7 @@ import { packDepthFirst } from './scuttle-depth.js'
 export class Exchange {
   readonly initiator: ExchangeInitiator
   /** The address of the node that started the last exchange with this one. */
-  lastInitiator: Address | undefined
+  lastInitiator: Sender | undefined
   /** Whether this node has once compared its state with another node's and had nothing left to fetch. */
   hasCaughtUp = false
   readonly #budget: MessageBudget
@@ -81,7 +80,7 @@ export class Exchange {
   reply(digest: DigestMessage, channel: Channel): void {
     const { own, settings, sizes, emit, writeRates, now } = this.context
     const { digestBytes, declinedBytes } = this.#budget
-    this.lastInitiator = digest.sender.address
+    this.lastInitiator = digest.sender
     const comparison = this.#compare(digest)
     const answer = digest.positional && this.#positionalReader.compare(digest.positional, comparison, digestBytes)
     const list = new RowList(sizes)

@@ -1,6 +1,6 @@
-import { type Address, distinct } from '../lib/address.js'
+import { formatAddress } from '../lib/address.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { PeerName, RumorMessage } from '../messages/message.js'
+import type { PeerName, RumorMessage, Sender } from '../messages/message.js'
 import type { Run } from '../state/fingerprint.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
@@ -68,10 +68,10 @@ export class Dissemination {
   }
 
   /**
-   * Pushes this node's departure at once, to some live peers and to the addresses in `also`. The departure comes first in the message,
+   * Pushes this node's departure at once, to some live peers and to the nodes in `also`. The departure comes first in the message,
    * because there will be no other. `versionBefore`: this node's max version before its last writes.
    */
-  goodbye(versionBefore: number, fanout: number, also: readonly Address[]): void {
+  goodbye(versionBefore: number, fanout: number, also: readonly Sender[]): void {
     const { own, now, random } = this.context
     this.#rumors.add(own, versionBefore, now.monotonicMs, 1)
     const due = this.#rumors.takeAll(now.monotonicMs)
@@ -89,7 +89,7 @@ export class Dissemination {
     rumors: readonly DueRumor[],
     statusRumors: readonly DueRumor[],
     targetsOf: () => readonly Replica[],
-    also: readonly Address[] = [],
+    also: readonly Sender[] = [],
   ): void {
     if (rumors.length === 0 && statusRumors.length === 0) return
     const { settings, sizes, own, emit } = this.context
@@ -108,8 +108,9 @@ export class Dissemination {
     const suspicions = packing.suspicions.length === 0 ? undefined : packing.suspicions
     if (deltas.length === 0 && suspicions === undefined) return
     const message: RumorMessage = { type: 'news', cluster: settings.cluster, sender, deltas, suspicions }
-    const targets = targetsOf().map((replica) => replica.address)
-    for (const to of distinct([...targets, ...also])) emit({ kind: 'send', to, message })
+    const targets = [...targetsOf().map(senderOf), ...also]
+    const byAddress = new Map(targets.map((target) => [formatAddress(target.address), target]))
+    for (const receiver of byAddress.values()) emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 
   /** Removes rumors about earlier runs of a peer. The state of the later run is a rumor of its own. */

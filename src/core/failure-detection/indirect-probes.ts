@@ -1,5 +1,4 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
-import type { Address } from '../lib/address.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../messages/message.js'
@@ -13,7 +12,7 @@ import { indirectFailureRate, indirectTimeouts, minHelpers, maxHelpers, maxReque
 /** Other nodes asked this one to probe a peer. */
 interface Request {
   readonly atMs: number
-  readonly askers: Map<PeerName, Address>
+  readonly askers: Map<PeerName, Sender>
 }
 
 /**
@@ -54,7 +53,7 @@ export class IndirectProbes {
     const count = this.#helpers
     const others = this.peers.live.pick(random, count + 1).filter((other) => other.name !== name)
     const helpers = others.slice(0, count)
-    for (const { address } of helpers) this.#send(address, { name, generation, result: undefined })
+    for (const helper of helpers) this.#send(senderOf(helper), { name, generation, result: undefined })
     failedProbes.indirect = {
       startedMs: now.monotonicMs,
       helpers: new Set(helpers.map((helper) => helper.name)),
@@ -83,21 +82,21 @@ export class IndirectProbes {
     const request = this.#requests.get(replica.name)
     if (request === undefined || !this.isHelping(replica.name)) return
     const { name, generation } = replica
-    for (const address of request.askers.values()) this.#send(address, { name, generation, result })
+    for (const asker of request.askers.values()) this.#send(asker, { name, generation, result })
     request.askers.clear()
   }
 
-  #help(replica: Replica, { name, address }: Sender): void {
+  #help(replica: Replica, asker: Sender): void {
     const { now, roundTrips } = this.context
     if (replica.status === 'left') return
     const request = this.#requests.get(replica.name)
     const isUnderWay =
       request !== undefined && request.askers.size > 0 && now.monotonicMs - request.atMs < roundTrips.timeoutMs
     if (isUnderWay) {
-      if (request.askers.size < maxRequests) request.askers.set(name, address)
+      if (request.askers.size < maxRequests) request.askers.set(asker.name, asker)
       return
     }
-    this.#requests.set(replica.name, { atMs: now.monotonicMs, askers: new Map([[name, address]]) })
+    this.#requests.set(replica.name, { atMs: now.monotonicMs, askers: new Map([[asker.name, asker]]) })
     this.exchange.initiator.probeOverNewConnection(replica)
   }
 
@@ -112,12 +111,12 @@ export class IndirectProbes {
     return Math.max(minHelpers, Math.min(maxHelpers, helpers))
   }
 
-  #send(to: Address, probe: IndirectProbe): void {
+  #send(receiver: Sender, probe: IndirectProbe): void {
     const { own, settings, sizes, emit } = this.context
     const sender = senderOf(own)
     const bytes = sizes.envelope(settings.cluster, sender, '') + sizes.indirectProbe(probe)
     if (bytes > settings.maxMessageBytes) return
     const message: RumorMessage = { type: 'news', cluster: settings.cluster, sender, deltas: [], probes: [probe] }
-    emit({ kind: 'send', to, message })
+    emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 }

@@ -13,7 +13,7 @@ export interface WireError {
     | 'refused-key' // no message: another node says that it cannot read those of this one
     | 'not-admitted' // its sender may not take part, by its certificate or by the option `admit`
     | 'forged' // it does not decrypt: changed on the way, or made without the key
-    | 'repeated' // it arrived before: the network repeats it, or an attacker does
+    | 'repeated' // it arrived before, or is for another run: networks cause this, and so do attackers
     | 'stale' // sent before this node started, by the clocks of both: it may be a recording
   /** The first error, for a log. It never contains the whole input. */
   readonly detail: string

@@ -126,6 +126,8 @@ export interface Sender {
 interface Envelope {
   readonly cluster: string
   readonly sender: Sender
+  /** With keys, the only run that can decrypt the message. It does not travel. */
+  readonly receiver?: Sender
 }
 
 /** How fast a node may write, and how fast its application writes, in writes per 1,000 seconds. */
