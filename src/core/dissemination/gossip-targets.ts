@@ -1,6 +1,7 @@
 import type { PeerTable } from '../membership/peer-table.js'
-import type { PeerName } from '../messages/message.js'
-import { pickIndexes, randomBelow } from '../lib/random.js'
+import { PeerSample } from '../membership/peer-sample.js'
+import { silencePhi } from '../membership/phi-of-peer.js'
+import { randomBelow } from '../lib/random.js'
 import type { Replica } from '../state/replica.js'
 import type { Settings } from '../settings.js'
 import type { Context } from '../step.js'
@@ -28,14 +29,14 @@ const roundsToSwap = 8
  * busy node would dial the whole cluster.
  */
 export class GossipTargets {
-  /** In the order of their turns. */
-  #names: PeerName[] = []
+  readonly #sample: PeerSample
   #swappedMs: number
 
   constructor(
     private readonly context: Context,
     private readonly peers: PeerTable,
   ) {
+    this.#sample = new PeerSample(context, peers)
     this.#swappedMs = context.now.monotonicMs
   }
 
@@ -43,31 +44,28 @@ export class GossipTargets {
   next(): Replica[] {
     const { peers, context } = this
     const { now, settings } = context
-    this.#names = this.#names.filter((name) => peers.get(name)?.status === 'alive')
+    this.#sample.removeGone()
+    this.#removeSilentMajority()
     if (now.monotonicMs - this.#swappedMs >= roundsToSwap * settings.roundIntervalMs) {
       this.#swappedMs = now.monotonicMs
-      if (this.#names.length === this.#places) this.#names.shift()
+      if (this.#sample.size === this.#places) this.#sample.removeNext()
     }
     const firstNew = peers.live.acceptNew()
-    this.#fill(firstNew)
+    this.#sample.fill(this.#places, firstNew)
     this.#considerNew(firstNew)
-    const next = this.#names.splice(0, fanoutOf(settings))
-    this.#names.push(...next)
-    return next.map((name) => peers.get(name) as Replica)
+    return this.#sample.take(fanoutOf(settings))
   }
 
   get #places(): number {
     return pushesWithoutRepetition * fanoutOf(this.context.settings)
   }
 
-  /** Gives free places to random peers among those that were already considered: the first `known` of the live ones. */
-  #fill(known: number): void {
-    const { live } = this.peers
-    const missing = Math.min(this.#places, known) - this.#names.length
-    if (missing <= 0) return
-    const candidates = pickIndexes(this.context.random, known, this.#names.length + missing)
-    const names = candidates.map((place) => live.at(place).name).filter((name) => !this.#names.includes(name))
-    this.#names.push(...names.slice(0, missing))
+  /** On the small side of a partition most targets are out of reach, and rumors would die out. */
+  #removeSilentMajority(): void {
+    const { context, peers } = this
+    if (peers.live.size <= this.#places) return // there is nobody to replace them
+    const silent = this.#sample.members.filter((target) => silencePhi(context, target) > context.settings.suspectPhi)
+    if (silent.length > this.#places / 2) for (const { name } of silent) this.#sample.remove(name)
   }
 
   /** Gives each new peer the same chance as all others (reservoir sampling, Vitter 1985, algorithm R). */
@@ -76,14 +74,14 @@ export class GossipTargets {
     const { live } = this.peers
     for (let place = firstNew; place < live.size; place++) {
       const { name } = live.at(place)
-      if (this.#names.includes(name)) continue // it failed and recovered between two pushes
-      if (this.#names.length < this.#places) {
+      if (this.#sample.has(name)) continue // it failed and recovered between two pushes
+      if (this.#sample.size < this.#places) {
         // at a random turn: most nodes met the same peers first, and would all push to those last
-        this.#names.splice(randomBelow(random, this.#names.length + 1), 0, name)
+        this.#sample.add(name, randomBelow(random, this.#sample.size + 1))
         continue
       }
       const index = randomBelow(random, place + 1)
-      if (index < this.#places) this.#names[index] = name
+      if (index < this.#places) this.#sample.replaceAt(index, name)
     }
   }
 }

@@ -1,8 +1,9 @@
+import { pickSome } from '../lib/random.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import { type Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { type IntervalEstimate, silenceReaching } from '../evidence/phi.js'
-import { maxProbesAtOnce, maxScanned } from './tuning.js'
+import { maxScanned, maxSilentProbes } from './tuning.js'
 
 /**
  * Finds live peers that are silent for longer than usual: phi of their silence is above `suspectPhi`. Together all nodes probe each of
@@ -26,12 +27,15 @@ export class SilentPeers {
     const { live } = this.peers
     const scanned = Math.min(live.size, maxScanned)
     const silent: Replica[] = []
-    for (let i = 0; i < scanned && silent.length < maxProbesAtOnce; i++) {
+    for (let i = 0; i < scanned; i++) {
       this.#place = (this.#place + 1) % live.size
       const replica = live.at(this.#place)
-      if (this.#isSilent(replica) && random() < settings.probers / scanned) silent.push(replica)
+      if (this.#isSilent(replica)) silent.push(replica)
     }
-    return silent
+    // Silent peers may be behind a partition, so only the others share the work with this node.
+    const share = settings.probers / (scanned - silent.length + 1)
+    const chosen = silent.filter(({ suspicion }) => random() < share && suspicion === undefined)
+    return chosen.length <= maxSilentProbes ? chosen : pickSome(random, chosen, maxSilentProbes)
   }
 
   #isSilent({ lastArrivalMs, slot }: Replica): boolean {

@@ -19,6 +19,9 @@ export const indirectTimeouts = 4
 /** Most probes sent at one evaluation: when half the cluster is out of reach, probing more does not help. */
 export const maxProbesAtOnce = 8
 
+/** Most silent peers probed at one heartbeat. A node only reaches this limit when four fifths of its peers are silent. */
+export const maxSilentProbes = 32
+
 /** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
 export const maxScanned = 256
 

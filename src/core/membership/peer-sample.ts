@@ -21,13 +21,18 @@ export class PeerSample {
     return this.#names.length
   }
 
+  /** Call `removeGone` first. */
+  get members(): Replica[] {
+    return this.#names.map((name) => this.peers.get(name) as Replica)
+  }
+
   has(name: PeerName): boolean {
     return this.#names.includes(name)
   }
 
-  /** Adds a peer, whose turn comes last. */
-  add(name: PeerName): void {
-    this.#names.push(name)
+  /** Adds a peer. By default its turn comes last. */
+  add(name: PeerName, index = this.size): void {
+    this.#names.splice(index, 0, name)
   }
 
   /** Puts a peer into the place of another. */
@@ -50,7 +55,7 @@ export class PeerSample {
   }
 
   /** Fills the sample up to `size` with random peers, chosen from the first `among` of the live ones. */
-  fill(size: number, among = this.peers.live.size): void {
+  fill(size: number, among: number): void {
     const missing = Math.min(size, among) - this.size
     if (missing <= 0) return
     const candidates = pickIndexes(this.context.random, among, this.size + missing).map(
