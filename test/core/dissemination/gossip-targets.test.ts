@@ -11,7 +11,12 @@ const cluster = (live: number, seed = 1) => {
   const gossipTargets = new GossipTargets(parts.context, parts.peers)
   const push = (): string[] => gossipTargets.next().map(({ name }) => name)
   const pushes = (count: number): string[] => Array.from({ length: count }, push).flat()
-  return { parts, meet, push, pushes }
+  /** Lets eight rounds pass, in which all peers but the silent ones are heard. */
+  const wait = (silent: readonly string[] = []): void => {
+    parts.nowMs += 8 * parts.context.settings.roundIntervalMs
+    for (const peer of parts.peers.live) if (!silent.includes(peer.name)) peer.acknowledged(parts.nowMs)
+  }
+  return { parts, meet, push, pushes, wait }
 }
 
 describe('gossip targets', () => {
@@ -122,12 +127,11 @@ describe('gossip targets', () => {
   })
 
   it('rotate by one peer every eight rounds', () => {
-    const { parts, pushes } = cluster(40)
-    const { roundIntervalMs } = parts.context.settings
+    const { pushes, wait } = cluster(40)
     let before = new Set(pushes(4))
     const ever = new Set(before)
     for (let i = 0; i < 200; i++) {
-      parts.nowMs += 8 * roundIntervalMs
+      wait()
       const now = new Set(pushes(4))
       expect([...now].filter((name) => !before.has(name)).length).toBeLessThanOrEqual(1)
       now.forEach((name) => ever.add(name))
@@ -136,11 +140,21 @@ describe('gossip targets', () => {
     expect(ever.size).toBe(40)
   })
 
+  it.each([
+    [6, 6],
+    [7, 0],
+  ])('are replaced only if most are silent: of %i silent ones, %i stay', (count, staying) => {
+    const { pushes, wait } = cluster(1000)
+    const silent = pushes(4).slice(-count)
+    wait(silent)
+    expect(pushes(4).filter((name) => silent.includes(name))).toHaveLength(staying)
+  })
+
   it('skip the rotation if a target is gone anyway', () => {
-    const { parts, pushes } = cluster(1000)
+    const { parts, pushes, wait } = cluster(1000)
     const before = pushes(4)
     parts.peers.remove(before[5]!)
-    parts.nowMs += 8 * parts.context.settings.roundIntervalMs
+    wait()
     const now = pushes(4)
     expect(before.filter((name) => !now.includes(name))).toEqual([before[5]])
   })
