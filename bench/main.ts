@@ -24,7 +24,7 @@ const coreSizes = [100, 1_000]
 const run: Readonly<Record<Benchmark, (flags: Flags) => string | Promise<string>>> = {
   cluster: async (flags) => clusterTable(await runClusters(flags)),
   detection: ({ sizes }) => detectionTable(sizes),
-  'false-failures': falseFailuresTable,
+  'false-failures': ({ sizes }) => falseFailuresTable(sizes),
   idle: async () => idleTable(await idleFigures()),
   rest: ({ runs }) => restTable(restFigures([1_000, 3_000, 10_000], runs)),
   'busy-writer': async (flags) => busyWriterTable(await runBusyWriters(flags)),

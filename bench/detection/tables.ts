@@ -36,29 +36,30 @@ export const detectionTable = async (sizes: readonly number[]): Promise<string> 
 }
 
 const hourMs = 3_600_000
-const runs = 10
-const sizes = [3, 10, 30, 100]
+
+/** One run with thousands of nodes has more observers and links than ten small ones. */
+const runsOf = (size: number): number => (size > 300 ? 1 : 10)
 
 /** Runs a cluster for so long that all runs of its size add up to `nodeHours`. */
 const wait =
   (nodeHours: number) =>
   ({ cluster }: Scenarios): void =>
-    cluster.advanceBy((nodeHours * hourMs) / runs / cluster.names.length)
+    cluster.advanceBy((nodeHours * hourMs) / runsOf(cluster.names.length) / cluster.names.length)
 
 const faults: readonly (readonly [title: string, loss: number, run: (scenarios: Scenarios) => void])[] = [
-  ['processes pause for 4 s, 10 runs', 0, (scenarios) => scenarios.pause(4000)],
-  ['a fifth of all links is cut for 30 s, 10 runs', 0, (scenarios) => scenarios.cutLinks(0.2, 30_000)],
+  ['processes pause for 4 s', 0, (scenarios) => scenarios.pause(4000)],
+  ['a fifth of all links is cut for 30 s', 0, (scenarios) => scenarios.cutLinks(0.2, 30_000)],
   ['25 % loss, 25 node-hours per size', 0.25, wait(25)],
   ['5 % loss, 250 node-hours per size', 0.05, wait(250)],
 ]
 
 /** The number of reports that a live peer has failed. */
-export const falseFailuresTable = async (): Promise<string> => {
+export const falseFailuresTable = async (sizes: readonly number[]): Promise<string> => {
   const rows: string[][] = []
   for (const [title, loss, run] of faults) {
     const row = [title]
     for (const size of sizes) {
-      const counts = await forSeeds(runs, (seed) => {
+      const counts = await forSeeds(runsOf(size), (seed) => {
         const scenarios = new Scenarios(size, seed, loss)
         run(scenarios)
         return scenarios.falseFailures

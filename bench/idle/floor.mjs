@@ -1,4 +1,9 @@
-// A process without this library: RxJS, and four timers per second.
+// A process without this library: RxJS, a timer, and a connection that echoes one message per second.
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
 import { interval } from 'rxjs'
 
-interval(250).subscribe()
+const server = createServer((socket) => socket.pipe(socket)).listen(0, '127.0.0.1')
+await once(server, 'listening')
+const socket = connect(server.address().port, '127.0.0.1').resume()
+interval(1000).subscribe(() => socket.write('x'.repeat(250)))

@@ -7,12 +7,15 @@ import { median } from '../stats.js'
 
 const processes = 5
 const settleMs = 60_000
-const measureMs = 60_000
+/** V8 shrinks its heap once in the first minutes, and Go collects every two minutes. A shorter time would catch these by chance. */
+const measureMs = 300_000
 
 export interface IdleFigure {
   readonly system: string
   readonly cpuMsPerSecond: number
   readonly residentMb: number
+  /** The part that is not mapped from files, such as the Node binary. */
+  readonly privateMb: number
 }
 
 interface System {
@@ -43,7 +46,7 @@ const ours = (version: string, index: number): System => {
 }
 
 const floor = (version: string): System => ({
-  name: `RxJS and 4 timers per second, Node ${version}`,
+  name: `RxJS and one connection, Node ${version}`,
   start: () => spawn(binaryOf(version), [join(rootPath, 'bench/idle/floor.mjs')], { stdio: 'inherit' }),
 })
 
@@ -71,8 +74,10 @@ const cpuMs = (pid: number): number => {
   return (Number(fields[11]) + Number(fields[12])) * 10
 }
 
-const residentMb = (pid: number): number =>
-  Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
+const memoryMb =
+  (field: string) =>
+  (pid: number): number =>
+    Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024
 
 /** Runs clusters of five idle processes of each system at the same time, and measures what one process takes. Linux only. */
 export const idleFigures = async (): Promise<IdleFigure[]> => {
@@ -83,6 +88,7 @@ export const idleFigures = async (): Promise<IdleFigure[]> => {
     children: Array.from({ length: processes }, (_, i) => start(i + 1)),
   }))
   try {
+    console.log(`  this takes ${(settleMs + measureMs) / 60_000} minutes`)
     await delay(settleMs)
     const pids = running.map(({ children }) => children.map(({ pid }) => pid as number))
     const before = pids.map((some) => some.map(cpuMs))
@@ -93,7 +99,8 @@ export const idleFigures = async (): Promise<IdleFigure[]> => {
       return {
         system: name,
         cpuMsPerSecond: spentMs / processes / (measureMs / 1000),
-        residentMb: median(own.map(residentMb)),
+        residentMb: median(own.map(memoryMb('VmRSS'))),
+        privateMb: median(own.map(memoryMb('RssAnon'))),
       }
     })
   } finally {

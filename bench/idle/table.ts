@@ -4,10 +4,11 @@ import type { IdleFigure } from './measure.js'
 /** The CPU and memory of an idle process, by system. */
 export const idleTable = (figures: readonly IdleFigure[]): string =>
   markdown(
-    ['', 'CPU per second', 'resident memory'],
-    figures.map(({ system, cpuMsPerSecond, residentMb }) => [
+    ['', 'CPU per second', 'resident memory', 'of it private'],
+    figures.map(({ system, cpuMsPerSecond, residentMb, privateMb }) => [
       system,
       milliseconds(cpuMsPerSecond),
       `${whole(residentMb)} MB`,
+      `${whole(privateMb)} MB`,
     ]),
   )
