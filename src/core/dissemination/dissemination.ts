@@ -56,8 +56,8 @@ export class Dissemination {
    * A peer is suspected, refuted a suspicion, failed or recovered. Such changes are collected for longer: if they concern many peers,
    * different nodes find them at different times, and each would cause a push of its own.
    */
-  spreadStatus(replica: Replica): void {
-    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, this.#transmitLimit)
+  spreadStatus(replica: Replica, pushes = this.#transmitLimit): void {
+    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, pushes)
   }
 
   /** Pushes the rumors that are due. */

@@ -58,7 +58,7 @@ export class RumorQueue {
     const known = this.#rumors.get(name)
     const rumor = known?.generation === generation ? known : { generation, pushesLeft: 0, changes: [] }
     const last = rumor.changes.at(-1)
-    rumor.pushesLeft = pushes
+    rumor.pushesLeft = Math.max(rumor.pushesLeft, pushes)
     if (last === undefined || last.wasPushed || nowMs - last.atMs > this.pauseMs) {
       rumor.changes.push({ atMs: nowMs, versionBefore, wasPushed: false })
     }

@@ -2,7 +2,7 @@ import type { PeerGroup } from '../membership/peer-group.js'
 import type { Context } from '../step.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import { maxReporters, unreachableQuorum } from '../evidence/tuning.js'
-import { timeToRefute, unconfirmedFactor } from './tuning.js'
+import { recentRefutationRounds, timeToRefute, unconfirmedFactor } from './tuning.js'
 
 // `live` contains the suspect and not this node. So its size is the number of nodes that could report the suspect.
 
@@ -19,9 +19,22 @@ export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
 /** Whether a second node reports the suspicion. True if there is no second node. */
 export const isShared = (live: PeerGroup, { reporters }: Suspicion): boolean => reporters >= Math.min(2, live.size)
 
-/** When a suspicion expires, on the monotonic clock. Each confirmation shortens the timeout (Lifeguard, section IV.B). */
-export const suspicionExpiresMs = (context: Context, live: PeerGroup, suspicion: Suspicion): number => {
-  if (isCrash(live, suspicion)) return suspicion.unreachableSinceMs + timeoutMs(context, 'crash')
+/**
+ * When a suspicion expires, on the monotonic clock. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ *
+ * The short timeout for crashes does not apply soon after a refutation. The network then causes false suspicions, and many of
+ * them delay each other's refutations.
+ */
+export const suspicionExpiresMs = (
+  context: Context,
+  live: PeerGroup,
+  suspicion: Suspicion,
+  lastRefutationMs: number,
+): number => {
+  if (isCrash(live, suspicion)) {
+    const isRecent = suspicion.sinceMs - lastRefutationMs < recentRefutationRounds * context.settings.roundIntervalMs
+    return suspicion.unreachableSinceMs + timeoutMs(context, isRecent ? 'pause' : 'crash')
+  }
   const confirmed = isConfirmed(live, suspicion) ? 1 : Math.log(suspicion.reporters) / Math.log(expectedReporters(live))
   const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
   return suspicion.sinceMs + factor * timeoutMs(context, 'pause')

@@ -17,6 +17,8 @@ import { maxChannels, maxHeartbeatsAhead, refutationPushes } from './tuning.js'
  * with a higher heartbeat, which has the role of SWIM's incarnation number.
  */
 export class Suspicions {
+  /** When this node last saw a peer refute a suspicion, on the monotonic clock. */
+  lastRefutationMs = -Infinity
   /** The newest connection that each of these peers opened to this node. */
   readonly #channels = new BoundedMap<PeerName, Channel>(maxChannels)
   /** The last suspicion that this node refuted. */
@@ -56,8 +58,14 @@ export class Suspicions {
     })
   }
 
+  /** Pushes an open suspicion once more. If this node has missed the refutation, a receiver replies with it. */
+  repeat(replica: Replica): void {
+    if (replica.status === 'alive' && replica.suspicion !== undefined) this.dissemination.spreadStatus(replica, 1)
+  }
+
   /** Passes on the refutation of a suspected or failed peer. */
   refuted(replica: Replica): void {
+    this.lastRefutationMs = this.context.now.monotonicMs
     this.dissemination.spreadStatus(replica)
     this.backoff.begin(replica.name, this.context.now.monotonicMs)
   }

@@ -43,6 +43,9 @@ export const timeToRefute = {
   pause: { rounds: 3, roundTrips: 16, pushes: 12 },
 } as const
 
+/** For this many rounds after any refutation, a suspected crash gets the time of a pause. */
+export const recentRefutationRounds = 5
+
 /** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
 export const unconfirmedFactor = 2
 

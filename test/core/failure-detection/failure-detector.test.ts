@@ -72,6 +72,12 @@ describe('a peer that does not answer', () => {
     expect(after(20).filter(isSuspicion)).toHaveLength(3)
   })
 
+  it('is reported again at each evaluation, because this node may have missed the refutation', () => {
+    const { p, suspicions, after } = among(9)
+    suspicions.report(p)
+    for (let i = 0; i < 8; i++) expect([...after(150), ...after(100)].filter(isSuspicion)).not.toEqual([])
+  })
+
   it('is not suspected if one of the others has an ack', () => {
     const { p, detector, exchange, after, tell } = among(3)
     detector.probe(p)
@@ -120,6 +126,20 @@ describe('a peer to which no connection can be made', () => {
     }
     expect(evaluated.at(-1)).toBe(expiresMs)
     expect(failures()).toMatchObject([{ peer: 'p', evidence: { refused: 1, accusers: 3 } }])
+  })
+
+  it.each([
+    [4999, 3000],
+    [5000, 600],
+  ])('suspected %i ms after another peer refuted a suspicion, has %i ms to refute', (sinceMs, timeoutMs) => {
+    const { parts, p, suspicions, after } = among(3)
+    suspicions.refuted(parts.peers.get('n0')!)
+    after(sinceMs)
+    suspicions.report(p, ['n1', 'n2'])
+    after(timeoutMs - 1)
+    expect(p.status).toBe('alive')
+    after(1)
+    expect(p.status).toBe('failed')
   })
 
   it('is declared failed as fast where no other node is left to confirm it', () => {
