@@ -9,7 +9,7 @@ export interface ConnectionEvents {
 
 /** What happens on a connection that this side opens. */
 export interface DialEvents extends ConnectionEvents {
-  /** The connection takes writes from now on. */
+  /** The connection takes writes from now on. It is never called before `connect` has returned. */
   readonly connected: () => void
 }
 

@@ -30,7 +30,7 @@ export class SealingCodec implements Codec {
   readonly #runId = newRunId()
   readonly #counter = new MessageCounter()
   readonly #runs: KnownRuns
-  /** This node, as in its last message. No peer can address it before the first one. */
+  /** This node with the latest generation that it has sent. No peer can address it before its first message. */
   #self: Sender | undefined
   /** The key that this run used last, and the secret derived from it. */
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
@@ -48,7 +48,7 @@ export class SealingCodec implements Codec {
   // Arrow functions, so that a wrapper can copy them from the codec.
   readonly encode = (message: Message): Encoded => {
     if (message.type === 'refusal' && message.reason === 'key') return writeKeyRefusal(message)
-    this.#self = message.sender
+    if (message.sender.generation > (this.#self?.generation ?? -1)) this.#self = message.sender
     const text = this.json.encode(message)
     const key = this.keyring.sending
     if (key === plain) return text

@@ -58,7 +58,10 @@ export interface Transport {
   readonly isProtected?: boolean
   /** Binds. Rejects with a `BindError` when it cannot. Resolves to the address bound (port 0 becomes a real one). */
   readonly listen: (codec: Codec, bind: Address) => Promise<Address>
-  /** Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. */
+  /**
+   * Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. Pass the message to the
+   * codec unchanged, also in `reply`: replay protection needs all its properties.
+   */
   readonly send: (to: Address, message: Message, route?: Route) => void
   /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
   readonly prefetch?: (host: string) => void

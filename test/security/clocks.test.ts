@@ -33,3 +33,15 @@ test('old messages are reported if their sender never answers a probe', () => {
   cluster.advanceBy(10_000)
   expect(reported).toEqual(['refused-message'])
 })
+
+test('a node whose clock is a day behind joins a cluster with keys, and is joined', () => {
+  cluster.advanceBy(60_000)
+  const late = cluster.start('c', { clockOffsetMs: -86_400_000 })
+  expect(cluster.runUntil(() => late.peers.size === 2, 5000)).toBeDefined()
+  const next = cluster.start('d', { seeds: ['c'] })
+  expect(cluster.runUntil(() => next.peers.size === 3, 5000)).toBeDefined()
+  const failures: unknown[] = []
+  for (const name of cluster.names) cluster.gossip(name).failures$.subscribe((failure) => failures.push(failure))
+  cluster.advanceBy(60_000)
+  expect(failures).toEqual([])
+})

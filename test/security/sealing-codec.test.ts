@@ -87,6 +87,13 @@ describe('encrypted messages', () => {
     expect(faultOf(run().decode(future.encode(question(1))))).toBe('unknown-version')
   })
 
+  test('reach a node under its latest generation, also if an older message left after the change', () => {
+    const [node, peer] = [run(), run()]
+    const asked = peer.decode(node.encode(question(2, { ...sender, generation: 2 })))
+    node.encode(question(1))
+    expect(faultOf(node.decode(peer.encode(answerTo(asked))))).toBe('accepted')
+  })
+
   test('count once', () => {
     const receiver = run()
     const sealed = run().encode(question(1))

@@ -1,4 +1,6 @@
+import { left } from 'fp-ts/lib/Either.js'
 import { Socket } from 'node:net'
+import type { Codec } from '../../src/transport/port.js'
 import { Connection } from '../../src/transport/tcp/connection.js'
 import { nssocketDefaults } from '../../src/transport/tcp/options.js'
 import { Watchdog } from '../../src/transport/tcp/watchdog.js'
@@ -12,7 +14,7 @@ afterEach(() => jest.useRealTimers())
 const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve))
 
 /** Somebody dialled us, and has to speak within 100 ms. */
-const newcomer = () => {
+const newcomer = (codec: Codec = jsonCodec()) => {
   const socket = new Socket()
   const events = {
     received: jest.fn(),
@@ -23,7 +25,7 @@ const newcomer = () => {
   }
   const options = { ...nssocketDefaults, stallTimeoutMs: 100, inboundIdleTimeoutMs: 1_000 }
   const watched: Connection[] = []
-  const context = { codec: jsonCodec(), options, watchdog: new Watchdog(watched) }
+  const context = { codec, options, watchdog: new Watchdog(watched) }
   const connection = new Connection(socket, true, context, events)
   watched.push(connection)
   const says = async (text: string): Promise<void> => {
@@ -67,5 +69,15 @@ test('after a pause of this process, pending data is read before a timeout fires
   expect(events.received).toHaveBeenCalledTimes(1)
   expect(events.problem).not.toHaveBeenCalled()
   expect(events.unusable).not.toHaveBeenCalled()
+  connection.destroy()
+})
+
+test('a connection survives 64 messages for an earlier run, and no flood of them', async () => {
+  const decode: Codec['decode'] = () => left({ kind: 'repeated', detail: 'for another run' })
+  const { connection, events, says } = newcomer({ ...jsonCodec(), decode })
+  await says(lineOf(message(1)).repeat(64))
+  expect(events.unusable).not.toHaveBeenCalled()
+  await says(lineOf(message(1)).repeat(64))
+  expect(events.received).toHaveBeenCalledTimes(65)
   connection.destroy()
 })

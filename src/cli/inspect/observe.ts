@@ -71,5 +71,5 @@ const reasonOf = (problems: readonly Diagnostic[]): string => {
     // A diagnostic ends with advice about options, which a command does not have.
     if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
   }
-  return 'nobody answers; check that this is the gossip port, and check --key and --udp'
+  return 'nobody answers; check that this is the gossip port, and check --key and --udp (with a key, also the clock)'
 }

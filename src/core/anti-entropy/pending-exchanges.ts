@@ -56,9 +56,9 @@ export class PendingExchanges {
     return pending
   }
 
-  /** The peer with which an exchange was begun; `undefined` if it is over, or was begun with an address alone. */
-  peerOf(exchange: number): PeerName | undefined {
-    return this.#pending.get(exchange)?.peer
+  /** The exchange of that number; `undefined` if it is over. */
+  get(exchange: number): PendingExchange | undefined {
+    return this.#pending.get(exchange)
   }
 
   /** Whether a reply of that peer is expected, and not late yet. */

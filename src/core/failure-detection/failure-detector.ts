@@ -91,7 +91,7 @@ export class FailureDetector {
    * unreachable.
    */
   replied({ exchange, sender }: ReplyMessage, channel: Channel): void {
-    const probed = this.exchange.initiator.pending.peerOf(exchange)
+    const probed = this.exchange.initiator.pending.get(exchange)?.peer
     const replica = this.peers.get(sender.name)
     const isKnownRun = replica?.generation === sender.generation
     if (isKnownRun) {

@@ -23,8 +23,10 @@ export class Reachability {
     const { own, report } = this.context
     if (sender.name !== own.name || sender.generation !== own.generation) return false
     if (formatAddress(sender.address) !== formatAddress(own.address)) return false
-    const pending = this.exchange.initiator.pending.settle(exchange)
-    if (pending?.to !== to) return true
+    const pending = this.exchange.initiator.pending.get(exchange)
+    // The probe of a rival for this node's name stays open. Anybody can reflect it, and the real answer must still count.
+    if (pending?.to !== to || (pending.isProbe && pending.peer === undefined)) return true
+    this.exchange.initiator.pending.settle(exchange)
     this.detector.unreachable(pending.peer) // a peer that advertises the address of this node cannot be reached there
     if (!this.seeds.recordSelf(to)) return true
     const message = `the seed ${to} was this node itself: it is asked again, as it may stand for several; if not, leave it out`

@@ -23,6 +23,9 @@ export interface ConnectionEvents {
 
 type ConnectionContext = Pick<Context, 'codec' | 'options' | 'watchdog'>
 
+/** So many messages in a row may be for an earlier run of this node. The digest that finds the new run comes behind them. */
+const maxIgnored = 64
+
 /** Links a socket to its connection, so that all sockets share their listeners. Closures would take 0.3 KB for each. */
 const connection = Symbol('connection')
 
@@ -54,6 +57,7 @@ export class Connection implements Watched, LineReader {
   #reader: FrameReader | undefined
   #stage: 'open' | 'ending' | 'gone' = 'open'
   #muted = false
+  #ignored = 0
   #awaitsFrame = false
   /** An inbound connection must deliver its first message within `stallTimeoutMs`. */
   #awaitsFirstMessage: boolean
@@ -124,8 +128,9 @@ export class Connection implements Watched, LineReader {
     if (this.#muted) return
     const content = decodeReceived(this.#context.codec, message)
     this.#events.received(content)
+    if (!isLeft(content)) this.#ignored = 0
     // The refusal is already queued. Further frames of this sender are ignored.
-    if (isLeft(content)) this.end('muted')
+    else if (content.left.kind !== 'repeated' || ++this.#ignored > maxIgnored) this.end('muted')
   }
 
   overdue(): void {

@@ -35,7 +35,7 @@ export interface NssocketTransportOptions {
    */
   readonly maxOutboundConnections: number
   /**
-   * How many bytes may wait on one connection. Beyond that, messages are lost and a connected peer is dropped. Keep it at several
+   * How many bytes may wait on an established connection. Beyond that, messages are lost and the peer is dropped. Keep it at several
    * times `maxMessageBytes`.
    */
   readonly maxQueuedBytes: number

@@ -118,7 +118,10 @@ export class Outbound extends End {
       connection.destroy()
       return
     }
-    for (const message of waiting) this.write(message)
+    for (const message of waiting) {
+      if (socket.writableLength <= this.context.options.maxQueuedBytes) this.write(message)
+      else this.problem('slow-reader', 'too many bytes waited for the connection')
+    }
     if (this.#endWhenSent) connection.end('muted')
   }
 

@@ -1,0 +1,108 @@
+import type { Encoded } from '../../src/core/messages/codec.js'
+import { generateKey } from '../../src/security/key.js'
+import { attacker, nameOf, names, Scene } from './scene.js'
+
+describe('somebody who records messages and repeats them', () => {
+  test('has no effect and gets no answer, however often', () => {
+    const scene = new Scene([generateKey()])
+    const answers: unknown[] = []
+    scene.cluster.network.tap((message, _from, to) => to.host === attacker.host && answers.push(message))
+    for (const { encoded } of scene.recorded.slice(0, 300)) scene.send(encoded)
+    scene.cluster.advanceBy(1000)
+    expect(answers).toEqual([])
+    expect(scene.isUnharmed).toBe(true)
+  })
+
+  test('has no effect and gets no answer with a flipped bit', () => {
+    const scene = new Scene([generateKey()])
+    const answers: unknown[] = []
+    scene.cluster.network.tap((message, _from, to) => to.host === attacker.host && answers.push(message))
+    const original = Buffer.from(scene.recorded.at(-1)!.encoded)
+    // A change in the first five bytes names another key, which gets the refusal of 9 bytes.
+    for (let at = 5; at < original.length; at++) scene.send(original.map((byte, i) => (i === at ? byte ^ 1 : byte)))
+    scene.cluster.advanceBy(1000)
+    expect(answers).toEqual([])
+    expect(scene.isUnharmed).toBe(true)
+  })
+
+  test('cannot bring a rumor to a node for which it was not meant', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    const rumors: Encoded[] = []
+    cluster.network.tap(({ type }, _from, to, encoded) => type === 'news' && to.host === 'c' && rumors.push(encoded!))
+    cluster.network.partition(['b', 'c'])
+    cluster.gossip('b').set('for', 'c')
+    cluster.advanceBy(100)
+    expect(rumors).not.toEqual([])
+    for (const rumor of [...rumors]) scene.send(rumor)
+    cluster.advanceBy(100)
+    expect(cluster.gossip('a').value(nameOf('b'), 'for')).toBeUndefined()
+  })
+
+  test('brings no old peer back to a node that restarted with its clock set back', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster, recorded } = scene
+    const old = recorded.map(({ encoded }) => encoded)
+    for (const name of names) cluster.crash(name)
+    const a = cluster.start('a', { seeds: [], clockOffsetMs: -3_600_000 })
+    for (const encoded of old) scene.send(encoded)
+    cluster.advanceBy(5000)
+    expect(a.peers.size).toBe(0)
+  })
+
+  test('cannot stop such a node by showing it the heartbeats of its earlier run, one at a time', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    const byHeartbeat = new Map<number, Encoded>()
+    cluster.network.tap((message, _from, to, encoded) => {
+      const row = message.type === 'digest' ? message.rows.find(({ name }) => name === nameOf('a')) : undefined
+      if (row !== undefined && to.host === 'a') byHeartbeat.set(row.heartbeat, encoded!)
+    })
+    cluster.advanceBy(20_000)
+    expect(byHeartbeat.size).toBeGreaterThan(6)
+    for (const name of names) cluster.crash(name)
+    cluster.start('a', { seeds: [], clockOffsetMs: -60_000 })
+    for (const [i, digest] of [...byHeartbeat.values()].entries()) {
+      scene.send(digest)
+      cluster.advanceBy(i === 0 ? 11_000 : 12_000)
+    }
+    expect(cluster.names).toEqual(['a'])
+  })
+
+  test('cannot help a second process to a live name by reflecting its probes', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    cluster.network.tap((_, from, to, encoded) => {
+      if (from.host === 'copy' && to.host === 'b') scene.send(encoded!, ['copy'])
+    })
+    cluster.start('copy', { options: { name: nameOf('b') } })
+    cluster.advanceBy(60_000)
+    expect(cluster.names).toEqual(names)
+  })
+
+  test('cannot hide that a peer has failed', () => {
+    const scene = new Scene([generateKey()])
+    const recorded = scene.recorded.filter(({ from }) => from === 'b').map(({ encoded }) => encoded)
+    scene.cluster.crash('b')
+    for (let i = 0; i < 100 && scene.events.length === 0; i++) {
+      for (const encoded of recorded.slice(-20)) scene.send(encoded)
+      scene.cluster.advanceBy(100)
+    }
+    expect(scene.events).toMatchObject([{ kind: 'failed', peer: nameOf('b') }])
+  })
+
+  test('has no effect on a node that restarted, and brings no old peer back', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster, recorded } = scene
+    const old = recorded.map(({ encoded }) => encoded)
+    for (const name of names) cluster.crash(name)
+    cluster.advanceBy(1000)
+    const a = cluster.start('a', { seeds: [] })
+    const answers: unknown[] = []
+    cluster.network.tap((message, _from, to) => to.host === attacker.host && answers.push(message))
+    for (const encoded of old) scene.send(encoded)
+    cluster.advanceBy(5000)
+    expect(a.peers.size).toBe(0)
+    expect(answers).toEqual([])
+  })
+})
