@@ -42,6 +42,6 @@ describe('a message that this node could not send', () => {
 
   test('differs from a lost message, which counts as a failed probe', () =>
     inVirtualTime((time) => {
-      time.expectObservable(evidence(time, 'lost').unanswered$).toBe('6750ms z', { z: 15 })
+      time.expectObservable(evidence(time, 'lost').unanswered$).toBe('6750ms z', { z: 13 })
     }))
 })

@@ -5,6 +5,8 @@ import { generateKey, readKey } from '../../src/security/key.js'
 import type { Transport } from '../../src/transport/port.js'
 import { nssocketTransport } from '../../src/transport/tcp/index.js'
 import { udpTransport } from '../../src/transport/udp/index.js'
+import { message } from '../transport/messages.js'
+import { rawUdp } from '../transport/datagrams.js'
 import { type Proxy, tcpProxy, udpProxy } from '../transport/proxies.js'
 import { cleanUp, closeAll, next } from '../transport/sockets.js'
 
@@ -106,4 +108,17 @@ describe.each<[string, () => Transport]>([
     }
     expect([seed.peers.size, stranger.peers.size]).toEqual([0, 0])
   })
+})
+
+test('a stranger who sends 100 datagrams to a node with a key gets 9 bytes in all, so it cannot flood a third host', async () => {
+  const options = { keys: [generateKey()], maxMessageBytes: 60_000 }
+  const node = await startNode(options, udpTransport())
+  node.set(key, value.repeat(500))
+  const { socket } = await rawUdp()
+  let bytes = 0
+  socket.on('message', (datagram) => (bytes += datagram.length))
+  for (let i = 0; i < 100; i++) socket.send(JSON.stringify(message(i)), node.address.port, host)
+  const member = await startNode({ ...options, seeds: [`${host}:${node.address.port}`] }, udpTransport())
+  await next(member.values$(key), ({ size }) => size > 0)
+  expect(bytes).toBe(9)
 })

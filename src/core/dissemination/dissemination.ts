@@ -56,8 +56,14 @@ export class Dissemination {
    * A peer is suspected, refuted a suspicion, failed or recovered. Such changes are collected for longer: if they concern many peers,
    * different nodes find them at different times, and each would cause a push of its own.
    */
-  spreadStatus(replica: Replica, pushes = this.#transmitLimit): void {
-    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, pushes)
+  spreadStatus(replica: Replica): void {
+    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, this.#transmitLimit)
+  }
+
+  /** Pushes the status of a peer once more, unless a push is waiting anyway. */
+  repeatStatus(replica: Replica): void {
+    if (this.#statusRumors.has(replica.name)) return
+    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, 1)
   }
 
   /** Pushes the rumors that are due. */

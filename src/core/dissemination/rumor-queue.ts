@@ -53,12 +53,16 @@ export class RumorQueue {
     return this.#nextPushMs
   }
 
+  has(name: PeerName): boolean {
+    return this.#rumors.has(name)
+  }
+
   /** Adds a change of a peer. `versionBefore`: the max version before the change. `pushes`: how many times to push it. */
   add({ name, generation }: Run, versionBefore: number, nowMs: number, pushes: number): void {
     const known = this.#rumors.get(name)
     const rumor = known?.generation === generation ? known : { generation, pushesLeft: 0, changes: [] }
     const last = rumor.changes.at(-1)
-    rumor.pushesLeft = Math.max(rumor.pushesLeft, pushes)
+    rumor.pushesLeft = pushes
     if (last === undefined || last.wasPushed || nowMs - last.atMs > this.pauseMs) {
       rumor.changes.push({ atMs: nowMs, versionBefore, wasPushed: false })
     }

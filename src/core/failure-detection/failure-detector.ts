@@ -55,7 +55,7 @@ export class FailureDetector {
     return nextMs
   }
 
-  /** Advances each peer in doubt through steps 3 to 5, and repeats probes and suspicions every `evaluationIntervalMs`. */
+  /** Advances each peer in doubt through steps 3 to 5, and repeats the probes every `evaluationIntervalMs`. */
   evaluate(): void {
     const { now, settings, random } = this.context
     this.#isUrgent = false
@@ -66,7 +66,7 @@ export class FailureDetector {
     const isProbing = now.monotonicMs - this.#probedMs >= settings.evaluationIntervalMs
     if (!isProbing || inDoubt.length === 0) return
     this.#probedMs = now.monotonicMs
-    for (const replica of inDoubt) this.suspicions.repeat(replica)
+    this.suspicions.repeat(inDoubt)
     const toProbe = inDoubt.filter((replica) => replica.status === 'alive' && this.#isProber(replica))
     for (const replica of pickSome(random, toProbe, maxProbesAtOnce)) this.probe(replica)
   }

@@ -8,7 +8,7 @@ import type { Replica } from '../state/replica.js'
 import type { Channel, Context } from '../step.js'
 import { unreachedHeartbeat } from '../membership/phi-of-peer.js'
 import type { SuspicionBackoff } from './suspicion-backoff.js'
-import { maxChannels, maxHeartbeatsAhead, refutationPushes } from './tuning.js'
+import { maxChannels, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from './tuning.js'
 
 /**
  * Spreads suspicions and refutations (SWIM, section 4.2).
@@ -23,6 +23,7 @@ export class Suspicions {
   readonly #channels = new BoundedMap<PeerName, Channel>(maxChannels)
   /** The last suspicion that this node refuted. */
   #refuted = { heartbeat: 0, atMs: -Infinity }
+  #repeatedMs = -Infinity
 
   constructor(
     private readonly context: Context,
@@ -58,9 +59,14 @@ export class Suspicions {
     })
   }
 
-  /** Pushes an open suspicion once more. If this node has missed the refutation, a receiver replies with it. */
-  repeat(replica: Replica): void {
-    if (replica.status === 'alive' && replica.suspicion !== undefined) this.dissemination.spreadStatus(replica, 1)
+  /** Pushes the open suspicions again. If this node has missed a refutation, a receiver replies with it. */
+  repeat(replicas: readonly Replica[]): void {
+    const { now, roundTrips } = this.context
+    if (now.monotonicMs - this.#repeatedMs < repeatRoundTrips * roundTrips.medianMs) return
+    this.#repeatedMs = now.monotonicMs
+    for (const replica of replicas) {
+      if (replica.status === 'alive' && replica.suspicion !== undefined) this.dissemination.repeatStatus(replica)
+    }
   }
 
   /** Passes on the refutation of a suspected or failed peer. */

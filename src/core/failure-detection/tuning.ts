@@ -19,7 +19,7 @@ export const indirectTimeouts = 4
 /** Most probes sent at one evaluation: when half the cluster is out of reach, probing more does not help. */
 export const maxProbesAtOnce = 8
 
-/** Most silent peers probed at one heartbeat. A node only reaches this limit when four fifths of its peers are silent. */
+/** Most silent peers probed at one heartbeat. With 8 `probers`, a node reaches this limit when four fifths of its peers are silent. */
 export const maxSilentProbes = 32
 
 /** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
@@ -42,6 +42,9 @@ export const timeToRefute = {
   crash: { rounds: 0.6, roundTrips: 8, pushes: 12 },
   pause: { rounds: 3, roundTrips: 16, pushes: 12 },
 } as const
+
+/** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
+export const repeatRoundTrips = 8
 
 /** For this many rounds after any refutation, a suspected crash gets the time of a pause. */
 export const recentRefutationRounds = 5

@@ -75,7 +75,8 @@ describe('a peer that does not answer', () => {
   it('is reported again at each evaluation, because this node may have missed the refutation', () => {
     const { p, suspicions, after } = among(9)
     suspicions.report(p)
-    for (let i = 0; i < 8; i++) expect([...after(150), ...after(100)].filter(isSuspicion)).not.toEqual([])
+    const inOneSecond = Array.from({ length: 100 }, () => after(10)).flat()
+    expect(inOneSecond.filter(isSuspicion)).toHaveLength(4 * 3)
   })
 
   it('is not suspected if one of the others has an ack', () => {

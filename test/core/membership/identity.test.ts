@@ -168,6 +168,7 @@ describe('a later run of the own name at another address', () => {
 
   it('is watched further when its heartbeat rises, which may be old news, and outbid when it stops', () => {
     const { own, hear, watch, identity, first } = make()
+    hear.delta(elsewhere)
     watch(30, (second) => hear.row({ ...laterRun, heartbeat: 3 + Math.min(12, second) }))
     expect(own.generation).toBeGreaterThan(laterRun.generation)
     expect([identity.yielded, first < laterRun.generation]).toEqual([false, true])
@@ -175,6 +176,7 @@ describe('a later run of the own name at another address', () => {
 
   it('is yielded to when its heartbeat rises for a minute, though it does not answer', () => {
     const { own, hear, watch, identity, first } = make()
+    hear.delta(elsewhere)
     watch(50, (second) => hear.row({ ...laterRun, heartbeat: 3 + second }))
     expect([identity.yielded, own.generation]).toEqual([false, first])
     watch(63, (second) => hear.row({ ...laterRun, heartbeat: 3 + second }))
