@@ -2,7 +2,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import type { Message, Sender } from '../core/messages/message.js'
 import type { Received } from '../transport/port.js'
 
-/** Names the one run that can decrypt the message, so that a recording of it is useless elsewhere. */
+/** Names the one run that accepts the message, so that a recording of it is useless elsewhere. */
 export const addressedTo = (receiver: Sender | undefined, message: Message): Message =>
   receiver === undefined ? message : { ...message, receiver }
 

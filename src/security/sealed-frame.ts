@@ -14,14 +14,14 @@ import { type KeyId, keyIdBytes } from './key.js'
  * | 16 | authentication tag |
  *
  * The header needs no authentication of its own: the secret depends on key and run, and the nonce is the message's number, so a
- * changed header makes decryption fail. The receiver does not travel: both sides pass it to the cipher as associated data.
+ * changed header makes decryption fail. The receiver's identity is not sent: both sides pass it to the cipher as associated data.
  */
 export interface SealedFrame {
   readonly keyId: KeyId
   /** In hexadecimal digits. */
   readonly runId: string
   readonly counter: number
-  /** Whether only one receiver can decrypt it. */
+  /** Whether only one receiver accepts it. */
   readonly isAddressed: boolean
 }
 

@@ -20,7 +20,7 @@ type Decoded = Either<WireError, Message>
  * It wraps the codec that makes text of messages, so it works over every transport. Three rules stop recordings:
  *
  * - Each message counts once (`ReplayWindow`).
- * - A message with a `receiver` decrypts only in that run of that node.
+ * - A message with a `receiver` is accepted only by that run of that node.
  * - A digest has no receiver. From an unknown run it must have been sent after this node started, by the clocks of both.
  *   Otherwise it is `stale`: it may be a recording, or come from a node whose clock is behind. The core then probes the
  *   sender's address, and the ack makes its run known.

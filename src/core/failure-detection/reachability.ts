@@ -24,7 +24,7 @@ export class Reachability {
     if (sender.name !== own.name || sender.generation !== own.generation) return false
     if (formatAddress(sender.address) !== formatAddress(own.address)) return false
     const pending = this.exchange.initiator.pending.get(exchange)
-    // The probe of a rival for this node's name stays open. Anybody can reflect it, and the real answer must still count.
+    // The probe of a bare address may be for a process that claims this node's name. An attacker's echo must not cancel the reply.
     if (pending?.to !== to || (pending.isProbe && pending.peer === undefined)) return true
     this.exchange.initiator.pending.settle(exchange)
     this.detector.unreachable(pending.peer) // a peer that advertises the address of this node cannot be reached there

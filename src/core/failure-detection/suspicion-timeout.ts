@@ -22,8 +22,8 @@ export const isShared = (live: PeerGroup, { reporters }: Suspicion): boolean => 
 /**
  * When a suspicion expires, on the monotonic clock. Each confirmation shortens the timeout (Lifeguard, section IV.B).
  *
- * The short timeout for crashes does not apply soon after a refutation. The network then causes false suspicions, and many of
- * them delay each other's refutations.
+ * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
+ * suspicions. When there are many, refutations spread more slowly.
  */
 export const suspicionExpiresMs = (
   context: Context,

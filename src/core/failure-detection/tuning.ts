@@ -46,7 +46,7 @@ export const timeToRefute = {
 /** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
 export const repeatRoundTrips = 8
 
-/** For this many rounds after any refutation, a suspected crash gets the time of a pause. */
+/** For this many rounds after any refutation, a suspected crash gets the longer timeout, `timeToRefute.pause`. */
 export const recentRefutationRounds = 5
 
 /** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */

@@ -126,7 +126,7 @@ export interface Sender {
 interface Envelope {
   readonly cluster: string
   readonly sender: Sender
-  /** With keys, the only run that can decrypt the message. It does not travel. */
+  /** With keys, the only run that accepts the message. Its name and generation are not sent. */
   readonly receiver?: Sender
 }
 

@@ -23,7 +23,10 @@ export interface ConnectionEvents {
 
 type ConnectionContext = Pick<Context, 'codec' | 'options' | 'watchdog'>
 
-/** So many messages in a row may be for an earlier run of this node. The digest that finds the new run comes behind them. */
+/**
+ * The most consecutive repeated or misaddressed messages that a connection ignores before it closes. After a restart, a peer
+ * addresses the earlier run until this node has answered its next digest.
+ */
 const maxIgnored = 64
 
 /** Links a socket to its connection, so that all sockets share their listeners. Closures would take 0.3 KB for each. */
