@@ -1,31 +1,19 @@
-import { isLeft, isRight, left } from 'fp-ts/lib/Either.js'
+import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { map, type Observable } from 'rxjs'
 import { parseAddress } from '../core/lib/address.js'
 import type { WireError } from '../core/messages/codec.js'
-import type { Message } from '../core/messages/message.js'
 import type { Received } from '../transport/port.js'
 import type { Admit, Applicant } from '../options/admit.js'
 import { isNamed } from './certificate-names.js'
 
-/**
- * Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. Ignores
- * messages that `isForOther` recognizes.
- */
-export function admitted(
-  received$: Observable<Received>,
-  admit: Admit | undefined,
-  isForOther: (message: Message) => boolean,
-): Observable<Received> {
-  return received$.pipe(
+/** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
+export const admitted = (received$: Observable<Received>, admit: Admit | undefined): Observable<Received> =>
+  received$.pipe(
     map((received) => {
-      const { content } = received
-      const fault = isRight(content) && isForOther(content.right) ? forOther : faultOf(received, admit)
+      const fault = faultOf(received, admit)
       return fault === undefined ? received : { ...received, content: left(fault) }
     }),
   )
-}
-
-const forOther: WireError = { kind: 'repeated', detail: 'a question to another node' }
 
 const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
   if (isLeft(content) || (names === undefined && admit === undefined)) return undefined

@@ -3,7 +3,7 @@ import type { Config } from '../options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Diagnostic } from '../core/events.js'
-import type { Message, PeerName } from '../core/messages/message.js'
+import type { PeerName } from '../core/messages/message.js'
 import { makeGeneration } from '../core/generation.js'
 import { GossipNode } from '../core/node.js'
 import type { Command, Effect, Input } from '../core/step.js'
@@ -13,8 +13,8 @@ import { jsonSizes } from '../wire/sizes.js'
 import { admitted } from './admission.js'
 import { otherSeeds } from './checks.js'
 import type { GossipEnvironment } from './environment.js'
+import { Handshake } from './handshake.js'
 import { problemInput } from './problem-input.js'
-import { addressedTo, withAddressedReplies } from './receivers.js'
 import type { Json } from '../core/lib/json.js'
 
 /** Creates the state machine, and connects it to a bound transport, to timers and to the application. */
@@ -24,6 +24,8 @@ export class Running implements Stepper {
   readonly #commands = new Subject<Command>()
   readonly #asides = new Subject<Aside>()
   readonly #stop = new Subject<void>()
+  /** Only a node with keys has one. */
+  readonly #handshake: Handshake | undefined
 
   constructor(
     private readonly config: Config,
@@ -32,7 +34,7 @@ export class Running implements Stepper {
     now: Instant,
   ) {
     const { settings } = config
-    const { random } = environment
+    const { random, transport, clock } = environment
     const name = config.name ?? formatAddress(address)
     const seeds = otherSeeds(config, address)
     const generation = makeGeneration(now.wallMs, random)
@@ -40,6 +42,7 @@ export class Running implements Stepper {
     const firstExchange = 1 + (generation % 2 ** 16)
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
+    if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, settings.cluster, clock)
   }
 
   /** The effects of the node until `stop`. The subscriber must pass each one to `perform`. */
@@ -48,11 +51,9 @@ export class Running implements Stepper {
     const { transport, scheduler, clock, random } = environment
     const { heartbeatIntervalMs, roundIntervalMs } = config.settings
     const { roundJitterMs } = config
-    const received$ =
-      config.keys === undefined ? transport.received$ : transport.received$.pipe(map(withAddressedReplies))
     const sources = {
       commands$: this.#commands.asObservable(),
-      received$: admitted(received$, config.admit, (message) => this.#isForOther(message)),
+      received$: admitted((this.#handshake ?? transport).received$, config.admit),
       problems$: transport.problems$.pipe(map(problemInput)),
       asides$: this.#asides.asObservable(),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),
@@ -60,18 +61,6 @@ export class Running implements Stepper {
       stop$: this.#stop.asObservable(),
     }
     return protocol(this, sources, clock, scheduler)
-  }
-
-  /**
-   * Whether a digest was sent to the address of another peer. With keys only somebody who has recorded it can bring it here, and
-   * must not get an answer.
-   */
-  #isForOther(message: Message): boolean {
-    if (this.config.keys === undefined || message.type !== 'digest') return false
-    const { to } = message
-    if (to === formatAddress(this.address)) return false
-    for (const { address } of this.node.peers.live) if (formatAddress(address) === to) return true
-    return false
   }
 
   command(command: Command): void {
@@ -108,8 +97,8 @@ export class Running implements Stepper {
   }
 
   #send({ to, receiver, message, route }: Extract<Effect, { kind: 'send' }>): void {
-    const hasKeys = this.config.keys !== undefined
-    this.environment.transport.send(to, hasKeys ? addressedTo(receiver, message) : message, route)
+    if (this.#handshake === undefined) this.environment.transport.send(to, message, route)
+    else this.#handshake.send(to, message, receiver, route)
   }
 
   /** Completes the effects after all earlier inputs have been handled. */

@@ -16,7 +16,7 @@ const maxReported = 1024
 const oneVersion = 'give all nodes one version of the library'
 
 /** What to do after a refusal. */
-const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>, string>> = {
+const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name' | 'receiver'>, string>> = {
   cluster: 'check "cluster" and "seeds" here',
   'protocol-version': oneVersion,
   key: 'give all nodes the same "keys"',
@@ -27,7 +27,7 @@ const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>, 
 const unknownSender = 'find out which program connects to this port'
 
 /** The advice for each kind of invalid message. Duplicates are not reported, because networks produce them. */
-const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, string>> = {
+const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'possible-replay'>, string>> = {
   'not-json': unknownSender,
   'wrong-shape': unknownSender,
   'out-of-bounds': 'give all nodes the same limits',
@@ -36,7 +36,6 @@ const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'repeated'>, strin
   'refused-key': refusalAdvice.key,
   'not-admitted': 'if it belongs to the cluster, correct its certificate or the option "admit"',
   forged: unknownSender,
-  stale: 'the sender answers no probe, so check its clock and its option "advertise"',
 }
 
 /** The kind of diagnostic, if it is not `refused-message`. */
@@ -93,7 +92,7 @@ export class Gate {
   /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received }: RefusalMessage, channel: Channel): void {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
-    if (!this.#markReported('refused-by-peer', sender)) return
+    if (reason === 'receiver' || !this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
     const message = `${from} refuses this node: ${reason} is ${received} here, ${expected} there; ${refusalAdvice[reason]}`
     this.context.report({ kind: 'refused-by-peer', message, address: channel.from })
@@ -101,7 +100,7 @@ export class Gate {
 
   /** Reports something that is not an acceptable message, and tells its sender why if that helps. */
   refuse({ kind, detail, refusal }: WireError, channel: Channel): void {
-    if (kind === 'repeated') return
+    if (kind === 'possible-replay') return
     const { monotonicMs } = this.context.now
     // These refusals are not authenticated, so an attacker could flood the log with them.
     if (kind === 'refused-key' && !this.#keyRefusals.tryAcquire(hostOf(channel.from), monotonicMs)) return

@@ -10,7 +10,7 @@ import type { PeerName } from './messages/message.js'
 import { makeParts, type NodeIdentity, type Parts } from './parts.js'
 import { Observer } from './observer/observer.js'
 import { askNextSeed, beat, startRound } from './periodic.js'
-import { receiveMessage, receiveUndecodable } from './receive.js'
+import { receiveMessage } from './receive.js'
 import type { OwnPeer } from './state/own-peer.js'
 import { StatsCollector } from './stats.js'
 import type { Command, Effect, Environment, Input } from './step.js'
@@ -152,7 +152,7 @@ export class GossipNode {
       case 'message':
         return receiveMessage(this.#parts, input.message, input.channel)
       case 'undecodable':
-        return receiveUndecodable(this.#parts, input.error, input.channel)
+        return this.#parts.gate.refuse(input.error, input.channel)
       case 'unreachable':
         claim.vacant(input.address)
         return reachability.failed(input.address, input.detail)

@@ -15,7 +15,6 @@ import { FailureDetector } from './failure-detection/failure-detector.js'
 import { Identity } from './membership/identity.js'
 import { IndirectProbes } from './failure-detection/indirect-probes.js'
 import { NameClaim } from './membership/name-claim.js'
-import { StaleSenders } from './membership/stale-senders.js'
 import { StateMerger } from './membership/state-merger.js'
 import { ActiveView } from './membership/active-view.js'
 import { PeerTable } from './membership/peer-table.js'
@@ -102,7 +101,6 @@ export const makeParts = (
     silentPeers: new SilentPeers(context, peers),
     reachability,
     evaluations,
-    staleSenders: new StaleSenders(context, (to) => exchange.initiator.probeAddress(to)),
     gate: new Gate(context, peers),
   }
 }

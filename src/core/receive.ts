@@ -1,5 +1,4 @@
 import { formatAddress } from './lib/address.js'
-import type { WireError } from './messages/codec.js'
 import type { InnerMessage, Message } from './messages/message.js'
 import { answerObserver } from './observer/answer.js'
 import type { Parts } from './parts.js'
@@ -48,9 +47,4 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
       if (message.probes?.some(({ result }) => result !== undefined)) detector.indirectResult()
   }
-}
-
-/** Reports data that the codec refused. */
-export const receiveUndecodable = (parts: Parts, error: WireError, channel: Channel): void => {
-  if (error.sender === undefined || parts.staleSenders.verify(error.sender)) parts.gate.refuse(error, channel)
 }

@@ -58,8 +58,8 @@ export type Effect =
       readonly kind: 'send'
       readonly to: Address
       readonly message: Message
-      /** The run that the message is for. A digest has none, because it also finds out who is at the address. */
-      readonly receiver?: Sender
+      /** The run that the message is for. A digest has none if this node does not know who listens at the address. */
+      readonly receiver?: Sender | undefined
       /** The address may stand for several nodes, and the message may go to any of them. */
       readonly route?: 'new' | undefined
     }

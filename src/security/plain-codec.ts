@@ -3,7 +3,7 @@ import type { Codec, Encoded, WireError } from '../core/messages/codec.js'
 import { keyIdBytes } from './key.js'
 import { plain } from './key-list.js'
 import { readKeyRefusal, refusalMark, writeKeyRefusal } from './key-refusal.js'
-import { addressedMark, sealedMark } from './sealed-frame.js'
+import { sealedMark } from './sealed-frame.js'
 
 /** The codec of a node without keys. It refuses encrypted messages with the reason, and reads the refusals of other nodes. */
 export const plainCodec = (json: Codec): Codec => ({
@@ -20,7 +20,7 @@ export const plainCodec = (json: Codec): Codec => ({
   },
 })
 
-const binaryMarks: readonly unknown[] = [sealedMark, addressedMark, refusalMark]
+const binaryMarks: readonly unknown[] = [sealedMark, refusalMark]
 
 /** The bytes of an encrypted message or a key refusal; `undefined` for text. */
 export const binary = (data: Encoded): Buffer | undefined => {

@@ -2,6 +2,7 @@ import type { KeyObject } from 'node:crypto'
 import type { ClusterKey } from './key.js'
 import { idOf, plain } from './key-list.js'
 import type { Keyring } from './keyring.js'
+import { noReceiver } from './receiver-id.js'
 import { newRunId, open, readFrame, seal, sealedMark } from './sealed-frame.js'
 
 /**
@@ -23,7 +24,11 @@ export class RecordSealer {
     this.#counter += 1
     if (key === plain) return bytes
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#id) }
-    return seal(this.#own.secret, { keyId: key.id, runId: this.#id, counter: this.#counter }, bytes)
+    return seal(
+      this.#own.secret,
+      { keyId: key.id, runId: this.#id, receiverId: noReceiver, counter: this.#counter },
+      bytes,
+    )
   }
 }
 

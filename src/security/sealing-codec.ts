@@ -2,34 +2,36 @@ import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import type { KeyObject } from 'node:crypto'
 import type { Codec, Encoded, TextCodec, WireError } from '../core/messages/codec.js'
 import type { Message, Sender } from '../core/messages/message.js'
-import { protocolVersion } from '../core/messages/protocol-version.js'
 import type { ClusterKey } from './key.js'
 import { idOf, plain } from './key-list.js'
 import { refusalMark, writeKeyRefusal } from './key-refusal.js'
 import type { Keyring } from './keyring.js'
 import { KnownRuns } from './known-runs.js'
-import { MessageCounter } from './message-counter.js'
+import { counterAt, MessageCounter } from './message-counter.js'
 import { binary, otherKey, refusedKey } from './plain-codec.js'
+import { noReceiver, receiverIdOf } from './receiver-id.js'
 import { newRunId, open, readFrame, seal, type SealedFrame } from './sealed-frame.js'
+import { restore, shorten } from './short-text.js'
 
 type Decoded = Either<WireError, Message>
 
 /**
  * Encrypts what one run of one node sends, and rejects what was changed, forged or recorded.
  *
- * It wraps the codec that makes text of messages, so it works over every transport. Three rules stop recordings:
+ * It wraps the codec that makes text of messages, so it works over every transport. Two rules stop recordings, and
+ * neither needs a clock:
  *
- * - Each message counts once (`ReplayWindow`).
- * - A message with a `receiver` is accepted only by that run of that node.
- * - A digest has no receiver. From an unknown run it must have been sent after this node started, by the clocks of both.
- *   Otherwise it is `stale`: it may be a recording, or come from a node whose clock is behind. The core then probes the
- *   sender's address, and the ack makes its run known.
+ * - Only the run in `receiver` accepts a message. `Handshake` finds out which run that is.
+ * - That run accepts it once.
  */
 export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
   readonly #runId = newRunId()
   readonly #counter = new MessageCounter()
-  readonly #runs: KnownRuns
+  readonly #startCounter: number
+  readonly #forThisRun = new KnownRuns()
+  /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this run. */
+  readonly #forOtherRuns = new KnownRuns()
   /** This node with the latest generation that it has sent. No peer can address it before its first message. */
   #self: Sender | undefined
   /** The key that this run used last, and the secret derived from it. */
@@ -42,7 +44,7 @@ export class SealingCodec implements Codec {
     private readonly wallMs: () => number,
   ) {
     this.maxMessageBytes = json.maxMessageBytes
-    this.#runs = new KnownRuns(wallMs())
+    this.#startCounter = counterAt(wallMs())
   }
 
   // Arrow functions, so that a wrapper can copy them from the codec.
@@ -53,8 +55,9 @@ export class SealingCodec implements Codec {
     const key = this.keyring.sending
     if (key === plain) return text
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#runId) }
-    const header = { keyId: key.id, runId: this.#runId, counter: this.#counter.next(this.wallMs()) }
-    return seal(this.#own.secret, header, withoutPrefix(text), message.receiver && associatedData(message.receiver))
+    const receiverId = message.receiver === undefined ? noReceiver : receiverIdOf(message.receiver)
+    const header = { keyId: key.id, runId: this.#runId, receiverId, counter: this.#counter.next(this.wallMs()) }
+    return seal(this.#own.secret, header, shorten(text))
   }
 
   readonly decode = (data: Encoded): Decoded => {
@@ -86,41 +89,27 @@ export class SealingCodec implements Codec {
   }
 
   #decrypt(bytes: Buffer, frame: SealedFrame, key: ClusterKey): Decoded {
-    const { runId, counter, isAddressed } = frame
-    const receiver = isAddressed ? this.#self : undefined
-    if (isAddressed && receiver === undefined) return left(forOther)
-    const run = this.#runs.get(runId)
-    const secret = run?.key === key ? run.secret : key.secretOf(runId)
-    const text = open(secret, bytes, receiver && associatedData(receiver))?.toString()
-    if (text === undefined) return left(isAddressed ? forOther : forged)
-    if (run !== undefined) {
-      if (!run.window.tryAccept(counter)) return left(repeated)
-      run.key = key
-      run.secret = secret
-    }
-    const message = this.json.decode(withPrefix(text))
-    if (isLeft(message) || run !== undefined) return message
-    if (!this.#runs.isFresh(frame)) return left({ ...stale, sender: message.right.sender.address })
-    this.#runs.add(runId, key, secret, counter)
-    return message
+    const isForThisRun = this.#self !== undefined && frame.receiverId === receiverIdOf(this.#self)
+    const runs = isForThisRun ? this.#forThisRun : this.#forOtherRuns
+    const secret = runs.secretOf(frame.runId, key)
+    const text = open(secret, bytes)?.toString()
+    if (text === undefined) return left(forged)
+    if (!runs.tryAccept(frame, key, secret)) return left(repeated)
+    const decoded = this.json.decode(restore(text))
+    if (isForThisRun || isLeft(decoded) || refusesUnreadMessage(decoded.right)) return decoded
+    if (decoded.right.type !== 'digest') return left(forOtherRun)
+    const misaddressed = { digest: decoded.right, predatesStart: frame.counter < this.#startCounter }
+    return left({ ...forOtherRun, misaddressed })
   }
 }
 
-const associatedData = ({ name, generation }: Sender): Buffer => Buffer.from(`${generation} ${name}`)
-
-/** All messages of this protocol version start with the same text. Leaving it out saves a third of the bytes that encryption adds. */
-const prefix = `{"v":${protocolVersion},"c":`
-const withoutPrefix = (text: string): string => (text.startsWith(prefix) ? text.slice(prefix.length) : text)
-const withPrefix = (text: string): string => (text.startsWith('"') ? prefix + text : text)
+/** The sender of such a refusal may not know whom it refuses. Like the refusal of a key, it only causes a diagnostic. */
+const refusesUnreadMessage = (message: Message): boolean =>
+  message.type === 'refusal' && (message.reason === 'protocol-version' || message.reason === 'certificate')
 
 const forged: WireError = {
   kind: 'forged',
   detail: 'an encrypted message that was changed on the way, or made without the key',
 }
-const repeated: WireError = { kind: 'repeated', detail: 'an encrypted message that arrived before' }
-/** It is not reported: after each restart, peers send to the earlier run for a moment. */
-const forOther: WireError = { kind: 'repeated', detail: 'an encrypted message for another run, or a changed one' }
-const stale: WireError = {
-  kind: 'stale',
-  detail: 'an encrypted message from before the start of this node: a recording, or its clock is behind',
-}
+const repeated: WireError = { kind: 'possible-replay', detail: 'an encrypted message that arrived before' }
+const forOtherRun: WireError = { kind: 'possible-replay', detail: 'an encrypted message that is not for this run' }

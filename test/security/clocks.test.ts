@@ -1,4 +1,4 @@
-// Replay protection compares clocks. A wrong clock must cost no more than a probe.
+// The handshake compares clocks to choose where its answer goes. Nodes with wrong clocks must still find each other.
 import { generateKey } from '../../src/security/key.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 
@@ -26,12 +26,6 @@ test('a node whose clock is behind joins after each restart, without a warning',
   cluster.advanceBy(3000)
   expect(restarted.peers.size).toBe(2)
   expect(reported).toEqual([])
-})
-
-test('old messages are reported if their sender never answers a probe', () => {
-  cluster.start('c', { clockOffsetMs: -hourMs, options: { advertise: 'nowhere:7000' } })
-  cluster.advanceBy(10_000)
-  expect(reported).toEqual(['refused-message'])
 })
 
 test('a node whose clock is a day behind joins a cluster with keys, and is joined', () => {

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import type { Encoded } from '../../src/core/messages/codec.js'
 import { generateKey } from '../../src/security/key.js'
 import { attacker, nameOf, names, Scene } from './scene.js'
@@ -39,42 +40,43 @@ describe('somebody who records messages and repeats them', () => {
     expect(cluster.gossip('a').value(nameOf('b'), 'for')).toBeUndefined()
   })
 
-  test('brings no old peer back to a node that restarted with its clock set back', () => {
-    const scene = new Scene([generateKey()])
-    const { cluster, recorded } = scene
-    const old = recorded.map(({ encoded }) => encoded)
-    for (const name of names) cluster.crash(name)
-    const a = cluster.start('a', { seeds: [], clockOffsetMs: -3_600_000 })
-    for (const encoded of old) scene.send(encoded)
-    cluster.advanceBy(5000)
-    expect(a.peers.size).toBe(0)
+  test('reaches the state machine of no node, whatever restarts and whatever its clock says', () => {
+    const clockOffsetMs = fc.constantFrom(-3_600_000, -5000, 0, 3_600_000)
+    const restarts = fc.array(fc.tuple(fc.constantFrom(...names), clockOffsetMs), { minLength: 1, maxLength: 3 })
+    fc.assert(
+      fc.property(restarts, (chosen) => {
+        const scene = new Scene([generateKey()])
+        const { cluster } = scene
+        // Nobody knows a live peer at this seed, so its digests could be for any node.
+        cluster.start('lost', { seeds: ['nowhere'] })
+        for (const [host, offsetMs] of chosen) {
+          cluster.advanceBy(2000)
+          cluster.restart(host, offsetMs)
+        }
+        const recording = [...scene.recorded]
+        cluster.advanceBy(100)
+        for (const { encoded } of recording) scene.send(encoded)
+        cluster.advanceBy(1000)
+        expect(scene.intrusions.length).toBe(0)
+      }),
+      { numRuns: 10 },
+    )
   })
 
-  test('cannot stop such a node by showing it the heartbeats of its earlier run, one at a time', () => {
-    const scene = new Scene([generateKey()])
-    const { cluster } = scene
-    const byHeartbeat = new Map<number, Encoded>()
-    cluster.network.tap((message, _from, to, encoded) => {
-      const row = message.type === 'digest' ? message.rows.find(({ name }) => name === nameOf('a')) : undefined
-      if (row !== undefined && to.host === 'a') byHeartbeat.set(row.heartbeat, encoded!)
-    })
-    cluster.advanceBy(20_000)
-    expect(byHeartbeat.size).toBeGreaterThan(6)
-    for (const name of names) cluster.crash(name)
-    cluster.start('a', { seeds: [], clockOffsetMs: -60_000 })
-    for (const [i, digest] of [...byHeartbeat.values()].entries()) {
-      scene.send(digest)
-      cluster.advanceBy(i === 0 ? 11_000 : 12_000)
-    }
-    expect(cluster.names).toEqual(['a'])
+  test('reaches the state machine without keys: the control', () => {
+    const scene = new Scene(undefined)
+    scene.send(scene.recorded[0]!.encoded)
+    scene.cluster.advanceBy(100)
+    expect(scene.intrusions).toHaveLength(names.length)
   })
 
   test('cannot help a second process to a live name by reflecting its probes', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     cluster.network.tap((_, from, to, encoded) => {
-      if (from.host === 'copy' && to.host === 'b') scene.send(encoded!, ['copy'])
+      if (from.host === 'copy' && ['b', attacker.host].includes(to.host)) scene.send(encoded!, ['copy'])
     })
+    cluster.network.setLink('copy', 'b', { latencyMs: 100 })
     cluster.start('copy', { options: { name: nameOf('b') } })
     cluster.advanceBy(60_000)
     expect(cluster.names).toEqual(names)

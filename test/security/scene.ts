@@ -2,6 +2,8 @@ import { isLeft, isRight } from 'fp-ts/lib/Either.js'
 import type { MembershipEvent } from '../../src/core/events.js'
 import type { Codec, Encoded } from '../../src/core/messages/codec.js'
 import type { Delta, Message, Sender } from '../../src/core/messages/message.js'
+import { formatAddress } from '../../src/core/lib/address.js'
+import type { Input } from '../../src/core/step.js'
 import { plainCodec } from '../../src/security/plain-codec.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { jsonCodec } from '../../src/wire/codec.js'
@@ -20,11 +22,19 @@ export class Scene {
   readonly recorded: { readonly from: string; readonly encoded: Encoded }[] = []
   /** Whether the attacker has read a value. */
   isRead = false
+  /** The messages of the attacker, valid or not, that have reached the state machine of a node. */
+  readonly intrusions: Input[] = []
   #toSend: Encoded = ''
   readonly #transport
 
   constructor(keys: readonly string[] | undefined) {
-    this.cluster = new SimulatedCluster({ encode: true, options: { keys } })
+    this.cluster = new SimulatedCluster({
+      encode: true,
+      options: { keys },
+      watch: (_, input) => {
+        if ('channel' in input && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
+      },
+    })
     this.cluster.network.tap((_, from, _to, encoded) => this.recorded.push({ from: from.host, encoded: encoded! }))
     for (const node of this.cluster.startMany(names)) node.set('owner', 'me')
     this.cluster.advanceBy(10_000)

@@ -9,7 +9,6 @@ import { counterAt, MessageCounter } from '../../src/security/message-counter.js
 import { plainCodec } from '../../src/security/plain-codec.js'
 import { ReplayWindow } from '../../src/security/replay-window.js'
 import { SealingCodec } from '../../src/security/sealing-codec.js'
-import { readFrame } from '../../src/security/sealed-frame.js'
 import { jsonCodec } from '../../src/wire/codec.js'
 import { message as anyMessage, wideBounds } from '../wire/arbitraries.js'
 
@@ -19,15 +18,18 @@ const [key, otherKey] = [readKey(generateKey())!, readKey(generateKey())!]
 const nowMs = 1_790_000_000_000
 
 /** The codec of a run that starts at that time. */
-const run = (keys: readonly [ListedKey, ...ListedKey[]] = [key], wallMs = nowMs): SealingCodec =>
-  new SealingCodec(json, new Keyring(keys), () => wallMs)
+const run = (keys: readonly [ListedKey, ...ListedKey[]] = [key], wallMs = nowMs, self = sender): SealingCodec => {
+  const codec = new SealingCodec(json, new Keyring(keys), () => wallMs)
+  codec.encode(question(0, self))
+  return codec
+}
 
 const bytesOf = (encoded: Encoded): Buffer => Buffer.from(encoded)
 const faultOf = (decoded: Either<WireError, Message>): string => (isLeft(decoded) ? decoded.left.kind : 'accepted')
 
 const address = { host: '10.0.0.7', port: 9000 }
 const sender = { name: 'p', address, generation: 1 }
-const envelope = { cluster: 'test', sender }
+const envelope = { cluster: 'test', sender, receiver: sender }
 const question = (exchange: number, from = sender): Message => ({
   ...envelope,
   sender: from,
@@ -50,13 +52,13 @@ const answerTo = (asked: Either<WireError, Message>): Message => {
 }
 
 describe('encrypted messages', () => {
-  test('arrive as they were sent, and are 25 bytes longer', () => {
+  test('arrive as they were sent, and are 23 bytes longer', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
-        const sealed = run().encode(message)
+        const sealed = run().encode({ ...message, receiver: sender })
         const text = json.encode(message)
         expect(run().decode(sealed)).toEqual(json.decode(text))
-        expect(sealed.length - Buffer.byteLength(text)).toBe(25)
+        expect(sealed.length - Buffer.byteLength(text)).toBe(23)
       }),
       { numRuns: 50 },
     )
@@ -76,7 +78,7 @@ describe('encrypted messages', () => {
   test('never make decode throw, whatever arrives', () => {
     const receiver = run()
     fc.assert(
-      fc.property(fc.constantFrom(0xe1, 0xe2, 0xe3, 0x7b), fc.uint8Array({ maxLength: 80 }), (first, rest) => {
+      fc.property(fc.constantFrom(0xe1, 0xe2, 0x7b), fc.uint8Array({ maxLength: 80 }), (first, rest) => {
         expect(isLeft(receiver.decode(Buffer.from([first, ...rest])))).toBe(true)
       }),
     )
@@ -97,54 +99,49 @@ describe('encrypted messages', () => {
   test('count once', () => {
     const receiver = run()
     const sealed = run().encode(question(1))
-    expect([receiver.decode(sealed), receiver.decode(sealed)].map(faultOf)).toEqual(['accepted', 'repeated'])
+    expect([receiver.decode(sealed), receiver.decode(sealed)].map(faultOf)).toEqual(['accepted', 'possible-replay'])
   })
 })
 
-describe('a recording', () => {
-  const recorder = run([key], nowMs)
-  const recorded = recorder.encode(question(1))
-
-  test('has no effect on a node that started later', () => {
-    const restarted = run([key], nowMs + 1000)
-    expect(faultOf(restarted.decode(recorded))).toBe('stale')
+describe.each([
+  ['a later run', { ...sender, generation: 2 }],
+  ['another node', { ...sender, name: 'q' }],
+])('%s', (_, other) => {
+  test.each([-1000, 1000])('refuses every kind of message with a clock that is off by %i ms', (offsetMs) => {
+    fc.assert(
+      fc.property(anyMessage, fc.constantFrom(sender, undefined), (message, receiver) => {
+        fc.pre(message.type !== 'refusal' || !['protocol-version', 'certificate'].includes(message.reason))
+        const recorded = run().encode({ ...message, receiver })
+        expect(faultOf(run([key], nowMs + offsetMs, other).decode(recorded))).toBe('possible-replay')
+      }),
+      { numRuns: 30 },
+    )
   })
 
-  test('of a run that has spoken since is refused for good', () => {
-    const restarted = run([key], nowMs + 1000)
-    const asked = run([key], nowMs).decode(restarted.encode(question(1)))
-    expect(faultOf(restarted.decode(recorder.encode(answerTo(asked))))).toBe('accepted')
-    expect(faultOf(restarted.decode(recorded))).toBe('repeated')
+  test('starts one handshake for a digest, however often it arrives', () => {
+    const [recorded, receiver] = [run().encode(question(1)), run([key], nowMs, other)]
+    expect(receiver.decode(recorded)).toHaveProperty('left.misaddressed.digest.exchange', 1)
+    expect(receiver.decode(recorded)).not.toHaveProperty('left.misaddressed')
   })
 
-  test.each([
-    ['a later run', { ...sender, generation: 2 }],
-    ['another node', { ...sender, name: 'q' }],
-  ])('of an answer does not decrypt in %s, whatever its clock and its exchange numbers', (_, other) => {
-    const answer = recorder.encode(answerTo(run().decode(run().encode(question(1)))))
-    const receiver = run([key], nowMs - 1000)
-    receiver.encode(question(1, other))
-    expect(faultOf(receiver.decode(answer))).toBe('repeated')
-  })
-
-  test('cannot gain or lose its receiver by a change of the first byte', () => {
-    const marked = (mark: number, encoded: Encoded): Buffer => bytesOf(encoded).fill(mark, 0, 1)
-    const restarted = run([key], nowMs + 1000)
-    expect(faultOf(restarted.decode(marked(0xe3, recorded)))).toBe('repeated')
-    const answer = recorder.encode(answerTo(run().decode(restarted.encode(question(1)))))
-    expect(faultOf(restarted.decode(marked(0xe3, recorded)))).toBe('repeated')
-    expect(faultOf(run().decode(marked(0xe1, answer)))).toBe('forged')
+  test('accepts a delayed message after many recordings of later ones for somebody else', () => {
+    const [peer, receiver] = [run(), run([key], nowMs, other)]
+    const delayed = peer.encode({ ...question(1), receiver: other })
+    for (let i = 0; i < 100; i++) receiver.decode(peer.encode(question(i)))
+    expect(faultOf(receiver.decode(delayed))).toBe('accepted')
   })
 })
 
-test('a node whose clock is behind is believed once it answers a question', () => {
-  const node = run([key], nowMs)
-  const behind = run([key], nowMs - 3_600_000)
-  const first = node.decode(behind.encode(question(1)))
-  expect(first).toMatchObject({ left: { kind: 'stale', sender: address } })
-  const answer = answerTo(behind.decode(node.encode(question(1))))
-  expect(node.decode(behind.encode(answer))).toMatchObject({ right: { type: 'reply', exchange: 1 } })
-  expect(faultOf(node.decode(behind.encode(question(2))))).toBe('accepted')
+test('the refusal of a certificate needs no receiver, and arrives from a clock that is behind', () => {
+  const refusal = {
+    cluster: 'test',
+    sender,
+    type: 'refusal',
+    reason: 'certificate',
+    expected: '',
+    received: '',
+  } as const
+  expect(faultOf(run().decode(run([key], nowMs - 1000).encode(refusal)))).toBe('accepted')
 })
 
 describe('a message under another key', () => {
@@ -173,48 +170,6 @@ describe('a message under another key', () => {
 })
 
 describe('numbers of messages', () => {
-  test('rise over a million messages and steps of the clock', () => {
-    let wallMs = nowMs
-    const counter = new MessageCounter()
-    let last = -1
-    for (let i = 0; i < 1_000_000; i++) {
-      if (i % 1000 === 0) wallMs += ((i * 7919) % 20_000) - 9_000
-      const next = counter.next(wallMs)
-      if (next <= last) throw new Error(`${next} after ${last}`)
-      last = next
-    }
-    expect(last).toBeLessThan(Number.MAX_SAFE_INTEGER)
-  })
-
-  test('each pair of secret and number is used once, whatever happens to keys and clock', () => {
-    const event = fc.oneof(
-      fc.record({ key: fc.constantFrom(key, otherKey) }),
-      fc.record({ stepMs: fc.integer({ min: -(10 ** 9), max: 10 ** 9 }) }),
-      fc.record({ messages: fc.integer({ min: 1, max: 20 }) }),
-    )
-    fc.assert(
-      fc.property(fc.array(event, { maxLength: 30 }), (events) => {
-        let wallMs = nowMs
-        const ring = new Keyring([key])
-        const codec = new SealingCodec(json, ring, () => wallMs)
-        const used = new Set<string>()
-        let sent = 0
-        for (const happened of events) {
-          if ('key' in happened) ring.keys = [happened.key]
-          else if ('stepMs' in happened) wallMs += happened.stepMs
-          else {
-            for (let i = 0; i < happened.messages; i++, sent++) {
-              const { keyId, runId, counter } = readFrame(bytesOf(codec.encode(question(1))))!
-              used.add(`${keyId} ${runId} ${counter}`)
-            }
-          }
-        }
-        expect(used.size).toBe(sent)
-      }),
-      { numRuns: 30 },
-    )
-  })
-
   test('go on where a process is restored from a snapshot', () => {
     const [before, restored] = [new MessageCounter(), new MessageCounter()]
     for (let i = 0; i < 100; i++) before.next(nowMs)

@@ -28,5 +28,5 @@ test.each([
   const [sender, receiver] = [await listening(), await listening()]
   sender.transport.send({ host: 'peer.test', port: receiver.port }, message(1))
   keyring.keys = [readKey(generateKey())!]
-  expect((await next(receiver.transport.received$)).content).toMatchObject({ right: { exchange: 1 } })
+  expect((await next(receiver.transport.received$)).content).toHaveProperty('left.misaddressed.digest.exchange', 1)
 })

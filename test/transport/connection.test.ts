@@ -73,7 +73,7 @@ test('after a pause of this process, pending data is read before a timeout fires
 })
 
 test('a connection survives 64 messages for an earlier run, and no flood of them', async () => {
-  const decode: Codec['decode'] = () => left({ kind: 'repeated', detail: 'for another run' })
+  const decode: Codec['decode'] = () => left({ kind: 'possible-replay', detail: 'for another run' })
   const { connection, events, says } = newcomer({ ...jsonCodec(), decode })
   await says(lineOf(message(1)).repeat(64))
   expect(events.unusable).not.toHaveBeenCalled()

@@ -1,5 +1,5 @@
 import { isRight } from 'fp-ts/lib/Either.js'
-import { type Observable, Subject, tap } from 'rxjs'
+import { map, type Observable, Subject, tap } from 'rxjs'
 import type { Message, PeerName, Transport } from '../../index.js'
 
 /** The member that answers an observer, as its replies show it. */
@@ -31,6 +31,8 @@ export class Source {
           this.#repliedMs = performance.now()
           replies.next()
         }),
+        // After a handshake, the observer repeats its digest as a reply.
+        map((received) => ({ ...received, reply: (message) => received.reply(asking(message)) })),
       ),
     }
   }

@@ -113,7 +113,8 @@ export class ExchangeInitiator {
       declined,
       rows,
     }
-    emit({ kind: 'send', to, message, route })
+    const replica = peer === undefined ? undefined : this.peers.get(peer)
+    emit({ kind: 'send', to, message, receiver: replica && senderOf(replica), route })
     return exchange
   }
 }

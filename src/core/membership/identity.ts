@@ -112,8 +112,7 @@ export class Identity {
     this.#watch = undefined
     if (watch.generation <= own.generation || !isPlausible(watch.generation)) return undefined
     const halfMs = watch.sinceMs + watchMs / 2
-    // Rows alone may come from recorded digests. A live peer also sends the delta, which has the address.
-    const rose = watch.lastRiseMs > halfMs && watch.address !== undefined
+    const rose = watch.lastRiseMs > halfMs
     if (watch.answeredMs > halfMs || (rose && watch.risen + 1 >= maxWatches)) this.#yield(watch.address)
     else if (rose) this.#watch = { ...watch, sinceMs: now.monotonicMs, risen: watch.risen + 1 }
     else this.#outbid(watch.generation)

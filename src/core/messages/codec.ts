@@ -1,6 +1,5 @@
 import type { Either } from 'fp-ts/lib/Either.js'
-import type { Address } from '../lib/address.js'
-import type { Message, RefusalMessage } from './message.js'
+import type { DigestMessage, Message, RefusalMessage } from './message.js'
 
 /** Why something from the network is not a message that this node accepts. */
 export interface WireError {
@@ -13,14 +12,20 @@ export interface WireError {
     | 'refused-key' // no message: another node says that it cannot read those of this one
     | 'not-admitted' // its sender may not take part, by its certificate or by the option `admit`
     | 'forged' // it does not decrypt: changed on the way, or made without the key
-    | 'repeated' // it arrived before, or is for another run: networks cause this, and so do attackers
-    | 'stale' // sent before this node started, by the clocks of both: it may be a recording
+    | 'possible-replay' // it arrived before, or is not for this run; healthy peers cause this too, so keep the connection
   /** The first error, for a log. It never contains the whole input. */
   readonly detail: string
   /** The refusal to send back, if the sender can correct the problem. */
   readonly refusal?: Pick<RefusalMessage, 'reason' | 'expected' | 'received'>
-  /** For a `stale` message, the address at which this node can probe the sender. */
-  readonly sender?: Address
+  /** Set if the message starts a handshake. */
+  readonly misaddressed?: MisaddressedDigest
+}
+
+/** An authentic digest that is not for this run. It is a recording, or its sender does not know this run yet. */
+export interface MisaddressedDigest {
+  readonly digest: DigestMessage
+  /** Whether it was sent before this run started, by the clocks of both nodes. */
+  readonly predatesStart: boolean
 }
 
 /** A message as it travels: one line of text, or the bytes of an encrypted one. */

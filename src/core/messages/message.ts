@@ -126,8 +126,8 @@ export interface Sender {
 interface Envelope {
   readonly cluster: string
   readonly sender: Sender
-  /** With keys, the only run that accepts the message. Its name and generation are not sent. */
-  readonly receiver?: Sender
+  /** With keys, the only run that accepts the message. Only a hash of its name and generation is sent. */
+  readonly receiver?: Sender | undefined
 }
 
 /** How fast a node may write, and how fast its application writes, in writes per 1,000 seconds. */
@@ -219,11 +219,13 @@ export interface RumorMessage extends Envelope {
  * Why a message was not accepted.
  *
  * `name`: a live node uses the name of the sender. The node that refuses it tells other peers the same, so that they can report it.
+ *
+ * `receiver`: an encrypted digest was not for the run that received it. This is a step of the handshake, and no error.
  */
 export interface RefusalMessage extends Envelope {
   readonly type: 'refusal'
   /** In which of these both sides differ. Of `key` only `expected` and `received` travel, unencrypted: see `KeyRefusal`. */
-  readonly reason: 'cluster' | 'protocol-version' | 'key' | 'certificate' | 'admission' | 'name'
+  readonly reason: 'cluster' | 'protocol-version' | 'key' | 'certificate' | 'admission' | 'name' | 'receiver'
   /** What the node expected, as text for a log. */
   readonly expected: string
   /** What it received. */

@@ -1,6 +1,6 @@
 import type { Address } from '../../core/lib/address.js'
 import type { Received } from '../../transport/port.js'
-import { largest, numbered } from './messages.js'
+import { largest, numbered, receiverRefusal } from './messages.js'
 import { expectThat, type Fixture } from './fixture.js'
 
 type Check = (fixture: Fixture) => Promise<void>
@@ -49,6 +49,22 @@ const repliesTheWayItCame: Check = async (fixture) => {
   expectThat(fixture.texts(b.received)[1] === fixture.text(numbered(3)), 'the answer to the answer is another message')
 }
 
+/** With keys, the codec refuses the first message. The route must stay open for the other four. */
+const handshake: Check = async (fixture) => {
+  const a = await fixture.endpoint()
+  const b = await fixture.endpoint()
+  const answers = [receiverRefusal, numbered(1), numbered(2), numbered(3)]
+  const answer = ({ reply }: Received): void => {
+    const next = answers.shift()
+    if (next !== undefined) reply(next)
+  }
+  fixture.on(a.transport.received$, answer)
+  fixture.on(b.transport.received$, answer)
+  a.transport.send(b.address, { ...numbered(1), receiver: undefined }, 'new')
+  await fixture.until('five messages go back and forth', () => b.received.length === 3)
+  expectThat(fixture.texts(b.received)[2] === fixture.text(numbered(3)), 'the last answer is another message')
+}
+
 const largestMessage: Check = async (fixture) => {
   const a = await fixture.endpoint()
   const b = await fixture.endpoint()
@@ -94,6 +110,7 @@ export const deliveryChecks = (bindIpv6?: Address, bindName?: Address): readonly
   ['delivers whole messages, each once, in any order', wholeMessages],
   ['delivers in both directions', bothDirections],
   ['delivers replies to the sender', repliesTheWayItCame],
+  ['carries a handshake and an exchange over one new route', handshake],
   ['carries the largest message the codec allows', largestMessage],
   ['does not replay messages to a late subscriber', hotStream],
   ['delivers to itself', toItself],

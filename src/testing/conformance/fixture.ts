@@ -11,6 +11,7 @@ import { readKeys } from '../../security/key-list.js'
 import { Keyring } from '../../security/keyring.js'
 import type { Codec, Received, Transport, TransportProblem } from '../../transport/port.js'
 import type { TransportHarness } from './harness.js'
+import { numbered } from './messages.js'
 
 /** A listening transport, and everything that it has emitted. */
 export interface Endpoint {
@@ -45,7 +46,9 @@ export class Fixture {
 
   /** A codec with the limits and keys of the harness. With keys, each transport needs its own. */
   get codec(): Codec {
-    return codecOf(this.#config, this.#keyring)
+    const codec = codecOf(this.#config, this.#keyring)
+    codec.encode(numbered(0)) // a codec learns the identity of its node from the messages that it sends
+    return codec
   }
 
   /** A transport, to be closed at the end. */

@@ -1,5 +1,5 @@
 import type { Codec } from '../../core/messages/codec.js'
-import type { DigestMessage, DigestRow } from '../../core/messages/message.js'
+import type { DigestMessage, DigestRow, RefusalMessage } from '../../core/messages/message.js'
 
 const row = (index: number): DigestRow => ({
   name: `peer-${String(index).padStart(6, '0')}`,
@@ -11,16 +11,31 @@ const row = (index: number): DigestRow => ({
   ageMs: 0,
 })
 
+/** The sender and receiver of all messages. */
+const node = { name: 'höst-π', address: { host: '127.0.0.1', port: 9000 }, generation: 1_700_000_000_000 * 1024 }
+
 /** A message with an identifying number. */
 export const numbered = (exchange: number, rows = 0): DigestMessage => ({
   type: 'digest',
   cluster: 'conformance',
-  sender: { name: 'höst-π', address: { host: '127.0.0.1', port: 9000 }, generation: 1_700_000_000_000 * 1024 },
+  sender: node,
+  receiver: node,
   exchange,
   to: '127.0.0.1:9000',
   complete: true,
   rows: Array.from({ length: rows }, (_, index) => row(index)),
 })
+
+/** The second message of a handshake. */
+export const receiverRefusal: RefusalMessage = {
+  type: 'refusal',
+  cluster: 'conformance',
+  sender: node,
+  receiver: node,
+  reason: 'receiver',
+  expected: '',
+  received: '',
+}
 
 /** A message that is within one row of the codec's size limit. */
 export const largest = (codec: Codec, exchange: number): DigestMessage => {

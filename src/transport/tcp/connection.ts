@@ -133,7 +133,7 @@ export class Connection implements Watched, LineReader {
     this.#events.received(content)
     if (!isLeft(content)) this.#ignored = 0
     // The refusal is already queued. Further frames of this sender are ignored.
-    else if (content.left.kind !== 'repeated' || ++this.#ignored > maxIgnored) this.end('muted')
+    else if (content.left.kind !== 'possible-replay' || ++this.#ignored > maxIgnored) this.end('muted')
   }
 
   overdue(): void {

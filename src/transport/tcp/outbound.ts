@@ -1,4 +1,4 @@
-import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
+import { type Either, isLeft, isRight, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { Message } from '../../core/messages/message.js'
 import { withoutMapping } from '../ip.js'
@@ -63,7 +63,8 @@ export class Outbound extends End {
    */
   override received(content: Either<WireError, Message>): void {
     super.received(content)
-    if (this.route === 'new') setImmediate(() => this.end('listening'))
+    const isHandshake = isRight(content) && content.right.type === 'refusal' && content.right.reason === 'receiver'
+    if (this.route === 'new' && !isHandshake) setImmediate(() => this.end('listening'))
   }
 
   override end(how: 'listening' | 'muted'): void {

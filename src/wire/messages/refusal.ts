@@ -10,7 +10,14 @@ const fewWords = 256
 
 const anyVersion = countCodec('a protocol version')
 const exchangePart = optionalCountCodec('a number of an exchange')
-const reasonPart = oneOf('a known reason', ['cluster', 'protocol-version', 'certificate', 'admission', 'name'])
+const reasonPart = oneOf('a known reason', [
+  'cluster',
+  'protocol-version',
+  'certificate',
+  'admission',
+  'name',
+  'receiver',
+])
 
 /** A refusal. It has the same form in every version of the protocol, so that all nodes can read it. */
 export const refusalCodec = (bounds: WireBounds): MessageCodec<RefusalMessage> => {

@@ -151,6 +151,16 @@ test('why explains the last failure, also after a restart', async () => {
   expect(answer).toMatchObject({ status: 'alive', explanation: expect.stringContaining('silent') as string })
 })
 
+test('why asks its question again after the handshake of a cluster with a key', async () => {
+  const keys = [(await run(['key'])).out.trim()]
+  const ada = await startNode('ada', { keys })
+  const seed = `127.0.0.1:${ada.address.port}`
+  const [, bob] = await Promise.all([firstValueFrom(ada.membership$), startNode('bob', { keys, seeds: [seed] })])
+  await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
+  const { out } = await run(['why', 'bob', '-c', 'shop', '-s', seed, '-k', fileWith('key', keys.join())])
+  expect(out).toContain('It was silent')
+})
+
 test('reads a cluster with a key over UDP', async () => {
   const key = (await run(['key'])).out
   await using ada = createGossip({ cluster: 'shop', name: 'ada', keys: [key.trim()] }, { transport: udpTransport() })

@@ -2,6 +2,9 @@ import type { Violation } from '../checkers/index.js'
 import { add, type Census, wanted } from '../storm/census.js'
 import { defaultStormConfig, drawStorm, runStorm, type Storm, type StormConfig } from '../storm/index.js'
 
+/** Fixed, so that a seed always gives the same storm. */
+const keys = [Buffer.from('a key for storms, and no secret.').toString('base64')]
+
 /** A seed whose storm broke a rule. */
 export interface Failed {
   readonly seed: number
@@ -24,6 +27,8 @@ export interface CampaignOptions {
   readonly from: number
   readonly seeds: number
   readonly config?: StormConfig
+  /** Whether the nodes encrypt their messages. */
+  readonly encrypted?: boolean
   /** Gives up after so many failures. Default 5. */
   readonly mostFailures?: number
   /** Called after each run. */
@@ -38,7 +43,8 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
   let slowestConvergenceMs = 0
   let runs = 0
   for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
-    const storm = drawStorm(seed, config)
+    const drawn = drawStorm(seed, config)
+    const storm = options.encrypted === true ? { ...drawn, options: { ...drawn.options, keys } } : drawn
     const outcome = runStorm(storm)
     runs += 1
     add(census, outcome.census)

@@ -7,6 +7,7 @@ const usage = `Runs storms of faults against simulated clusters, one for each se
   --seeds <n>   how many (default 200)
   --from <n>    the first (default 1)
   --failures <n>  give up after so many failures (default 5)
+  --encrypted   give the nodes a key
   --help`
 
 /** What the campaign prints to. */
@@ -23,14 +24,14 @@ export const campaignMain = (args: readonly string[], { line, progress }: Termin
     line(flags)
     return 2
   }
-  const { seeds, from, failures, help } = flags
+  const { seeds, from, failures, encrypted, help } = flags
   if (help) {
     line(usage)
     return 0
   }
   const told = (done: number, failed: number): void =>
     progress(`${done}/${seeds} seeds, ${failed} failed (seed ${from + done - 1})`)
-  const result = runCampaign({ from, seeds, mostFailures: failures, progress: told })
+  const result = runCampaign({ from, seeds, encrypted, mostFailures: failures, progress: told })
   progress('')
   for (const failure of result.failed) line(`${describeFailure(failure)}\n`)
   line(describeResult(result))
@@ -43,6 +44,7 @@ interface Flags {
   readonly seeds: number
   readonly from: number
   readonly failures: number
+  readonly encrypted: boolean
   readonly help: boolean
 }
 
@@ -51,14 +53,14 @@ const flagsOf = (args: readonly string[]): Flags | string => {
   try {
     const { values } = parseArgs({
       args: [...args],
-      options: { seeds: text, from: text, failures: text, help: { type: 'boolean' } },
+      options: { seeds: text, from: text, failures: text, encrypted: { type: 'boolean' }, help: { type: 'boolean' } },
     })
-    const { seeds = '200', from = '1', failures = '5', help = false } = values
+    const { seeds = '200', from = '1', failures = '5', encrypted = false, help = false } = values
     const numbers = { seeds: Number(seeds), from: Number(from), failures: Number(failures) }
     if (!Object.values(numbers).every((number) => Number.isSafeInteger(number) && number > 0)) {
       return `--seeds, --from and --failures take whole numbers above 0\n\n${usage}`
     }
-    return { ...numbers, help }
+    return { ...numbers, encrypted, help }
   } catch (cause) {
     return `${cause instanceof Error ? cause.message : String(cause)}\n\n${usage}`
   }

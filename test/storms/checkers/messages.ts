@@ -3,9 +3,6 @@ import type { Message } from '../../../src/core/messages/message.js'
 import { messageBytes } from '../../../src/wire/message-bytes.js'
 import type { Checker } from './step.js'
 
-/** With keys, the codec drops duplicates and messages from a clock that is behind. */
-const replays = ['repeated', 'stale']
-
 /**
  * Every message can be decoded, fits into `maxMessageBytes`, and has exactly the predicted size. A digest takes at most
  * half of the limit.
@@ -22,8 +19,7 @@ export const messagesFit = (codec: Codec): Checker => {
     return foretold === bytes ? undefined : `takes ${bytes} bytes, not ${foretold} as was counted`
   }
   return ({ node, input, effects }) => {
-    if (input.kind === 'undecodable' && !replays.includes(input.error.kind))
-      return `${node.own.name} cannot decode: ${input.error.detail}`
+    if (input.kind === 'undecodable') return `${node.own.name} cannot decode: ${input.error.detail}`
     for (const effect of effects) {
       if (effect.kind !== 'send' && effect.kind !== 'reply') continue
       const found = fault(effect.message)

@@ -1,0 +1,49 @@
+import { generateKey } from '../../src/security/key.js'
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+
+let cluster: SimulatedCluster
+let sent: string[]
+
+beforeEach(() => {
+  cluster = new SimulatedCluster({ options: { keys: [generateKey()] } })
+  sent = []
+  cluster.network.tap(({ type }, from, to) => sent.push(`${from.host}>${to.host} ${type}`))
+})
+
+const refusals = (): string[] => sent.filter((line) => line.endsWith('refusal'))
+
+test('the first contact with a seed takes one more round trip, and neither node reports it', () => {
+  const reported: unknown[] = []
+  for (const node of cluster.startMany(['a', 'b'])) node.diagnostics$.subscribe((one) => reported.push(one))
+  cluster.advanceBy(2000)
+  expect(sent.slice(0, 4)).toEqual(['b>a digest', 'a>b refusal', 'b>a digest', 'a>b reply'])
+  expect(reported).toEqual([])
+})
+
+test('peers that know each other only from gossip need no handshake', () => {
+  cluster.startMany(Array.from({ length: 20 }, (_, i) => `n${i}`))
+  cluster.advanceBy(5000)
+  sent = []
+  cluster.advanceBy(30_000)
+  expect(sent.length).toBeGreaterThan(1000)
+  expect(refusals()).toEqual([])
+})
+
+test('an observer needs one handshake for all its requests', () => {
+  cluster.start('a')
+  const observer = cluster.start('b', { options: { observer: true } })
+  cluster.advanceBy(10_000)
+  expect(observer.peers.size).toBe(1)
+  expect(refusals()).toHaveLength(1)
+})
+
+test.each([-3_600_000, 0, 3_600_000])(
+  'a restarted node without seeds is found, with its clock off by %i ms',
+  (clockOffsetMs) => {
+    cluster.startMany(['a', 'b', 'c'])
+    cluster.advanceBy(5000)
+    cluster.crash('c')
+    const restarted = cluster.start('c', { seeds: [], clockOffsetMs })
+    expect(cluster.runUntil(() => restarted.peers.size === 2, 5000)).toBeDefined()
+  },
+)
