@@ -4,60 +4,69 @@ import { type Address, formatAddress } from '../core/lib/address.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Clock } from '../core/lib/clock.js'
 import type { MisaddressedDigest } from '../core/messages/codec.js'
-import type { DigestMessage, Message, RefusalMessage, Sender } from '../core/messages/message.js'
+import type { DigestMessage, Message, PeerName, RefusalMessage, Sender } from '../core/messages/message.js'
 import type { GossipNode } from '../core/node.js'
 import { senderOf } from '../core/state/peer-state.js'
+import type { Config } from '../options/config.js'
 import type { Received, Route, Transport } from '../transport/port.js'
+import { admitted } from './admission.js'
 
 const maxRemembered = 1024
 
 /** A digest is sent again only within this time. It limits the round-trip time between nodes with keys. */
 const repeatWithinMs = 20_000
 
+/** Several nodes behind one address could refuse a digest in turn for ever. */
+const maxRepeats = 3
+
+/** Old digests cause at most one message to their sender in this time, so that a long recording causes no flood. */
+const callBackIntervalMs = 1000
+
 interface UnansweredDigest {
   readonly digest: DigestMessage
+  /** The peer that it is for; `undefined` if any node at the address may answer. */
+  readonly peer: PeerName | undefined
   readonly untilMs: number
-  /** The runs to which it was sent again. Each gets it once, so that two nodes behind one address cause no loop. */
-  readonly repeatedTo: Sender[]
+  repeats: number
 }
 
 /**
- * Addresses each message to one run of one node. With keys no other run accepts it, so a recording is useless.
+ * Addresses each message to one run of one node. With keys no other run accepts it.
  *
  * The sender of a digest may not know that run: the address is a seed, or the peer has restarted. The receiver then refuses the
  * digest with the reason `receiver`. The refusal shows its run, and the sender repeats the digest for that run.
- *
- * The state machine sees neither these steps nor any recording.
  */
 export class Handshake {
-  /** The input for the state machine. Replies are addressed to the sender. */
+  /** The input for the state machine, without handshakes and replays. Replies are addressed to the sender. */
   readonly received$: Observable<Received>
   readonly #unanswered = new BoundedMap<number, UnansweredDigest>(maxRemembered)
   /** The run that last answered at each address. A wrong entry costs one handshake, as a missing one does. */
   readonly #lastRunAt = new BoundedMap<string, Sender>(maxRemembered)
+  readonly #calledBackMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #startedMs: number
 
   constructor(
     private readonly transport: Transport,
     private readonly node: GossipNode,
-    private readonly cluster: string,
+    private readonly config: Config,
     private readonly clock: Clock,
   ) {
-    this.received$ = transport.received$.pipe(
-      map(withAddressedReplies),
+    this.#startedMs = clock().monotonicMs
+    this.received$ = admitted(transport.received$.pipe(map(withAddressedReplies)), config.admit).pipe(
       filter((received) => !this.#consume(received)),
     )
   }
 
   /** Sends a message to the run `receiver`. Only a digest may have none. */
   send(to: Address, message: Message, receiver: Sender | undefined, route: Route | undefined): void {
-    if (message.type === 'digest') this.#remember(message)
+    if (message.type === 'digest') this.#remember(message, receiver?.name)
     this.transport.send(to, { ...message, receiver: receiver ?? this.#lastRunAt.get(formatAddress(to)) }, route)
   }
 
-  #remember(digest: DigestMessage): void {
+  #remember(digest: DigestMessage, peer: PeerName | undefined): void {
     const nowMs = this.clock().monotonicMs
     this.#forgetExpired(nowMs)
-    this.#unanswered.set(digest.exchange, { digest, untilMs: nowMs + repeatWithinMs, repeatedTo: [] })
+    this.#unanswered.set(digest.exchange, { digest, peer, untilMs: nowMs + repeatWithinMs, repeats: 0 })
   }
 
   #forgetExpired(nowMs: number): void {
@@ -74,20 +83,33 @@ export class Handshake {
       return content.left.kind === 'possible-replay'
     }
     const message = content.right
-    if (message.type === 'reply') this.#unanswered.delete(message.exchange)
-    if (message.type !== 'refusal' || message.reason !== 'receiver') return false
-    this.#repeat(message, reply)
-    return true
+    if (message.type !== 'reply' && message.type !== 'refusal') return false
+    const isHandshake = message.type === 'refusal' && message.reason === 'receiver'
+    if (isHandshake) this.#repeat(message, reply)
+    else if (message.exchange !== undefined) this.#unanswered.delete(message.exchange)
+    return isHandshake
   }
 
-  /** Tells the sender of a digest which run listens here. The source of a likely recording gets no answer. */
-  #refuse({ digest, predatesStart }: MisaddressedDigest, reply: Received['reply']): void {
-    if (this.#isAddressOfPeer(digest.to)) return
+  /** Tells the sender of a digest which run listens here. */
+  #refuse({ digest, sentWallMs }: MisaddressedDigest, reply: Received['reply']): void {
+    const { cluster, isObserver } = this.config.settings
+    if (isObserver || this.#isAddressOfPeer(digest.to)) return
     const { sender: receiver, exchange } = digest
-    const envelope = { cluster: this.cluster, sender: senderOf(this.node.own), receiver }
+    const envelope = { cluster, sender: senderOf(this.node.own), receiver }
     const refusal = { ...envelope, type: 'refusal', reason: 'receiver', expected: '', received: '', exchange } as const
-    if (predatesStart) this.transport.send(receiver.address, refusal)
-    else reply(refusal)
+    // Computed from the uptime, because the wall clock may have been corrected since the start.
+    const { wallMs, monotonicMs } = this.clock()
+    const startedWallMs = Math.floor(wallMs - (monotonicMs - this.#startedMs))
+    if (sentWallMs >= startedWallMs) reply(refusal)
+    else this.#callBack(receiver.address, refusal, monotonicMs)
+  }
+
+  /** A digest from before this run is a recording, or its sender's clock is slow. Only the real sender gets the answer. */
+  #callBack(advertised: Address, refusal: RefusalMessage, nowMs: number): void {
+    const address = formatAddress(advertised)
+    if (nowMs - (this.#calledBackMs.get(address) ?? -Infinity) < callBackIntervalMs) return
+    this.#calledBackMs.set(address, nowMs)
+    this.transport.send(advertised, refusal)
   }
 
   #isAddressOfPeer(to: string): boolean {
@@ -99,10 +121,11 @@ export class Handshake {
   #repeat({ exchange, sender }: RefusalMessage, reply: Received['reply']): void {
     this.#forgetExpired(this.clock().monotonicMs)
     const unanswered = exchange === undefined ? undefined : this.#unanswered.get(exchange)
-    if (unanswered === undefined) return
-    const { digest, repeatedTo } = unanswered
-    if (repeatedTo.some(({ name, generation }) => name === sender.name && generation === sender.generation)) return
-    repeatedTo.push(sender)
+    if (unanswered === undefined || unanswered.repeats >= maxRepeats) return
+    const { digest, peer } = unanswered
+    // An attacker may have passed the digest on to a node that it was never meant for.
+    if (peer !== undefined && sender.name !== peer && formatAddress(sender.address) !== digest.to) return
+    unanswered.repeats += 1
     this.#lastRunAt.set(digest.to, sender)
     reply(digest)
   }

@@ -18,7 +18,7 @@ export const peersWithOtherKeys = (
   const others = new Map<PeerName, readonly KeyId[]>()
   for (const { name, entries } of table.live) {
     const ids = readIds(entries.live(keyIdsEntry, nowMs)?.value)
-    if (!areSame(ids, own)) others.set(name, ids)
+    if (!areSame(ids, own)) others.set(name, [...ids])
   }
   return others
 }
@@ -30,6 +30,10 @@ export const areSamePeers = (
 ): boolean => a.size === b.size && [...a].every(([name, ids]) => areSame(ids, b.get(name) ?? []))
 
 /** A node without the option `keys` publishes nothing. */
-const readIds = (published: unknown): readonly KeyId[] => (Array.isArray(published) ? published.map(String) : [plain])
+const readIds = (published: unknown): readonly KeyId[] =>
+  Array.isArray(published) && published.every(isText) ? published : [plain]
 
-const areSame = (a: readonly KeyId[], b: readonly KeyId[]): boolean => a.join() === b.join()
+const isText = (value: unknown): value is string => typeof value === 'string'
+
+const areSame = (a: readonly KeyId[], b: readonly KeyId[]): boolean =>
+  a.length === b.length && a.every((id, i) => id === b[i])

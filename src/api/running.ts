@@ -42,7 +42,7 @@ export class Running implements Stepper {
     const firstExchange = 1 + (generation % 2 ** 16)
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
-    if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, settings.cluster, clock)
+    if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, config, clock)
   }
 
   /** The effects of the node until `stop`. The subscriber must pass each one to `perform`. */
@@ -53,7 +53,7 @@ export class Running implements Stepper {
     const { roundJitterMs } = config
     const sources = {
       commands$: this.#commands.asObservable(),
-      received$: admitted((this.#handshake ?? transport).received$, config.admit),
+      received$: this.#handshake?.received$ ?? admitted(transport.received$, config.admit),
       problems$: transport.problems$.pipe(map(problemInput)),
       asides$: this.#asides.asObservable(),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),

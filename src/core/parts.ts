@@ -70,7 +70,7 @@ export const makeParts = (
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
   const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
-  const claim = new NameClaim(context, (to) => exchange.initiator.probeAddress(to))
+  const claim = new NameClaim(context, (rival) => exchange.initiator.probeRival(rival))
   const identity = new Identity(context, claim)
   const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, firstExchange)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)

@@ -9,7 +9,7 @@ const latestMs = Number.MAX_SAFE_INTEGER / perMs - 1
  * never repeats.
  *
  * The numbers follow the wall clock. A process that is restored from a snapshot of its memory therefore continues with numbers
- * that it has not used, and receivers can tell old messages from new ones. When the clock steps back, counting continues.
+ * that it has not used. When the clock steps back, counting continues.
  */
 export class MessageCounter {
   #last = 0
@@ -22,3 +22,6 @@ export class MessageCounter {
 
 /** The least number of a message that is sent at that time. */
 export const counterAt = (wallMs: number): number => Math.floor(Math.max(0, Math.min(wallMs, latestMs))) * perMs
+
+/** When the message with that number was sent. */
+export const wallMsOf = (counter: number): number => Math.floor(counter / perMs)

@@ -7,7 +7,7 @@ import { idOf, plain } from './key-list.js'
 import { refusalMark, writeKeyRefusal } from './key-refusal.js'
 import type { Keyring } from './keyring.js'
 import { KnownRuns } from './known-runs.js'
-import { counterAt, MessageCounter } from './message-counter.js'
+import { MessageCounter, wallMsOf } from './message-counter.js'
 import { binary, otherKey, refusedKey } from './plain-codec.js'
 import { noReceiver, receiverIdOf } from './receiver-id.js'
 import { newRunId, open, readFrame, seal, type SealedFrame } from './sealed-frame.js'
@@ -28,7 +28,6 @@ export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
   readonly #runId = newRunId()
   readonly #counter = new MessageCounter()
-  readonly #startCounter: number
   readonly #forThisRun = new KnownRuns()
   /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this run. */
   readonly #forOtherRuns = new KnownRuns()
@@ -44,7 +43,6 @@ export class SealingCodec implements Codec {
     private readonly wallMs: () => number,
   ) {
     this.maxMessageBytes = json.maxMessageBytes
-    this.#startCounter = counterAt(wallMs())
   }
 
   // Arrow functions, so that a wrapper can copy them from the codec.
@@ -98,7 +96,7 @@ export class SealingCodec implements Codec {
     const decoded = this.json.decode(restore(text))
     if (isForThisRun || isLeft(decoded) || refusesUnreadMessage(decoded.right)) return decoded
     if (decoded.right.type !== 'digest') return left(forOtherRun)
-    const misaddressed = { digest: decoded.right, predatesStart: frame.counter < this.#startCounter }
+    const misaddressed = { digest: decoded.right, sentWallMs: wallMsOf(frame.counter) }
     return left({ ...forOtherRun, misaddressed })
   }
 }

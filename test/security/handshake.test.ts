@@ -47,3 +47,29 @@ test.each([-3_600_000, 0, 3_600_000])(
     expect(cluster.runUntil(() => restarted.peers.size === 2, 5000)).toBeDefined()
   },
 )
+
+test('a distant node keeps its name, because the probe of its rival needs no handshake', () => {
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(5000)
+  cluster.network.setLink('copy', 'b', { latencyMs: 350 })
+  cluster.network.setLink('b', 'copy', { latencyMs: 350 })
+  cluster.start('copy', { options: { name: 'b:7000' } })
+  cluster.advanceBy(30_000)
+  expect(cluster.names).toEqual(['a', 'b'])
+})
+
+test('a node does not repeat its digest for a responder that it does not admit', () => {
+  cluster.start('a')
+  cluster.start('b', { options: { admit: () => false } })
+  cluster.advanceBy(2000)
+  expect(sent.slice(0, 3)).toEqual(['b>a digest', 'a>b refusal', 'b>a refusal'])
+})
+
+test('a seed whose fast clock was corrected answers an observer that it cannot dial', () => {
+  cluster.start('a', { clockOffsetMs: 3_600_000 })
+  cluster.advanceBy(1000)
+  cluster.time('a').step(-3_600_000)
+  const observer = cluster.start('b', { options: { observer: true, advertise: 'nowhere:7000' } })
+  cluster.advanceBy(2000)
+  expect(observer.peers.size).toBe(1)
+})

@@ -16,7 +16,7 @@ let runs = 0
 
 /** The replay rules of docs/protocol.md without any cryptography: a model of `SealingCodec` that shares no code with it. */
 export const modelCodec = (json: TextCodec, wallMs: () => number): Codec => {
-  const [run, startMs] = [runs++, Math.floor(wallMs())]
+  const run = runs++
   const arrived = new Map<string, number[]>()
   let [number, sentMs] = [0, 0]
   let self: Sender | undefined
@@ -46,7 +46,7 @@ export const modelCodec = (json: TextCodec, wallMs: () => number): Codec => {
       const message = json.decode(frame.text)
       if (isForSelf || isLeft(message)) return message
       if (message.right.type !== 'digest') return left(refused)
-      return left({ ...refused, misaddressed: { digest: message.right, predatesStart: frame.sentMs < startMs } })
+      return left({ ...refused, misaddressed: { digest: message.right, sentWallMs: Math.floor(frame.sentMs) } })
     },
   }
 }

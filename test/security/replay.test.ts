@@ -82,6 +82,33 @@ describe('somebody who records messages and repeats them', () => {
     expect(cluster.names).toEqual(names)
   })
 
+  test('cannot make a restarted node flood the senders of a long recording', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster, recorded } = scene
+    for (const name of names) cluster.crash(name)
+    cluster.advanceBy(1000)
+    cluster.start('a', { seeds: [] })
+    const contacted: string[] = []
+    cluster.network.tap((_, from, to) => from.host === 'a' && contacted.push(to.host))
+    for (const { from, encoded } of recorded) if (from !== 'a') scene.send(encoded)
+    cluster.advanceBy(1000)
+    expect(contacted.sort()).toEqual(['b', 'c'])
+  })
+
+  test('cannot relay the probes of a crashed peer to a separate node with the same key', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    const separate = cluster.start('z', { seeds: [] })
+    cluster.crash('b')
+    cluster.network.tap((_, from, to, encoded) => {
+      if (from.host === 'z') scene.send(encoded!, ['a'])
+      if (from.host === 'a' && ['b', attacker.host].includes(to.host)) scene.send(encoded!, ['z'])
+    })
+    cluster.advanceBy(10_000)
+    expect(scene.intrusions.length).toBe(0)
+    expect(separate.peers.size).toBe(0)
+  })
+
   test('cannot hide that a peer has failed', () => {
     const scene = new Scene([generateKey()])
     const recorded = scene.recorded.filter(({ from }) => from === 'b').map(({ encoded }) => encoded)

@@ -11,6 +11,14 @@ import type { Digest } from './digest.js'
 import type { DigestBuilder } from './digest-builder.js'
 import { type PendingExchange, PendingExchanges } from './pending-exchanges.js'
 
+interface SendOptions {
+  readonly peer?: PeerName | undefined
+  /** The run at the address, if it is not a peer. Nodes with keys then need no handshake. */
+  readonly receiver?: Sender
+  readonly isProbe?: boolean
+  readonly route?: 'new'
+}
+
 /** Starts exchanges and probes, and handles their replies. */
 export class ExchangeInitiator {
   readonly pending: PendingExchanges
@@ -28,28 +36,33 @@ export class ExchangeInitiator {
 
   /** Starts an exchange and returns its number. If `peer` is given, a missing reply counts as a failed probe of that peer. */
   start(to: Address, digest: Digest, peer?: PeerName): number {
-    return this.#send(to, digest, peer, false)
+    return this.#send(to, digest, { peer })
   }
 
   /** Starts an exchange with a seed. Its address may stand for several nodes, so each message takes a new route. */
   askSeed(to: Address, digest: Digest): void {
     this.seeds.asked(formatAddress(to), this.context.now.monotonicMs)
-    this.#send(to, digest, undefined, false, 'new')
+    this.#send(to, digest, { route: 'new' })
   }
 
   /** Probes a peer: sends a digest of both nodes, whose reply is the ack. Returns the number of the exchange. */
   probe(replica: Replica, digest = this.digests.makeProbe(replica)): number {
-    return this.#send(replica.address, digest, replica.name, true)
+    return this.#send(replica.address, digest, { peer: replica.name, isProbe: true })
   }
 
   /** Probes a peer over a new connection. The machine of a paused process accepts it, and a vanished machine does not. */
   probeOverNewConnection(replica: Replica): void {
-    this.#send(replica.address, this.digests.makeProbe(replica), replica.name, true, 'new')
+    this.#send(replica.address, this.digests.makeProbe(replica), { peer: replica.name, isProbe: true, route: 'new' })
   }
 
   /** Probes the node at an address. */
   probeAddress(to: Address, digest = this.digests.makeOf([])): void {
-    this.#send(to, digest, undefined, true)
+    this.#send(to, digest, { isProbe: true })
+  }
+
+  /** Probes another process that uses the name of this node. */
+  probeRival(rival: Sender): void {
+    this.#send(rival.address, this.digests.makeOf([]), { isProbe: true, receiver: rival })
   }
 
   /** Removes and returns the exchange of a reply; `undefined` for a repeated or unexpected one. The sender is alive. */
@@ -88,9 +101,7 @@ export class ExchangeInitiator {
   #send(
     to: Address,
     { complete, rows, positional, declined }: Digest,
-    peer: PeerName | undefined,
-    isProbe: boolean,
-    route?: 'new',
+    { peer, receiver, isProbe = false, route }: SendOptions,
   ): number {
     const { own, settings, now, emit, writeRates } = this.context
     const dialled = formatAddress(to)
@@ -114,7 +125,7 @@ export class ExchangeInitiator {
       rows,
     }
     const replica = peer === undefined ? undefined : this.peers.get(peer)
-    emit({ kind: 'send', to, message, receiver: replica && senderOf(replica), route })
+    emit({ kind: 'send', to, message, receiver: replica === undefined ? receiver : senderOf(replica), route })
     return exchange
   }
 }

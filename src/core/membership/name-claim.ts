@@ -1,4 +1,4 @@
-import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
+import { formatAddress, isSameAddress } from '../lib/address.js'
 import type { Delta, Sender } from '../messages/message.js'
 import type { Context } from '../step.js'
 
@@ -17,13 +17,13 @@ const probesBeforeTakeover = 4
  */
 export class NameClaim {
   #isEstablished = false
-  #holder: Address | undefined
+  #holder: Sender | undefined
   #asked = 0
   #nextMs = Infinity
 
   constructor(
     private readonly context: Context,
-    private readonly ask: (to: Address) => void,
+    private readonly ask: (rival: Sender) => void,
   ) {}
 
   /** Whether other nodes hold this run. */
@@ -47,10 +47,10 @@ export class NameClaim {
   }
 
   /** A peer holds an earlier run of this node's name. */
-  earlierRun({ address, status }: Delta): void {
+  earlierRun({ name, address, generation, status }: Delta): void {
     const isElsewhere = !isSameAddress(address, this.context.own.address)
     if (this.#isEstablished || this.isContested || status !== 'alive' || !isElsewhere) return
-    this.#holder = address
+    this.#holder = { name, address, generation }
     this.#asked = 0
     this.#askAgain()
   }
@@ -65,7 +65,7 @@ export class NameClaim {
 
   /** No process of this name is at an address (`host:port`): nobody can be reached there, or a peer of another name answers. */
   vacant(address: string): void {
-    if (this.#holder === undefined || formatAddress(this.#holder) !== address) return
+    if (this.#holder === undefined || formatAddress(this.#holder.address) !== address) return
     this.#asked = probesBeforeTakeover
     this.#nextMs = -Infinity
   }
@@ -78,8 +78,8 @@ export class NameClaim {
   }
 
   /** Probes a process that this node has refused. If only that process is established, it refuses in turn, and this node stops. */
-  checkRival({ address }: Sender): void {
-    if (!this.#isEstablished) this.ask(address)
+  checkRival(rival: Sender): void {
+    if (!this.#isEstablished) this.ask(rival)
   }
 
   /** Whether this node gives way to a process that refuses it. Of two that others know, the earlier run gives way to its replacement. */
@@ -91,7 +91,7 @@ export class NameClaim {
     const { now, roundTrips } = this.context
     this.#asked += 1
     this.#nextMs = now.monotonicMs + roundTrips.timeoutMs
-    this.ask(this.#holder as Address)
+    this.ask(this.#holder as Sender)
   }
 
   #takeOver(): void {

@@ -24,8 +24,8 @@ export interface WireError {
 /** An authentic digest that is not for this run. It is a recording, or its sender does not know this run yet. */
 export interface MisaddressedDigest {
   readonly digest: DigestMessage
-  /** Whether it was sent before this run started, by the clocks of both nodes. */
-  readonly predatesStart: boolean
+  /** When it was sent, by the sender's wall clock. */
+  readonly sentWallMs: number
 }
 
 /** A message as it travels: one line of text, or the bytes of an encrypted one. */
