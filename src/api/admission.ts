@@ -7,13 +7,14 @@ import type { Admit, Applicant } from '../options/admit.js'
 import { isNamed } from './certificate-names.js'
 
 /** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
-export const admitted = (received$: Observable<Received>, admit: Admit | undefined): Observable<Received> =>
-  received$.pipe(
+export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
+  return received$.pipe(
     map((received) => {
       const fault = faultOf(received, admit)
       return fault === undefined ? received : { ...received, content: left(fault) }
     }),
   )
+}
 
 const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
   if (isLeft(content) || (names === undefined && admit === undefined)) return undefined

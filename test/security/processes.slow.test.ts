@@ -69,7 +69,10 @@ describe.each([
     const knows = async (...peers: string[]): Promise<void> => {
       while ((await report()).peers.join() !== peers.join()) await delay(20)
     }
-    const kill = () => Promise.all([once(child, 'exit'), child.kill('SIGKILL')])
+    const kill = async (): Promise<void> => {
+      child.kill('SIGKILL')
+      await once(child, 'exit')
+    }
     return { port: (await report()).port, report, knows, kill }
   }
 
