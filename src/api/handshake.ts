@@ -40,8 +40,6 @@ export class Handshake {
   /** The input for the state machine, without handshakes and replays. Replies are addressed to the sender. */
   readonly received$: Observable<Received>
   readonly #unanswered = new BoundedMap<number, UnansweredDigest>(maxRemembered)
-  /** The run that last answered at each address. A wrong entry costs one handshake, as a missing one does. */
-  readonly #lastRunAt = new BoundedMap<string, Sender>(maxRemembered)
   readonly #calledBackMs = new BoundedMap<string, number>(maxRemembered)
   readonly #startedMs: number
 
@@ -57,10 +55,15 @@ export class Handshake {
     )
   }
 
-  /** Sends a message to the run `receiver`. Only a digest may have none. */
+  /** Sends a message to the run `receiver`. The default is the known peer at that address, if there is one. */
   send(to: Address, message: Message, receiver: Sender | undefined, route: Route | undefined): void {
     if (message.type === 'digest') this.#remember(message, receiver?.name)
-    this.transport.send(to, { ...message, receiver: receiver ?? this.#lastRunAt.get(formatAddress(to)) }, route)
+    this.transport.send(to, { ...message, receiver: receiver ?? this.#knownRunAt(formatAddress(to)) }, route)
+  }
+
+  #knownRunAt(address: string): Sender | undefined {
+    const peer = this.node.peers.at(address)
+    return peer && senderOf(peer)
   }
 
   #remember(digest: DigestMessage, peer: PeerName | undefined): void {
@@ -126,7 +129,6 @@ export class Handshake {
     // An attacker may have passed the digest on to a node that it was never meant for.
     if (peer !== undefined && sender.name !== peer && formatAddress(sender.address) !== digest.to) return
     unanswered.repeats += 1
-    this.#lastRunAt.set(digest.to, sender)
     reply(digest)
   }
 }

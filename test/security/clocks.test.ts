@@ -28,6 +28,15 @@ test('a node whose clock is behind joins after each restart, without a warning',
   expect(reported).toEqual([])
 })
 
+test('a node with a slow clock and a wrong advertised address reports its seed, which treats it as a recording', () => {
+  const node = cluster.start('c', { clockOffsetMs: -hourMs, options: { advertise: 'nowhere:7000' } })
+  const kinds: string[] = []
+  node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+  cluster.advanceBy(30_000)
+  expect(kinds).toEqual(['unreachable'])
+  expect(reported).toEqual([])
+})
+
 test('a node whose clock is a day behind joins a cluster with keys, and is joined', () => {
   cluster.advanceBy(60_000)
   const late = cluster.start('c', { clockOffsetMs: -86_400_000 })

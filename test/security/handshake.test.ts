@@ -73,3 +73,13 @@ test('a seed whose fast clock was corrected answers an observer that it cannot d
   cluster.advanceBy(2000)
   expect(observer.peers.size).toBe(1)
 })
+
+test.each([
+  [19_000, 1],
+  [21_000, 0],
+])('a refusal that arrives after %i ms leads to %i peers, because digests expire', (latencyMs, peers) => {
+  cluster.network.setLink('a', 'b', { latencyMs })
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(90_000)
+  expect(cluster.gossip('b').peers.size).toBe(peers)
+})

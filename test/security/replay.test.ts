@@ -40,7 +40,7 @@ describe('somebody who records messages and repeats them', () => {
     expect(cluster.gossip('a').value(nameOf('b'), 'for')).toBeUndefined()
   })
 
-  test('reaches the state machine of no node, whatever restarts and whatever its clock says', () => {
+  test('never reaches a state machine, even after restarts with wrong clocks', () => {
     const clockOffsetMs = fc.constantFrom(-3_600_000, -5000, 0, 3_600_000)
     const restarts = fc.array(fc.tuple(fc.constantFrom(...names), clockOffsetMs), { minLength: 1, maxLength: 3 })
     fc.assert(
@@ -68,6 +68,68 @@ describe('somebody who records messages and repeats them', () => {
     scene.send(scene.recorded[0]!.encoded)
     scene.cluster.advanceBy(100)
     expect(scene.intrusions).toHaveLength(names.length)
+  })
+
+  test('brings no old peer back to a node that restarted with its clock set back', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster, recorded } = scene
+    const old = recorded.map(({ encoded }) => encoded)
+    for (const name of names) cluster.crash(name)
+    const a = cluster.start('a', { seeds: [], clockOffsetMs: -3_600_000 })
+    for (const encoded of old) scene.send(encoded)
+    cluster.advanceBy(5000)
+    expect(a.peers.size).toBe(0)
+  })
+
+  test('cannot stop such a node by showing it the heartbeats of its earlier run, one at a time', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    const byHeartbeat = new Map<number, Encoded>()
+    cluster.network.tap((message, _from, to, encoded) => {
+      const row = message.type === 'digest' ? message.rows.find(({ name }) => name === nameOf('a')) : undefined
+      if (row !== undefined && to.host === 'a') byHeartbeat.set(row.heartbeat, encoded!)
+    })
+    cluster.advanceBy(20_000)
+    expect(byHeartbeat.size).toBeGreaterThan(6)
+    for (const name of names) cluster.crash(name)
+    cluster.start('a', { seeds: [], clockOffsetMs: -60_000 })
+    for (const [i, digest] of [...byHeartbeat.values()].entries()) {
+      scene.send(digest)
+      cluster.advanceBy(i === 0 ? 11_000 : 12_000)
+    }
+    expect(cluster.names).toEqual(['a'])
+  })
+
+  test('gets no handshake from an observer', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    cluster.start('observer', { seeds: ['nowhere'], options: { observer: true } })
+    const sent = new Set<string>()
+    cluster.network.tap(({ type }, from) => from.host === 'observer' && sent.add(type))
+    for (const { encoded } of scene.recorded) scene.send(encoded, ['observer'])
+    cluster.advanceBy(2000)
+    expect([...sent]).toEqual(['digest'])
+  })
+
+  test('gets a digest for a seed repeated at most three times, however many nodes refuse it', () => {
+    const scene = new Scene([generateKey()])
+    const { cluster } = scene
+    cluster.startMany(['d', 'e'])
+    cluster.advanceBy(1000)
+    const members = [...cluster.names]
+    const counts = { digests: 0, refusals: 0, repeats: 0 }
+    cluster.network.tap((_, from, to, encoded) => {
+      if (to.host === 'nowhere' && counts.digests++ === 0) scene.send(encoded!, members)
+      if (to.host !== attacker.host) return
+      if (from.host === 'lost') counts.repeats += 1
+      else {
+        counts.refusals += 1
+        scene.send(encoded!, ['lost'])
+      }
+    })
+    cluster.start('lost', { seeds: ['nowhere'] })
+    cluster.advanceBy(2000)
+    expect(counts).toMatchObject({ refusals: 5, repeats: 3 })
   })
 
   test('cannot help a second process to a live name by reflecting its probes', () => {
