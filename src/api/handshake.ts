@@ -3,7 +3,9 @@ import { filter, map, type Observable } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Clock } from '../core/lib/clock.js'
+import { RateLimiter } from '../core/lib/rate-limiter.js'
 import type { MisaddressedDigest } from '../core/messages/codec.js'
+import { isHandshakeRefusal } from '../core/messages/handshake-refusal.js'
 import type { DigestMessage, Message, PeerName, RefusalMessage, Sender } from '../core/messages/message.js'
 import type { GossipNode } from '../core/node.js'
 import { senderOf } from '../core/state/peer-state.js'
@@ -11,16 +13,13 @@ import type { Config } from '../options/config.js'
 import type { Received, Route, Transport } from '../transport/port.js'
 import { admitted } from './admission.js'
 
-const maxRemembered = 1024
+const maxUnanswered = 1024
 
 /** A digest is sent again only within this time. It limits the round-trip time between nodes with keys. */
 const repeatWithinMs = 20_000
 
 /** Several nodes behind one address could refuse a digest in turn for ever. */
 const maxRepeats = 3
-
-/** Old digests cause at most one message to their sender in this time, so that a long recording causes no flood. */
-const callBackIntervalMs = 1000
 
 interface UnansweredDigest {
   readonly digest: DigestMessage
@@ -39,8 +38,9 @@ interface UnansweredDigest {
 export class Handshake {
   /** The input for the state machine, without handshakes and replays. Replies are addressed to the sender. */
   readonly received$: Observable<Received>
-  readonly #unanswered = new BoundedMap<number, UnansweredDigest>(maxRemembered)
-  readonly #calledBackMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #unanswered = new BoundedMap<number, UnansweredDigest>(maxUnanswered)
+  /** Limits the answers to old digests, so that a long recording cannot flood their sender. */
+  readonly #oldDigests = new RateLimiter({ intervalMs: 1000 })
   readonly #startedMs: number
 
   constructor(
@@ -87,7 +87,7 @@ export class Handshake {
     }
     const message = content.right
     if (message.type !== 'reply' && message.type !== 'refusal') return false
-    const isHandshake = message.type === 'refusal' && message.reason === 'receiver'
+    const isHandshake = isHandshakeRefusal(message)
     if (isHandshake) this.#repeat(message, reply)
     else if (message.exchange !== undefined) this.#unanswered.delete(message.exchange)
     return isHandshake
@@ -103,22 +103,16 @@ export class Handshake {
     // Computed from the uptime, because the wall clock may have been corrected since the start.
     const { wallMs, monotonicMs } = this.clock()
     const startedWallMs = Math.floor(wallMs - (monotonicMs - this.#startedMs))
-    if (sentWallMs >= startedWallMs) reply(refusal)
-    else this.#callBack(receiver.address, refusal, monotonicMs)
-  }
-
-  /** A digest from before this run is a recording, or its sender's clock is slow. Only the real sender gets the answer. */
-  #callBack(advertised: Address, refusal: RefusalMessage, nowMs: number): void {
-    const address = formatAddress(advertised)
-    if (nowMs - (this.#calledBackMs.get(address) ?? -Infinity) < callBackIntervalMs) return
-    this.#calledBackMs.set(address, nowMs)
-    this.transport.send(advertised, refusal)
+    if (sentWallMs >= startedWallMs) return reply(refusal)
+    // An older digest is a recording, or its sender's clock is slow. So the answer goes to the advertised address.
+    if (this.#oldDigests.tryAcquire(formatAddress(receiver.address), monotonicMs)) {
+      this.transport.send(receiver.address, refusal)
+    }
   }
 
   #isAddressOfPeer(to: string): boolean {
-    if (to === formatAddress(this.node.own.address)) return false
-    for (const { address } of this.node.peers.live) if (formatAddress(address) === to) return true
-    return false
+    const { own, peers } = this.node
+    return to !== formatAddress(own.address) && peers.at(to)?.status === 'alive'
   }
 
   #repeat({ exchange, sender }: RefusalMessage, reply: Received['reply']): void {

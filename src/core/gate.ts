@@ -2,7 +2,7 @@ import type { Diagnostic } from './events.js'
 import { formatAddress, hostOf } from './lib/address.js'
 import { sharedAddressMessage } from './membership/shared-address.js'
 import { BoundedMap } from './lib/bounded-map.js'
-import { OnceAMinute } from './lib/once-a-minute.js'
+import { RateLimiter } from './lib/rate-limiter.js'
 import type { WireError } from './messages/codec.js'
 import type { PeerTable } from './membership/peer-table.js'
 import type { DigestMessage, InnerMessage, PeerName, RefusalMessage, Sender } from './messages/message.js'
@@ -53,9 +53,9 @@ const diagnosticOf: { readonly [K in WireError['kind']]?: Diagnostic['kind'] } =
 export class Gate {
   readonly #reported = new BoundedMap<string, true>(maxReported)
   /** Throttles the refusals that this node sends. */
-  readonly #refusals = new OnceAMinute()
+  readonly #refusals = new RateLimiter({ intervalMs: 60_000 })
   /** Throttles reports of refusals that it receives. */
-  readonly #keyRefusals = new OnceAMinute()
+  readonly #keyRefusals = new RateLimiter({ intervalMs: 60_000 })
 
   constructor(
     private readonly context: Context,

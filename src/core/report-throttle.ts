@@ -1,6 +1,6 @@
 import type { Diagnostic } from './events.js'
 import { hostOf } from './lib/address.js'
-import { OnceAMinute } from './lib/once-a-minute.js'
+import { RateLimiter } from './lib/rate-limiter.js'
 
 /** The text without the address and without numbers, which differ each time. */
 const patternOf = ({ message, address = '' }: Diagnostic): string => message.replace(address, '').replace(/\d+/g, '')
@@ -24,7 +24,7 @@ const reportKeys: {
 
 /** Reports a lasting state once a minute, and not at every message that is affected by it. */
 export class ReportThrottle {
-  readonly #reports = new OnceAMinute()
+  readonly #reports = new RateLimiter({ intervalMs: 60_000 })
 
   /**
    * Returns whether to report the diagnostic now, and if so, remembers the time.

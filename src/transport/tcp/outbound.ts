@@ -1,5 +1,6 @@
 import { type Either, isLeft, isRight, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
+import { isHandshakeRefusal } from '../../core/messages/handshake-refusal.js'
 import type { Message } from '../../core/messages/message.js'
 import { withoutMapping } from '../ip.js'
 import type { Route, TransportProblem, WireError } from '../port.js'
@@ -63,7 +64,7 @@ export class Outbound extends End {
    */
   override received(content: Either<WireError, Message>): void {
     super.received(content)
-    const isHandshake = isRight(content) && content.right.type === 'refusal' && content.right.reason === 'receiver'
+    const isHandshake = isRight(content) && isHandshakeRefusal(content.right)
     if (this.route === 'new' && !isHandshake) setImmediate(() => this.end('listening'))
   }
 
