@@ -3,8 +3,10 @@ import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { URL } from 'node:url'
 import { startBrowser } from '../test/support/browser.ts'
 
 const cwd = join(import.meta.dirname, '../examples/nest-and-angular')
@@ -33,12 +35,18 @@ try {
   await ada.getByText('cem failed').waitFor()
   const why = 'grapevine-rx why cem -c orders -s 127.0.0.1:9001'.split(' ')
   assert.match(execFileSync('npx', why, { cwd, encoding: 'utf8' }), /cem has failed.*silent/s)
+  // Browsers keep spare connections open. The server must close them, or it never exits.
+  const spare = connect(Number(new URL(servers.get('bob').url).port), '127.0.0.1').resume()
+  await once(spare, 'connect')
+  await bob.request.get(servers.get('bob').url) // the server has accepted the spare connection when it answers this
+  spare.setTimeout(15_000, () => spare.destroy(new Error('the server keeps a connection open after SIGTERM')))
   process.kill(servers.get('bob').pid, 'SIGTERM')
+  await once(spare, 'close')
   await ada.getByText('bob left').waitFor()
   await bob.getByText('Reconnecting').waitFor()
 } finally {
   example.kill()
-  await closed.finally(() => browser.close())
+  await Promise.all([closed, browser.close()])
 }
 assert.equal(example.exitCode, 0)
 console.log('the example works')
