@@ -18,7 +18,7 @@ const maxUnanswered = 1024
 /** A digest is sent again only within this time. It limits the round-trip time between nodes with keys. */
 const repeatWithinMs = 20_000
 
-/** Several nodes behind one address could refuse a digest in turn for ever. */
+/** The retry limit of a digest. A load balancer may send each retry to a different node, which refuses it again. */
 const maxRepeats = 3
 
 interface UnansweredDigest {
@@ -79,7 +79,7 @@ export class Handshake {
     }
   }
 
-  /** Handles possible replays and the steps of a handshake. Returns false for everything else. */
+  /** Answers handshake messages and drops replays. Returns false if the state machine must receive the message. */
   #consume({ content, reply }: Received): boolean {
     if (isLeft(content)) {
       if (content.left.misaddressed !== undefined) this.#refuse(content.left.misaddressed, reply)

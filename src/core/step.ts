@@ -58,7 +58,7 @@ export type Effect =
       readonly kind: 'send'
       readonly to: Address
       readonly message: Message
-      /** The run that the message is for. A digest has none if this node does not know who listens at the address. */
+      /** The run that the message is for. A digest has none if it is for any node at the address. */
       readonly receiver?: Sender | undefined
       /** The address may stand for several nodes, and the message may go to any of them. */
       readonly route?: 'new' | undefined

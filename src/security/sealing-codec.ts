@@ -94,15 +94,15 @@ export class SealingCodec implements Codec {
     if (text === undefined) return left(forged)
     if (!runs.tryAccept(frame, key, secret)) return left(repeated)
     const decoded = this.json.decode(restore(text))
-    if (isForThisRun || isLeft(decoded) || refusesUnreadMessage(decoded.right)) return decoded
+    if (isForThisRun || isLeft(decoded) || needsNoReceiver(decoded.right)) return decoded
     if (decoded.right.type !== 'digest') return left(forOtherRun)
     const misaddressed = { digest: decoded.right, sentWallMs: wallMsOf(frame.counter) }
     return left({ ...forOtherRun, misaddressed })
   }
 }
 
-/** The sender of such a refusal may not know whom it refuses. Like the refusal of a key, it only causes a diagnostic. */
-const refusesUnreadMessage = (message: Message): boolean =>
+/** A node may send these refusals without decoding the request, so it cannot name a receiver. They only cause a diagnostic. */
+const needsNoReceiver = (message: Message): boolean =>
   message.type === 'refusal' && (message.reason === 'protocol-version' || message.reason === 'certificate')
 
 const forged: WireError = {

@@ -220,7 +220,7 @@ export interface RumorMessage extends Envelope {
  *
  * `name`: a live node uses the name of the sender. The node that refuses it tells other peers the same, so that they can report it.
  *
- * `receiver`: an encrypted digest was not for the run that received it. This is a step of the handshake, and no error.
+ * `receiver`: an encrypted digest was not for the run that received it. This is a step of the handshake, not an error.
  */
 export interface RefusalMessage extends Envelope {
   readonly type: 'refusal'
