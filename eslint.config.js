@@ -67,19 +67,24 @@ export default defineConfig(
   },
   {
     name: 'integrations',
-    files: ['src/{inspector,messages,metrics,next,opentelemetry,socket.io}/**/*.ts'],
+    files: ['src/messages/**/*.ts', 'src/integrations/{inspector,metrics,next,opentelemetry,socket.io}/**/*.ts'],
     // The streams of a node never error.
     rules: { 'rxjs-x/no-ignored-error': 'off' },
   },
   {
     name: 'OpenTelemetry',
-    files: ['src/opentelemetry/**/*.ts'],
+    files: ['src/integrations/opentelemetry/**/*.ts'],
     // Its type `Observable` is not that of RxJS.
     rules: { 'rxjs-x/finnish': 'off' },
   },
   {
     name: 'users of the public streams',
-    files: ['src/nestjs/**/*.ts', 'src/angular/**/*.ts', 'src/cli/**/*.ts', 'dashboard/**/*.ts'],
+    files: [
+      'src/integrations/nestjs/**/*.ts',
+      'src/integrations/angular/**/*.ts',
+      'src/cli/**/*.ts',
+      'dashboard/**/*.ts',
+    ],
     rules: {
       // The streams of a node never error, and neither does a stream that reconnects.
       'rxjs-x/no-ignored-error': 'off',

@@ -18,7 +18,7 @@ export default {
     '^rxjs$': '<rootDir>/node_modules/rxjs/dist/bundles/rxjs.umd.js',
     '^rxjs/testing$': '<rootDir>/test/support/rxjs-testing.cjs',
     '^grapevine-rx$': '<rootDir>/src/index.ts',
-    '^grapevine-rx/(.+)$': '<rootDir>/src/$1/index.ts',
+    '^grapevine-rx/(.+)$': ['<rootDir>/src/$1/index.ts', '<rootDir>/src/integrations/$1/index.ts'],
     // Sources import each other as `./x.js`, the name of the emitted file.
     '^(\\.{1,2}/.*)\\.js$': ['$1.ts', '$1.js'],
   },

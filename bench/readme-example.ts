@@ -28,7 +28,7 @@ interface Gossiper {
 type GossiperClass = new (options: { port: number; seeds?: readonly string[] }) => Gossiper
 
 const load = async (system: ReadmePlan['system']): Promise<GossiperClass> => {
-  if (system === 'ours') return (await import('../src/gossiper/index.js')).Gossiper
+  if (system === 'ours') return (await import('../src/integrations/gossiper/index.js')).Gossiper
   return (createRequire(import.meta.url)('grapevine') as { Gossiper: GossiperClass }).Gossiper
 }
 

@@ -1,5 +1,5 @@
 import { Component, computed } from '@angular/core'
-import { injectCluster } from '../src/angular/index.js'
+import { injectCluster } from '../src/integrations/angular/index.js'
 import { explainFailure } from '../src/core/explain-failure.js'
 
 /** What happened to members, latest first. */

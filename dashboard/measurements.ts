@@ -1,6 +1,6 @@
 import { DestroyRef, inject, Injectable, signal } from '@angular/core'
-import { serverSentEvents } from '../src/angular/server-sent-events.js'
-import type { Measurements } from '../src/inspector/http/measurements.js'
+import { serverSentEvents } from '../src/integrations/angular/server-sent-events.js'
+import type { Measurements } from '../src/integrations/inspector/http/measurements.js'
 
 /** The charts show this many measurements: two minutes. */
 const mostMeasurements = 120

@@ -1,5 +1,5 @@
 import { Component, computed, inject, signal } from '@angular/core'
-import { injectCluster } from '../src/angular/index.js'
+import { injectCluster } from '../src/integrations/angular/index.js'
 import { byName } from './by-name.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'

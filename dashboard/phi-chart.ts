@@ -1,5 +1,5 @@
 import { afterRenderEffect, Component, computed, type ElementRef, inject, untracked, viewChild } from '@angular/core'
-import { injectCluster } from '../src/angular/index.js'
+import { injectCluster } from '../src/integrations/angular/index.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'
 

@@ -23,10 +23,10 @@ export type {
   PaceOptions,
   PlaceOptions,
   SecurityOptions,
-} from './options/options.js'
-export type { Admit, Applicant } from './options/admit.js'
-export type { Schema, StandardSchema, ValuesOf } from './options/schema.js'
-export { defaults } from './options/defaults.js'
+} from './api/options/options.js'
+export type { Admit, Applicant } from './api/options/admit.js'
+export type { Schema, StandardSchema, ValuesOf } from './api/options/schema.js'
+export { defaults } from './api/options/defaults.js'
 export {
   BindError,
   ConfigError,
@@ -40,12 +40,12 @@ export type { Contact, ContactReason, Failure, Heartbeat, MembershipEvent, Press
 export type { Address } from './core/lib/address.js'
 export type { Clock, Instant } from './core/lib/clock.js'
 export type { Json } from './core/lib/json.js'
-export type { PeerName, Status } from './core/messages/message.js'
+export type { PeerName, Status } from './core/protocol/message.js'
 export type { Random } from './core/lib/random.js'
 
 // The cluster for browsers.
-export { clusterFeed, type ClusterFeedOptions } from './feed/cluster-feed.js'
-export type { ClusterFeedMessage, MemberView } from './feed/message.js'
+export { clusterFeed, type ClusterFeedOptions } from './api/feed/cluster-feed.js'
+export type { ClusterFeedMessage, MemberView } from './api/feed/message.js'
 
 // The protocol as functions of streams, for applications that draw, test or recompose it.
 export { gossipRounds, heartbeatTicks, phiEvaluations, type RoundTiming, wakeUps } from './runtime/timers.js'
@@ -63,8 +63,8 @@ export { GossipNode } from './core/node.js'
 export type { NodeIdentity } from './core/parts.js'
 export type { Channel, Command, Effect, Environment, Input } from './core/step.js'
 export type { Settings } from './core/settings.js'
-export type { Message } from './core/messages/message.js'
-export type { Sizes } from './core/messages/sizes.js'
+export type { Message } from './core/protocol/message.js'
+export type { Sizes } from './core/protocol/sizes.js'
 
 // Transports.
 export {
@@ -72,7 +72,7 @@ export {
   type NssocketTransportOptions,
   type TlsCredentials,
   type TlsOption,
-} from './transport/tcp/index.js'
-export { udpTransport, type UdpTransportOptions } from './transport/udp/index.js'
-export type { Lookup } from './transport/lookup.js'
-export type { Codec, Received, Transport, TransportProblem, WireError } from './transport/port.js'
+} from './network/transport/tcp/index.js'
+export { udpTransport, type UdpTransportOptions } from './network/transport/udp/index.js'
+export type { Lookup } from './network/transport/lookup.js'
+export type { Codec, Received, Transport, TransportProblem, WireError } from './network/transport/transport.js'

@@ -1,13 +1,13 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { parseOptions } from '../../src/options/parse.js'
+import { parseOptions } from '../../src/api/options/parse.js'
 import { type Address, formatAddress } from '../../src/core/lib/address.js'
 import type { Instant } from '../../src/core/lib/clock.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { NodeIdentity } from '../../src/core/parts.js'
-import type { Delta, Message } from '../../src/core/messages/message.js'
+import type { Delta, Message } from '../../src/core/protocol/message.js'
 import type { Effect } from '../../src/core/step.js'
-import { textCodecOf } from '../../src/api/codec-of.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { textCodecOf } from '../../src/api/security/codec-of.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 
 export const wallMs = 1_763_836_000_000
 const generationOf = (index: number): number => (wallMs - index * 37) * 1024 + ((index * 7919) % 1024)

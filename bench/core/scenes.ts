@@ -1,6 +1,6 @@
-import type { WholeListDigest, Message } from '../../src/core/messages/message.js'
-import { HeartbeatIncrements } from '../../src/core/anti-entropy/compact/heartbeat-increments.js'
-import { restoreHeartbeats, truncateHeartbeats } from '../../src/core/anti-entropy/compact/truncated-heartbeats.js'
+import type { WholeListDigest, Message } from '../../src/core/protocol/message.js'
+import { HeartbeatIncrements } from '../../src/core/anti-entropy/positional/heartbeat-increments.js'
+import { restoreHeartbeats, truncateHeartbeats } from '../../src/core/anti-entropy/positional/truncated-heartbeats.js'
 import { codec, decoded, knownHeartbeat, LabNode } from './lab.js'
 import { Numbers } from './numbers.js'
 

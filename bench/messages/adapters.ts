@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
 import { createMessages } from '../../src/messages/index.js'
-import { type AdapterFactory, createAdapter } from '../../src/socket.io/index.js'
+import { type AdapterFactory, createAdapter } from '../../src/integrations/socket.io/index.js'
 import type { Redis } from './redis.js'
 
 /** How a server finds the others. */

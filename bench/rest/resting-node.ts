@@ -1,11 +1,11 @@
 import { formatAddress } from '../../src/core/lib/address.js'
 import type { Instant } from '../../src/core/lib/clock.js'
-import type { Message } from '../../src/core/messages/message.js'
+import type { Message } from '../../src/core/protocol/message.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { Random } from '../../src/core/lib/random.js'
 import type { Channel, Effect, Input } from '../../src/core/step.js'
 import { Replica } from '../../src/core/state/replica.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { codec, decoded, deltaOf, identityOf, settings, wallMs } from '../core/lab.js'
 import { noWork } from './work.js'
 

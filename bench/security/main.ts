@@ -7,8 +7,8 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import { generateKey } from '../../src/security/key.js'
-import { makeAuthority } from '../../test/security/certificates.js'
+import { generateKey } from '../../src/network/security/key.js'
+import { makeAuthority } from '../../test/network/security/certificates.js'
 
 type Usage = Record<'cpuMs' | 'messages' | 'bytes' | 'peers', number>
 

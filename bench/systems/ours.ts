@@ -1,6 +1,6 @@
 import { createGossip, nssocketTransport } from '../../src/index.js'
 import type { Gossip, GossipOptions, Json, Transport } from '../../src/index.js'
-import { udpTransport } from '../../src/transport/udp/index.js'
+import { udpTransport } from '../../src/network/transport/udp/index.js'
 import type { System } from './system.js'
 
 /** The transports over which our nodes are measured, each with the options that it needs. */

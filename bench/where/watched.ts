@@ -1,5 +1,5 @@
 import { GossipNode } from '../../src/core/node.js'
-import type { Codec, Transport } from '../../src/transport/port.js'
+import type { Codec, Transport } from '../../src/network/transport/transport.js'
 import type { Stopwatch } from './stopwatch.js'
 
 /** Wraps a transport to time its encoding and decoding. */

@@ -1,12 +1,12 @@
 import { isIP } from 'node:net'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
-import type { Config } from '../options/config.js'
+import type { Config } from './options/config.js'
 import { type Address, formatAddress, isSameAddress } from '../core/lib/address.js'
 import type { Diagnostic } from '../core/events.js'
 import { longestAddress } from '../core/anti-entropy/message-budget.js'
 import { ConfigError } from '../lib/errors.js'
-import type { Transport } from '../transport/port.js'
-import { jsonSizes } from '../wire/sizes.js'
+import type { Transport } from '../network/transport/transport.js'
+import { jsonSizes } from '../network/wire/sizes.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {

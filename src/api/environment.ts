@@ -6,10 +6,10 @@ import type { Effect, Input } from '../core/step.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Overrides } from '../lib/overrides.js'
 import { systemRandom } from '../lib/random.js'
-import { nssocketTransport } from '../transport/tcp/index.js'
-import type { Transport } from '../transport/port.js'
+import { nssocketTransport } from '../network/transport/tcp/index.js'
+import type { Transport } from '../network/transport/transport.js'
 import { processScheduler } from './process-scheduler.js'
-import { isOption } from '../options/option-codecs.js'
+import { isOption } from './options/option-codecs.js'
 import { show } from '../lib/show.js'
 
 /** The external dependencies of a node. Tests can replace each of them. */

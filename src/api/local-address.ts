@@ -2,7 +2,7 @@ import { isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { filter, interval, map, type Observable, type SchedulerLike } from 'rxjs'
 import { isWildcard } from '../lib/hosts.js'
-import type { Config } from '../options/config.js'
+import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
 import { ConfigError } from '../lib/errors.js'
 

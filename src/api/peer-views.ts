@@ -1,6 +1,6 @@
 import type { Clock } from '../core/lib/clock.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
-import type { PeerName } from '../core/messages/message.js'
+import type { PeerName } from '../core/protocol/message.js'
 import type { GossipNode } from '../core/node.js'
 import type { PeerState } from '../core/state/peer-state.js'
 import { isReserved, type TypedValues } from './typed-values.js'

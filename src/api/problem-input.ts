@@ -1,6 +1,6 @@
 import { hostOf } from '../core/lib/address.js'
 import type { Input } from '../core/step.js'
-import type { TransportProblem } from '../transport/port.js'
+import type { TransportProblem } from '../network/transport/transport.js'
 
 type ProblemInput = Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>
 

@@ -1,4 +1,4 @@
-import type { Codec } from '../core/messages/codec.js'
+import type { Codec } from '../core/protocol/codec.js'
 
 /** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. */
 export interface MessageCount {

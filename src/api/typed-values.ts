@@ -1,13 +1,13 @@
-import type { Config } from '../options/config.js'
+import type { Config } from './options/config.js'
 import type { Diagnostic, Update as CoreUpdate } from '../core/events.js'
 import { type Json, jsonFault } from '../core/lib/json.js'
-import type { PeerName } from '../core/messages/message.js'
-import type { Sizes } from '../core/messages/sizes.js'
+import type { PeerName } from '../core/protocol/message.js'
+import type { Sizes } from '../core/protocol/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
-import { keyIdsEntry } from './peer-keys.js'
+import { keyIdsEntry } from './security/peer-keys.js'
 import type { Update } from './types.js'
-import { type ValueCodec, valueCodecOf } from '../options/value-codec.js'
+import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
 
 /** A value of a peer that fits the schema, or the diagnostic to report instead. */
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }

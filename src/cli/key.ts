@@ -1,4 +1,4 @@
-import { generateKey } from '../security/key.js'
+import { generateKey } from '../network/security/key.js'
 import type { Command } from './command.js'
 import { UsageError } from './simulate/usage-error.js'
 

@@ -1,7 +1,7 @@
 import type { Address } from './lib/address.js'
 import type { Generation } from './generation.js'
 import type { Json } from './lib/json.js'
-import type { PeerName } from './messages/message.js'
+import type { PeerName } from './protocol/message.js'
 
 /** A visible change of one key of one peer. */
 export interface Update {

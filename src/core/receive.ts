@@ -1,5 +1,5 @@
 import { formatAddress } from './lib/address.js'
-import type { InnerMessage, Message } from './messages/message.js'
+import type { InnerMessage, Message } from './protocol/message.js'
 import { answerObserver } from './observer/answer.js'
 import type { Parts } from './parts.js'
 import type { Channel } from './step.js'

@@ -1,7 +1,7 @@
 import type { AssumedIntervals } from './state/heartbeat-intervals.js'
 import type { PhiSettings } from './evidence/phi.js'
 
-/** The settings of the protocol. `src/options` has their defaults and explains them. */
+/** The settings of the protocol. `src/api/options` has their defaults and explains them. */
 export interface Settings {
   readonly cluster: string
   /** Whether this node only watches the cluster: see `Observer`. */

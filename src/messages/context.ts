@@ -1,7 +1,7 @@
 import type { SchedulerLike } from 'rxjs'
 import type { Gossip, PeerName } from '../index.js'
-import type { Admit } from '../options/admit.js'
-import type { Keyring } from '../security/keyring.js'
+import type { Admit } from '../api/options/admit.js'
+import type { Keyring } from '../network/security/keyring.js'
 import type { Connections } from './connections.js'
 import type { Directory } from './directory.js'
 

@@ -1,5 +1,5 @@
 import type { Subscription } from 'rxjs'
-import { admissionFault } from '../api/admission.js'
+import { admissionFault } from '../api/security/admission.js'
 import type { PeerName } from '../index.js'
 import { batchBytes, batchOf, envelopesIn } from './batch.js'
 import type { Caller, Connection, ConnectionEvents } from './connections.js'

@@ -1,6 +1,6 @@
-import type { Keyring } from '../security/keyring.js'
-import { RecordOpener, RecordSealer } from '../security/records.js'
-import { sealedMark } from '../security/sealed-frame.js'
+import type { Keyring } from '../network/security/keyring.js'
+import { RecordOpener, RecordSealer } from '../network/security/records.js'
+import { sealedMark } from '../network/security/sealed-frame.js'
 import { batchBytes } from './batch.js'
 
 const lengthBytes = 4

@@ -1,10 +1,10 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { isNamed } from '../api/certificate-names.js'
+import { isNamed } from '../api/security/certificate-names.js'
 import { type Address, BindError, type PeerName } from '../index.js'
-import { withoutMapping } from '../transport/ip.js'
-import { readCertificate } from '../transport/tcp/tls/certificate.js'
-import type { Tls } from '../transport/tcp/tls/tls.js'
+import { withoutMapping } from '../network/transport/ip.js'
+import { readCertificate } from '../network/transport/tcp/tls/certificate.js'
+import type { Tls } from '../network/transport/tcp/tls/tls.js'
 import type { Accept, Caller, Connection, ConnectionEvents, Connections, DialEvents, Listener } from './connections.js'
 
 const handshakeTimeoutMs = 10_000

@@ -1,7 +1,7 @@
 import { isReserved } from '../api/typed-values.js'
 import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
 import { show } from '../lib/show.js'
-import { type ValueCodec, valueCodecOf } from '../options/value-codec.js'
+import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 
 /** What the values about a topic must be: one entry as in the schema of a gossip node, or two for requests. */
 export type TopicSchema = Schema[string] | { readonly question: Schema[string]; readonly answer: Schema[string] }

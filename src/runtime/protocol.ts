@@ -14,8 +14,8 @@ import {
   takeWhile,
 } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
-import type { WireError } from '../core/messages/codec.js'
-import type { Message } from '../core/messages/message.js'
+import type { WireError } from '../core/protocol/codec.js'
+import type { Message } from '../core/protocol/message.js'
 import type { GossipNode } from '../core/node.js'
 import type { Channel, Command, Effect, Input } from '../core/step.js'
 import { inOrder } from './in-order.js'

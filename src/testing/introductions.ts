@@ -1,9 +1,9 @@
-import type { Delta, DeltasMessage } from '../core/messages/message.js'
+import type { Delta, DeltasMessage } from '../core/protocol/message.js'
 import type { GossipNode } from '../core/node.js'
 import { deltaOf } from '../core/anti-entropy/scuttle-depth.js'
 import { deltaEntryOf } from '../core/state/entry.js'
 import { senderOf } from '../core/state/peer-state.js'
-import { jsonSizes } from '../wire/sizes.js'
+import { jsonSizes } from '../network/wire/sizes.js'
 
 /** A node, and what its monotonic clock shows. */
 export interface Member {

@@ -1,5 +1,5 @@
-import type { AllOptions } from '../options/options.js'
-import type { Schema } from '../options/schema.js'
+import type { AllOptions } from '../api/options/options.js'
+import type { Schema } from '../api/options/schema.js'
 import type { Settings } from '../core/settings.js'
 import type { GossipEnvironment } from '../api/environment.js'
 import type { LinkRule } from './link.js'

@@ -1,9 +1,17 @@
 import { type Either, right } from 'fp-ts/lib/Either.js'
 import { Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
-import type { Message } from '../core/messages/message.js'
+import type { Message } from '../core/protocol/message.js'
 import { BindError } from '../lib/errors.js'
-import type { Codec, Encoded, Received, Route, Transport, TransportProblem, WireError } from '../transport/port.js'
+import type {
+  Codec,
+  Encoded,
+  Received,
+  Route,
+  Transport,
+  TransportProblem,
+  WireError,
+} from '../network/transport/transport.js'
 import type { NodeTime } from './node-time.js'
 
 /** A message in transit. */

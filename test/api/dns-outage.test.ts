@@ -1,7 +1,7 @@
 import { BehaviorSubject } from 'rxjs'
 import { createGossip, nssocketTransport, type Transport, udpTransport } from '../../src/index.js'
-import { message } from '../transport/messages.js'
-import { cleanUp, closeAll, next } from '../transport/sockets.js'
+import { message } from '../network/transport/messages.js'
+import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 

@@ -1,7 +1,7 @@
 import type { Diagnostic } from '../../src/core/events.js'
 import { createGossip } from '../../src/api/create-gossip.js'
-import { nssocketTransport } from '../../src/transport/tcp/index.js'
-import { closeAll, cleanUp, rawClient } from '../transport/sockets.js'
+import { nssocketTransport } from '../../src/network/transport/tcp/index.js'
+import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 

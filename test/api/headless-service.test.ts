@@ -1,8 +1,8 @@
 import { createGossip } from '../../src/api/create-gossip.js'
-import type { Transport } from '../../src/transport/port.js'
-import { nssocketTransport } from '../../src/transport/tcp/index.js'
-import { udpTransport } from '../../src/transport/udp/index.js'
-import { next } from '../transport/sockets.js'
+import type { Transport } from '../../src/network/transport/transport.js'
+import { nssocketTransport } from '../../src/network/transport/tcp/index.js'
+import { udpTransport } from '../../src/network/transport/udp/index.js'
+import { next } from '../network/transport/sockets.js'
 
 /** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */
 const service = { host: 'gossip.test', hosts: ['127.0.0.10', '127.0.0.11', '127.0.0.12'] }

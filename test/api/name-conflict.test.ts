@@ -2,7 +2,7 @@ import { firstValueFrom } from 'rxjs'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Diagnostic } from '../../src/api/diagnostic.js'
 import { NameConflictError } from '../../src/lib/errors.js'
-import { closeAll, cleanUp, next } from '../transport/sockets.js'
+import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 
 /** Real sockets: nodes in different processes meet as these do. */
 const make = (name: string, seeds: readonly string[] = []) => {

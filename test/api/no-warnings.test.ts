@@ -1,5 +1,5 @@
 import { createGossip } from '../../src/index.js'
-import { closeAll, cleanUp, next } from '../transport/sockets.js'
+import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 

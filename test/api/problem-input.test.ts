@@ -1,5 +1,5 @@
 import { problemInput } from '../../src/api/problem-input.js'
-import type { TransportProblem } from '../../src/transport/port.js'
+import type { TransportProblem } from '../../src/network/transport/transport.js'
 
 const problem = (kind: TransportProblem['kind'], refused = false): TransportProblem => ({
   kind,

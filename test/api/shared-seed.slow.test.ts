@@ -1,8 +1,8 @@
 // Real sockets. `STARTS=400 npx jest test/api/shared-seed` repeats each start that often.
 import { randomInt } from 'node:crypto'
 import { createGossip, type Gossip, nssocketTransport, udpTransport } from '../../src/index.js'
-import { tcpProxy, udpProxy } from '../transport/proxies.js'
-import { cleanUp, closeAll, next } from '../transport/sockets.js'
+import { tcpProxy, udpProxy } from '../network/transport/proxies.js'
+import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 const starts = Number(process.env['STARTS'] ?? 2)
 /** Below the ephemeral ports, and each test process has its own loopback addresses. */

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { createGossip } from '../../src/index.js'
 import { read } from '../docs/support.js'
-import { cleanUp, closeAll, next } from '../transport/sockets.js'
+import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 const fixture = 'test/api/fixtures/server.ts'
 

@@ -1,9 +1,9 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import * as errors from '../../src/lib/errors.js'
-import { defaults } from '../../src/options/defaults.js'
-import { parseOptions } from '../../src/options/parse.js'
-import { nssocketDefaults } from '../../src/transport/tcp/index.js'
-import { udpDefaults } from '../../src/transport/udp/options.js'
+import { defaults } from '../../src/api/options/defaults.js'
+import { parseOptions } from '../../src/api/options/parse.js'
+import { nssocketDefaults } from '../../src/network/transport/tcp/index.js'
+import { udpDefaults } from '../../src/network/transport/udp/options.js'
 import { codeSpans, read, rowsUnder } from './support.js'
 
 const api = read('docs/api.md')
@@ -21,7 +21,7 @@ const tagsOf = (source: string, after: string): string[] => {
 
 describe('the options in docs/api.md', () => {
   const documented = new Map(options.map((row) => [row[0] ?? '', row]))
-  const names = declared(read('src/options/options.ts'))
+  const names = declared(read('src/api/options/options.ts'))
 
   it('are those of the sources', () => {
     expect(names).toContain('roundIntervalMs')

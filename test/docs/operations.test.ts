@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createGossip } from '../../src/index.js'
-import { prometheusName } from '../../src/metrics/metric.js'
-import { nodeMetrics } from '../../src/metrics/node-metrics.js'
+import { prometheusName } from '../../src/integrations/metrics/metric.js'
+import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 
 const read = (file: string): string => readFileSync(join(__dirname, '../../docs', file), 'utf8')
 const metricsIn = (text: string): Set<string> => new Set(text.match(/\bgrapevine_\w+/g))

@@ -1,12 +1,12 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
-import type { Message } from '../../src/core/messages/message.js'
-import { VersionsChecksum } from '../../src/core/anti-entropy/compact/checksums.js'
-import { truncateHeartbeats } from '../../src/core/anti-entropy/compact/truncated-heartbeats.js'
+import type { Message } from '../../src/core/protocol/message.js'
+import { VersionsChecksum } from '../../src/core/anti-entropy/positional/checksums.js'
+import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/truncated-heartbeats.js'
 import { hashOf, addHash } from '../../src/core/state/fingerprint.js'
-import { unframe } from '../../src/transport/tcp/frame.js'
-import type { WireBounds } from '../../src/wire/bounds.js'
-import { jsonCodec } from '../../src/wire/codec.js'
+import { unframe } from '../../src/network/transport/tcp/frame.js'
+import type { WireBounds } from '../../src/network/wire/bounds.js'
+import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
 const page = read('docs/protocol.md')
@@ -16,7 +16,7 @@ interface Vectors {
   readonly bounds: WireBounds
   readonly accepted: readonly { readonly text: string; readonly message: Message }[]
 }
-const vectors = JSON.parse(read('test/vectors/wire-v1.json')) as Vectors
+const vectors = JSON.parse(read('test/network/wire/vectors/wire-v1.json')) as Vectors
 const { bounds } = vectors
 const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<string, unknown>)
 
@@ -39,8 +39,8 @@ describe('the wire format in docs/protocol.md', () => {
   })
 
   it.each([
-    ['row', 'src/wire/codecs/row.ts'],
-    ['delta', 'src/wire/codecs/delta.ts'],
+    ['row', 'src/network/wire/codecs/row.ts'],
+    ['delta', 'src/network/wire/codecs/delta.ts'],
   ])('has the parts of a %s in their order', (what, file) => {
     const tuple = /`(\[(?:shared|name), .*?\])`/
     const inSource = namesIn(tuple.exec(read(file))?.[1] ?? '')
@@ -56,7 +56,7 @@ describe('the wire format in docs/protocol.md', () => {
   })
 
   it('has the version that the code speaks', () => {
-    const version = /protocolVersion = (\d+)/.exec(read('src/core/messages/protocol-version.ts'))?.[1]
+    const version = /protocolVersion = (\d+)/.exec(read('src/core/protocol/protocol-version.ts'))?.[1]
     expect(page).toContain(`## The wire format, version ${version}`)
     expect(texts.every(({ v }) => v === Number(version))).toBe(true)
   })

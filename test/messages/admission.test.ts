@@ -2,8 +2,8 @@ import { createGossip, type Gossip, type GossipOptions, nssocketTransport, type 
 import { createMessages, type MessagesEnvironment } from 'grapevine-rx/messages'
 import { BehaviorSubject, filter, firstValueFrom, map, merge, type Observable } from 'rxjs'
 import { tcpConnections } from '../../src/messages/tcp.js'
-import { Tls } from '../../src/transport/tcp/tls/tls.js'
-import { makeAuthority } from '../security/certificates.js'
+import { Tls } from '../../src/network/transport/tcp/tls/tls.js'
+import { makeAuthority } from '../network/security/certificates.js'
 
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))

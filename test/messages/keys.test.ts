@@ -2,7 +2,7 @@ import { createGossip, type Gossip } from 'grapevine-rx'
 import { type Connection, type Connections, createMessages, type Messages } from 'grapevine-rx/messages'
 import { BehaviorSubject, filter, firstValueFrom, map, type Observable, take, toArray } from 'rxjs'
 import { tcpConnections } from '../../src/messages/tcp.js'
-import { generateKey } from '../../src/security/key.js'
+import { generateKey } from '../../src/network/security/key.js'
 
 const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }
 const tcp = tcpConnections()

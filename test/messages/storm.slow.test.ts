@@ -1,6 +1,6 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { BehaviorSubject, map, timer } from 'rxjs'
-import { generateKey } from '../../src/security/key.js'
+import { generateKey } from '../../src/network/security/key.js'
 import { attach, outcomeOf } from './simulated.js'
 
 const hosts = ['a', 'b', 'c', 'd']

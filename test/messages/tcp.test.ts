@@ -1,7 +1,7 @@
 import { firstValueFrom, Subject } from 'rxjs'
 import { tcpConnections } from '../../src/messages/tcp.js'
-import { Tls } from '../../src/transport/tcp/tls/tls.js'
-import { makeAuthority } from '../security/certificates.js'
+import { Tls } from '../../src/network/transport/tcp/tls/tls.js'
+import { makeAuthority } from '../network/security/certificates.js'
 
 const ignore = (): void => undefined
 

@@ -1,8 +1,8 @@
-import type { Delta } from '../../src/core/messages/message.js'
+import type { Delta } from '../../src/core/protocol/message.js'
 import type { MissingDelta } from '../../src/core/anti-entropy/missing-delta.js'
 import type { Packed } from '../../src/core/anti-entropy/scuttle-depth.js'
 import { packBreadthFirst } from '../../src/core/anti-entropy/scuttle-breadth.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { addressOf, delta, replicaOf, set } from '../core/support/make.js'
 import { testSettings } from '../core/support/settings.js'
 

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
-import type { Delta } from '../../src/core/messages/message.js'
+import type { Delta } from '../../src/core/protocol/message.js'
 import type { MissingDelta } from '../../src/core/anti-entropy/missing-delta.js'
 import { type Packed, packDepthFirst } from '../../src/core/anti-entropy/scuttle-depth.js'
 import type { Replica } from '../../src/core/state/replica.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { deleted, delta, replicaOf, set } from '../core/support/make.js'
 import { testSettings } from '../core/support/settings.js'
 

@@ -1,6 +1,6 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import type { Address } from '../../src/core/lib/address.js'
-import type { WireError } from '../../src/core/messages/codec.js'
+import type { WireError } from '../../src/core/protocol/codec.js'
 import type { Json } from '../../src/core/lib/json.js'
 import type {
   Delta,
@@ -11,9 +11,9 @@ import type {
   RefusalMessage,
   ReplyMessage,
   DigestRow,
-} from '../../src/core/messages/message.js'
+} from '../../src/core/protocol/message.js'
 import type { Incoming } from '../../src/runtime/protocol.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 
 // Messages, rows and deltas in one line each. A peer `b` listens at `b:9000`; all begin in the same millisecond.
 

@@ -1,13 +1,13 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { map, NEVER, type Observable, type SchedulerLike } from 'rxjs'
-import type { GossipOptions } from '../../src/options/options.js'
-import { parseOptions } from '../../src/options/parse.js'
+import type { GossipOptions } from '../../src/api/options/options.js'
+import { parseOptions } from '../../src/api/options/parse.js'
 import { formatAddress, parseAddress } from '../../src/core/lib/address.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { Settings } from '../../src/core/settings.js'
 import type { Command, Input } from '../../src/core/step.js'
 import { effectsOf, protocol, type Stepper, type Incoming } from '../../src/runtime/protocol.js'
-import { jsonSizes } from '../../src/wire/sizes.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { at, cluster, epochMs, firstRun } from './messages.js'
 
 type NodeOptions = Partial<Omit<GossipOptions, 'schema'>> & { readonly random?: () => number }

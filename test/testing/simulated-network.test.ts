@@ -1,13 +1,13 @@
-import type { Message } from '../../src/core/messages/message.js'
+import type { Message } from '../../src/core/protocol/message.js'
 import { seededRandom } from '../../src/lib/random.js'
 import type { LinkRule } from '../../src/testing/link.js'
 import { NodeTime } from '../../src/testing/node-time.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
-import type { TransportProblem } from '../../src/transport/port.js'
-import { jsonCodec } from '../../src/wire/codec.js'
-import { message } from '../transport/messages.js'
+import type { TransportProblem } from '../../src/network/transport/transport.js'
+import { jsonCodec } from '../../src/network/wire/codec.js'
+import { message } from '../network/transport/messages.js'
 
 const port = 7000
 const bounds = { maxEntryBytes: 8192, maxKeyBytes: 512, maxNameBytes: 1024, maxClusterBytes: 256, maxDepth: 32 }

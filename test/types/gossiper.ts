@@ -1,5 +1,5 @@
 // Compiled by `npm run typecheck`, never run.
-import { Gossiper, type PeerState } from '../../src/gossiper/index.js'
+import { Gossiper, type PeerState } from '../../src/integrations/gossiper/index.js'
 import type { Gossip, Json } from '../../src/index.js'
 import type { Equal, Expect } from './expect.js'
 

@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseArgs } from 'node:util'
-import { parseOptions } from '../../options/parse.js'
+import { parseOptions } from '../../api/options/parse.js'
 import { nearest } from '../../lib/nearest.js'
 import { type Flag, flagOf, linkFlags, optionFlags, outputFlags, simulationFlags } from './flags.js'
 import { defaultSetup, type SimulationSetup } from './setup.js'

@@ -1,4 +1,4 @@
-import { defaults } from '../../options/defaults.js'
+import { defaults } from '../../api/options/defaults.js'
 import { perfectLink } from '../../testing/link.js'
 import { defaultSetup } from './setup.js'
 

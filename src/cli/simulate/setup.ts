@@ -1,4 +1,4 @@
-import type { DetectionOptions, LimitOptions, PaceOptions } from '../../options/options.js'
+import type { DetectionOptions, LimitOptions, PaceOptions } from '../../api/options/options.js'
 import type { LinkRule } from '../../testing/link.js'
 
 /** The cluster, the network and the experiments of a simulation. */

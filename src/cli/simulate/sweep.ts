@@ -1,4 +1,4 @@
-import { defaults } from '../../options/defaults.js'
+import { defaults } from '../../api/options/defaults.js'
 import { falseFailureRate, type Measures, median, type Sample } from './measures.js'
 import type { SimulationSetup } from './setup.js'
 import { simulate, type SimulationControl } from './simulate.js'

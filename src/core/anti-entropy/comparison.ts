@@ -1,5 +1,5 @@
 import type { PeerTable } from '../membership/peer-table.js'
-import type { DigestRow, PeerName } from '../messages/message.js'
+import type { DigestRow, PeerName } from '../protocol/message.js'
 import { digestRowOf, type PeerState } from '../state/peer-state.js'
 import type { Context } from '../step.js'
 import { requestRow } from './digest.js'

@@ -1,6 +1,6 @@
 import { pickSome } from '../lib/random.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { DigestRow, PeerName } from '../messages/message.js'
+import type { DigestRow, PeerName } from '../protocol/message.js'
 import type { Context } from '../step.js'
 
 /** The declined peers as a message names them. */

@@ -1,5 +1,5 @@
 import type { PeerTable } from '../membership/peer-table.js'
-import type { DigestRow } from '../messages/message.js'
+import type { DigestRow } from '../protocol/message.js'
 import { digestRowOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
@@ -9,10 +9,10 @@ import {
   makePositionalDigest,
   withVersionsFingerprint,
   withVersions,
-} from './compact/positional-digest.js'
-import { LikelyAgreement } from './compact/likely-agreement.js'
+} from './positional/positional-digest.js'
+import { LikelyAgreement } from './positional/likely-agreement.js'
 import { requestRow, type Digest, fullDigest, partialDigest } from './digest.js'
-import type { VersionsFingerprint } from './compact/versions-fingerprint.js'
+import type { VersionsFingerprint } from './positional/versions-fingerprint.js'
 import type { MessageBudget } from './message-budget.js'
 import { RowList } from './row-list.js'
 import { declinedNames } from './declined-names.js'

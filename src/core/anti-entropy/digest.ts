@@ -1,10 +1,10 @@
 import { randomBelow, Shuffle } from '../lib/random.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { DigestRow, PeerName } from '../messages/message.js'
+import type { DigestRow, PeerName } from '../protocol/message.js'
 import { digestRowOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { SentPositionalDigest } from './compact/encode-peers.js'
+import type { SentPositionalDigest } from './positional/encode-peers.js'
 import { RowList } from './row-list.js'
 import { recentRounds } from './tuning.js'
 

@@ -1,4 +1,4 @@
-import type { DigestRow } from '../messages/message.js'
+import type { DigestRow } from '../protocol/message.js'
 import type { MissingRange } from '../state/backlog.js'
 import { digestGcVersion, digestMaxVersion, type PeerState } from '../state/peer-state.js'
 

@@ -1,6 +1,6 @@
 import { BoundedMap } from '../lib/bounded-map.js'
-import type { PeerName } from '../messages/message.js'
-import type { SentPositionalDigest } from './compact/encode-peers.js'
+import type { PeerName } from '../protocol/message.js'
+import type { SentPositionalDigest } from './positional/encode-peers.js'
 import { maxPendingExchanges } from './tuning.js'
 
 /** An exchange that this node started, and that has no reply yet. */

@@ -1,6 +1,6 @@
 import type { PeerTable } from '../membership/peer-table.js'
 import { isSameAddress } from '../lib/address.js'
-import type { Delta, DigestMessage, Sender, Status } from '../messages/message.js'
+import type { Delta, DigestMessage, Sender, Status } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 
 /**

@@ -1,5 +1,5 @@
-import type { DigestRow } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { DigestRow } from '../protocol/message.js'
+import type { Sizes } from '../protocol/sizes.js'
 
 /** The rows of a message, up to a number of bytes. */
 export class RowList {

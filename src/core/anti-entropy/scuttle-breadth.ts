@@ -1,4 +1,4 @@
-import type { Delta, DeltaEntry } from '../messages/message.js'
+import type { Delta, DeltaEntry } from '../protocol/message.js'
 import { isBacklog } from '../state/backlog.js'
 import { deltaEntryOf, type Entry } from '../state/entry.js'
 import type { Context } from '../step.js'

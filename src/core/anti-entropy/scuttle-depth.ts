@@ -1,6 +1,6 @@
 import { pickSome, randomBelow } from '../lib/random.js'
-import type { Delta, DeltaEntry } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { Delta, DeltaEntry } from '../protocol/message.js'
+import type { Sizes } from '../protocol/sizes.js'
 import { isBacklog } from '../state/backlog.js'
 import { ageMs, type PeerState } from '../state/peer-state.js'
 import { deltaEntryOf } from '../state/entry.js'

@@ -1,6 +1,6 @@
 import { formatAddress } from '../lib/address.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { PeerName, RumorMessage, Sender } from '../messages/message.js'
+import type { PeerName, RumorMessage, Sender } from '../protocol/message.js'
 import type { Run } from '../state/fingerprint.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'

@@ -1,5 +1,5 @@
 import type { PeerTable } from '../membership/peer-table.js'
-import type { Delta, SuspicionReport } from '../messages/message.js'
+import type { Delta, SuspicionReport } from '../protocol/message.js'
 import { packDelta } from '../anti-entropy/scuttle-depth.js'
 import type { Run } from '../state/fingerprint.js'
 import type { PeerState } from '../state/peer-state.js'

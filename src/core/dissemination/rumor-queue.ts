@@ -1,5 +1,5 @@
 import type { Generation } from '../generation.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Run } from '../state/fingerprint.js'
 import { pausePerDelay, pausesPerRumor } from './tuning.js'
 

@@ -1,4 +1,4 @@
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import { type LossEstimate, unansweredPhi } from './loss-rate.js'
 import { unreachablePhi } from './tuning.js'
 

@@ -1,4 +1,4 @@
-import type { PeerName, SuspicionReport } from '../messages/message.js'
+import type { PeerName, SuspicionReport } from '../protocol/message.js'
 import { maxReporters, unreachableQuorum } from './tuning.js'
 
 /**

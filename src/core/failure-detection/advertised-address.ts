@@ -1,5 +1,5 @@
 import { formatAddress, isSameAddress } from '../lib/address.js'
-import type { InnerMessage, SuspicionReport } from '../messages/message.js'
+import type { InnerMessage, SuspicionReport } from '../protocol/message.js'
 import type { Context } from '../step.js'
 
 /** The node waits this many heartbeats for a digest at its address. In a healthy cluster one arrives every round or two. */

@@ -1,7 +1,7 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../messages/message.js'
+import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../protocol/message.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'

@@ -1,7 +1,7 @@
 import type { PendingExchanges } from '../anti-entropy/pending-exchanges.js'
 import type { Identity } from '../membership/identity.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { Delta, Message } from '../messages/message.js'
+import type { Delta, Message } from '../protocol/message.js'
 import type { Context, Input } from '../step.js'
 import { PauseDetector } from './pause-detector.js'
 

@@ -1,5 +1,5 @@
 import { formatAddress } from '../lib/address.js'
-import type { InnerMessage, RefusalMessage } from '../messages/message.js'
+import type { InnerMessage, RefusalMessage } from '../protocol/message.js'
 import type { Exchange } from '../anti-entropy/exchange.js'
 import type { Context } from '../step.js'
 import type { FailureDetector } from './failure-detector.js'

@@ -1,6 +1,6 @@
 import { Backoff } from '../lib/backoff.js'
 import { BoundedMap } from '../lib/bounded-map.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import { maxBackoffRounds, maxBackoffs, minBackoffRounds } from './tuning.js'
 
 /**

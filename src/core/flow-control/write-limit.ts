@@ -1,4 +1,4 @@
-import type { WriteRate } from '../messages/message.js'
+import type { WriteRate } from '../protocol/message.js'
 import {
   congestionEchoShare,
   growthPerRound,

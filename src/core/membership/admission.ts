@@ -1,4 +1,4 @@
-import type { Delta, DigestRow, PeerName } from '../messages/message.js'
+import type { Delta, DigestRow, PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import type { PeerTable } from './peer-table.js'

@@ -1,4 +1,4 @@
-import type { Delta } from '../messages/message.js'
+import type { Delta } from '../protocol/message.js'
 import { backlogAgeMs } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
 import type { Applied, Replica } from '../state/replica.js'

@@ -1,5 +1,5 @@
 import { Backoff } from '../lib/backoff.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import { maxDeclinedRounds } from './tuning.js'
 
 /**

@@ -1,5 +1,5 @@
 import type { Address } from '../lib/address.js'
-import type { DigestRow, PeerName } from '../messages/message.js'
+import type { DigestRow, PeerName } from '../protocol/message.js'
 import type { Context } from '../step.js'
 import { outdatedRounds } from './tuning.js'
 

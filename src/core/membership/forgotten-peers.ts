@@ -1,7 +1,7 @@
 import { farFutureMs, type Generation, generationStartMs, isFromFarFuture } from '../generation.js'
 import type { Address } from '../lib/address.js'
 import { BoundedMap } from '../lib/bounded-map.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Run } from '../state/fingerprint.js'
 
 /** What is known of a run that ended. */

@@ -1,5 +1,5 @@
 import { BoundedMap } from '../lib/bounded-map.js'
-import type { Delta, PeerName } from '../messages/message.js'
+import type { Delta, PeerName } from '../protocol/message.js'
 import type { Channel, Context } from '../step.js'
 import { Admission } from './admission.js'
 import type { PeerTable } from './peer-table.js'

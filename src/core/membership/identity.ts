@@ -1,7 +1,7 @@
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
 import type { Instant } from '../lib/clock.js'
 import { outbid } from '../generation.js'
-import type { Delta, DigestRow, Sender } from '../messages/message.js'
+import type { Delta, DigestRow, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 import type { NameClaim } from './name-claim.js'
 import { sharedAddressMessage } from './shared-address.js'

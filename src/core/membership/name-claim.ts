@@ -1,5 +1,5 @@
 import { formatAddress, isSameAddress } from '../lib/address.js'
-import type { Delta, Sender } from '../messages/message.js'
+import type { Delta, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 
 /** This many probes must remain unanswered before this node takes a name over: one of them, or its answer, may get lost. */

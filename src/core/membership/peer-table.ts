@@ -1,5 +1,5 @@
 import { type Address, formatAddress } from '../lib/address.js'
-import type { Delta, PeerName, DigestRow } from '../messages/message.js'
+import type { Delta, PeerName, DigestRow } from '../protocol/message.js'
 import { DigestView } from '../state/digest-view.js'
 import type { PeerState } from '../state/peer-state.js'
 import { PeerStore } from '../state/peer-store.js'

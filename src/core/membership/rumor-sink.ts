@@ -1,4 +1,4 @@
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 
 /** Takes the changes that other nodes should hear of soon: the dissemination. */

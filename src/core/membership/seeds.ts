@@ -1,6 +1,6 @@
 import { type Address, distinct, formatAddress, isSameAddress } from '../lib/address.js'
 import { pickOne, type Random } from '../lib/random.js'
-import type { PeerName, Sender } from '../messages/message.js'
+import type { PeerName, Sender } from '../protocol/message.js'
 
 /**
  * Limits the backoff of a seed that leads to this node itself: 2 s by default. DNS often shows a node only its own address at first; it

@@ -1,5 +1,5 @@
 import { isBacklog } from '../state/backlog.js'
-import type { Delta, PeerName, DigestRow, Sender, Status } from '../messages/message.js'
+import type { Delta, PeerName, DigestRow, Sender, Status } from '../protocol/message.js'
 import type { RumorSink } from './rumor-sink.js'
 import type { Deadlines } from '../state/deadlines.js'
 import { Replica } from '../state/replica.js'

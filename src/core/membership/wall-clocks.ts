@@ -1,6 +1,6 @@
 import { type Generation, isFromFarFuture, isOutOfReach } from '../generation.js'
 import type { Instant } from '../lib/clock.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Run } from '../state/fingerprint.js'
 import type { Context } from '../step.js'
 

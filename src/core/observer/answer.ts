@@ -5,7 +5,7 @@ import { packDelta } from '../anti-entropy/scuttle-depth.js'
 import { explainFailure } from '../explain-failure.js'
 import { formatDuration } from '../lib/duration.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../messages/message.js'
+import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../protocol/message.js'
 import { type PeerState, senderOf } from '../state/peer-state.js'
 import type { Context } from '../step.js'
 

@@ -1,5 +1,5 @@
 import { LazyDeletionHeap } from '../lib/heap.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Entry } from './entry.js'
 import type { VersionedMap } from './versioned-map.js'
 

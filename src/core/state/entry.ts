@@ -1,6 +1,6 @@
 import type { Json } from '../lib/json.js'
-import type { DeltaEntry } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { DeltaEntry } from '../protocol/message.js'
+import type { Sizes } from '../protocol/sizes.js'
 
 /** The newest state of one key: a value or a tombstone. Immutable. */
 export interface Entry {

@@ -1,5 +1,5 @@
 import type { Generation } from '../generation.js'
-import type { PeerName } from '../messages/message.js'
+import type { PeerName } from '../protocol/message.js'
 
 /** One run of a node: a restart makes a new run with a later generation. */
 export interface Run {

@@ -1,6 +1,6 @@
 import type { Generation } from '../generation.js'
 import type { Address } from '../lib/address.js'
-import type { DigestRow, PeerName, Sender, Status } from '../messages/message.js'
+import type { DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
 import type { Checkpoints } from './checkpoints.js'
 import type { VersionedMap } from './versioned-map.js'
 

@@ -1,6 +1,6 @@
 import { FailedProbes } from '../evidence/failed-probes.js'
 import { Suspicion } from '../evidence/suspicion.js'
-import type { Delta, Status, SuspicionReport } from '../messages/message.js'
+import type { Delta, Status, SuspicionReport } from '../protocol/message.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
 import { Resync } from './resync.js'
 import { ReplicaFields } from './replica-fields.js'

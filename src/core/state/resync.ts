@@ -1,5 +1,5 @@
-import type { Delta } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
+import type { Delta } from '../protocol/message.js'
+import type { Sizes } from '../protocol/sizes.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
 import { VersionedMap } from './versioned-map.js'
 

@@ -1,5 +1,5 @@
 import type { Address } from '../../core/lib/address.js'
-import type { Received } from '../../transport/port.js'
+import type { Received } from '../../network/transport/transport.js'
 import { largest, numbered, receiverRefusal } from './messages.js'
 import { expectThat, type Fixture } from './fixture.js'
 

@@ -1,5 +1,5 @@
 import type { Address } from '../../core/lib/address.js'
-import type { Transport } from '../../transport/port.js'
+import type { Transport } from '../../network/transport/transport.js'
 
 /** Describes a transport to the conformance checks. */
 export interface TransportHarness {

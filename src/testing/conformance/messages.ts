@@ -1,5 +1,5 @@
-import type { Codec } from '../../core/messages/codec.js'
-import type { DigestMessage, DigestRow, RefusalMessage } from '../../core/messages/message.js'
+import type { Codec } from '../../core/protocol/codec.js'
+import type { DigestMessage, DigestRow, RefusalMessage } from '../../core/protocol/message.js'
 
 const row = (index: number): DigestRow => ({
   name: `peer-${String(index).padStart(6, '0')}`,

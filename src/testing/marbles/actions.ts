@@ -1,4 +1,4 @@
-import type { Schema, ValuesOf } from '../../options/schema.js'
+import type { Schema, ValuesOf } from '../../api/options/schema.js'
 import type { LinkRule } from '../link.js'
 import type { SimulatedCluster } from '../simulated-cluster.js'
 import type { NodeOptions } from '../simulated-cluster-options.js'

@@ -1,5 +1,5 @@
 import type { Observable, Subscription } from 'rxjs'
-import type { Schema } from '../../options/schema.js'
+import type { Schema } from '../../api/options/schema.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
 import type { SimulatedNetwork } from '../simulated-network.js'

@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom } from 'rxjs'
 import { runCommand } from '../../../src/cli/run-command.js'
 import { createGossip, type Gossip, udpTransport } from '../../../src/index.js'
-import { inspect } from '../../../src/inspector/index.js'
+import { inspect } from '../../../src/integrations/inspector/index.js'
 
 const running: { stop(): Promise<void> }[] = []
 afterEach(async () => {

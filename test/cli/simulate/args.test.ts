@@ -1,4 +1,4 @@
-import { defaults } from '../../../src/options/defaults.js'
+import { defaults } from '../../../src/api/options/defaults.js'
 import { parseCommand } from '../../../src/cli/simulate/args.js'
 import { optionFlags } from '../../../src/cli/simulate/flags.js'
 import { help } from '../../../src/cli/simulate/help.js'

@@ -1,5 +1,5 @@
 import { declinedNames } from '../../../src/core/anti-entropy/declined-names.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { Parts } from '../support/context.js'
 
 const names = ['a', 'bb', 'ccc', 'dddd']

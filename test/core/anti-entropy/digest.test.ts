@@ -1,5 +1,5 @@
-import { jsonSizes } from '../../../src/wire/sizes.js'
-import type { DigestRow } from '../../../src/core/messages/message.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
+import type { DigestRow } from '../../../src/core/protocol/message.js'
 import { requestRow, fullDigest, partialDigest } from '../../../src/core/anti-entropy/digest.js'
 import { set } from '../support/make.js'
 import { Parts } from '../support/context.js'

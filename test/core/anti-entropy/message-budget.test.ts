@@ -1,6 +1,6 @@
 import { longestAddress, MessageBudget } from '../../../src/core/anti-entropy/message-budget.js'
 import { senderOf } from '../../../src/core/state/peer-state.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { Parts } from '../support/context.js'
 
 const roomOf = (settings: { readonly maxMessageBytes: number; readonly maxDigestBytes: number }) => {

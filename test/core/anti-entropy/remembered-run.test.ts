@@ -1,5 +1,5 @@
 import { rememberedRun } from '../../../src/core/anti-entropy/remembered-run.js'
-import type { DigestMessage } from '../../../src/core/messages/message.js'
+import type { DigestMessage } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf, row } from '../support/make.js'
 import { generationAt, wallStartMs } from '../support/settings.js'

@@ -1,5 +1,5 @@
 import { RowList } from '../../../src/core/anti-entropy/row-list.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { row } from '../support/make.js'
 
 const bytes = jsonSizes.row(row())

@@ -1,5 +1,5 @@
 import { phiOf } from '../../../src/core/membership/phi-of-peer.js'
-import type { IndirectProbe } from '../../../src/core/messages/message.js'
+import type { IndirectProbe } from '../../../src/core/protocol/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'

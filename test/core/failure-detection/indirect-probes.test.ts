@@ -1,4 +1,4 @@
-import type { IndirectProbe } from '../../../src/core/messages/message.js'
+import type { IndirectProbe } from '../../../src/core/protocol/message.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
 import { membershipOf, takeNews, takeSent } from '../support/membership.js'

@@ -1,5 +1,5 @@
 import { LocalHealth } from '../../../src/core/failure-detection/local-health.js'
-import type { Delta, Message } from '../../../src/core/messages/message.js'
+import type { Delta, Message } from '../../../src/core/protocol/message.js'
 import { PendingExchanges } from '../../../src/core/anti-entropy/pending-exchanges.js'
 import { makeIdentity, Parts } from '../support/context.js'
 import { addressOf, delta, row, set } from '../support/make.js'

@@ -1,6 +1,6 @@
 import { Reachability } from '../../../src/core/failure-detection/reachability.js'
 import { Seeds } from '../../../src/core/membership/seeds.js'
-import type { DigestMessage, RefusalMessage } from '../../../src/core/messages/message.js'
+import type { DigestMessage, RefusalMessage } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf } from '../support/make.js'
 import { membershipOf, takeSent } from '../support/membership.js'

@@ -1,4 +1,4 @@
-import type { RumorMessage, SuspicionReport } from '../../../src/core/messages/message.js'
+import type { RumorMessage, SuspicionReport } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { channel, membershipOf, takeNews } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'

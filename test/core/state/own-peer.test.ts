@@ -1,7 +1,7 @@
 import type { Json } from '../../../src/core/lib/json.js'
 import { Deadlines } from '../../../src/core/state/deadlines.js'
 import { OwnPeer } from '../../../src/core/state/own-peer.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { addressOf, liveMap } from '../support/make.js'
 
 const graceMs = 1000

@@ -1,4 +1,4 @@
-import type { DeltaEntry } from '../../../src/core/messages/message.js'
+import type { DeltaEntry } from '../../../src/core/protocol/message.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { digestRowOf } from '../../../src/core/state/peer-state.js'
 import { Parts } from '../support/context.js'

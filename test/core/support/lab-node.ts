@@ -1,6 +1,6 @@
 import type { Diagnostic, MembershipEvent, Update } from '../../../src/core/events.js'
 import type { Json } from '../../../src/core/lib/json.js'
-import type { Sender } from '../../../src/core/messages/message.js'
+import type { Sender } from '../../../src/core/protocol/message.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import { senderOf } from '../../../src/core/state/peer-state.js'
 import type { Effect } from '../../../src/core/step.js'

@@ -1,10 +1,10 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
-import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/messages/message.js'
+import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/protocol/message.js'
 import { PeerStore } from '../../../src/core/state/peer-store.js'
 import { Replica } from '../../../src/core/state/replica.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { generationAt, testSettings } from './settings.js'
 
 export const addressOf = (name: string): Address => ({ host: name, port: 1 })

@@ -1,6 +1,6 @@
 import type { Instant } from '../../../src/core/lib/clock.js'
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { parseOptions } from '../../../src/options/parse.js'
+import { parseOptions } from '../../../src/api/options/parse.js'
 import type { Settings } from '../../../src/core/settings.js'
 
 /** The wall clock when every test's monotonic clock stands at 0. */

@@ -1,4 +1,4 @@
-import type { Codec } from '../../../src/core/messages/codec.js'
+import type { Codec } from '../../../src/core/protocol/codec.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import type { Settings } from '../../../src/core/settings.js'
 import { indexesMatch } from './indexes.js'

@@ -1,6 +1,6 @@
-import type { Codec } from '../../../src/core/messages/codec.js'
-import type { Message } from '../../../src/core/messages/message.js'
-import { messageBytes } from '../../../src/wire/message-bytes.js'
+import type { Codec } from '../../../src/core/protocol/codec.js'
+import type { Message } from '../../../src/core/protocol/message.js'
+import { messageBytes } from '../../../src/network/wire/message-bytes.js'
 import type { Checker } from './step.js'
 
 /**

@@ -1,13 +1,13 @@
 import type { Settings } from '../../../src/core/settings.js'
-import { parseOptions } from '../../../src/options/parse.js'
+import { parseOptions } from '../../../src/api/options/parse.js'
 import { makeGeneration } from '../../../src/core/generation.js'
 import { GossipNode } from '../../../src/core/node.js'
-import type { DeltaEntry, Delta, Message } from '../../../src/core/messages/message.js'
+import type { DeltaEntry, Delta, Message } from '../../../src/core/protocol/message.js'
 import type { Effect, Input } from '../../../src/core/step.js'
-import { codecOf } from '../../../src/api/codec-of.js'
+import { codecOf } from '../../../src/api/security/codec-of.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { Step } from './index.js'
-import { jsonSizes } from '../../../src/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
 
 const parsed = parseOptions({ cluster: 'c' })
 if (parsed._tag === 'Left') throw new Error(parsed.left)

@@ -1,4 +1,4 @@
-import type { GossipOptions } from '../../../src/options/options.js'
+import type { GossipOptions } from '../../../src/api/options/options.js'
 import type { Dice } from './dice.js'
 import type { Storm } from './storm.js'
 import {

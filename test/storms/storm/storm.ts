@@ -1,5 +1,5 @@
 import type { Settings } from '../../../src/core/settings.js'
-import type { GossipOptions } from '../../../src/options/options.js'
+import type { GossipOptions } from '../../../src/api/options/options.js'
 import type { LinkRule } from '../../../src/testing/link.js'
 
 /**

@@ -1,0 +1,35 @@
+import type * as t from 'io-ts'
+import type { Json } from '../../core/lib/json.js'
+
+/**
+ * A validator of any library that implements Standard Schema (https://standardschema.dev), for example Zod, Valibot or ArkType. It
+ * must answer synchronously, and what it returns must be JSON that it accepts itself.
+ */
+export interface StandardSchema<T = unknown> {
+  readonly '~standard': {
+    readonly version: 1
+    readonly vendor: string
+    readonly validate: (value: unknown) => unknown
+    readonly types?: { readonly input: unknown; readonly output: T } | undefined
+  }
+}
+
+export const isStandardSchema = (entry: unknown): entry is StandardSchema => {
+  const { '~standard': standard } = Object(entry) as { readonly '~standard'?: unknown }
+  return typeof standard === 'object' && standard !== null && 'validate' in standard
+}
+
+/** An io-ts codec or a Standard Schema validator for each key. */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
+export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
+
+type ValueOf<S> = S extends StandardSchema
+  ? NonNullable<S['~standard']['types']>['output']
+  : S extends t.Any
+    ? t.TypeOf<S>
+    : never
+
+/** The values that a schema describes, by key. Without a schema: any JSON under any key. */
+export type ValuesOf<S extends Schema> = string extends keyof S
+  ? { readonly [key: string]: Json }
+  : { readonly [K in keyof S]: ValueOf<S[K]> }

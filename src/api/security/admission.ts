@@ -1,0 +1,57 @@
+import { isLeft, left } from 'fp-ts/lib/Either.js'
+import { map, type Observable } from 'rxjs'
+import { parseAddress } from '../../core/lib/address.js'
+import type { WireError } from '../../core/protocol/codec.js'
+import type { Received } from '../../network/transport/transport.js'
+import type { Admit, Applicant } from '../options/admit.js'
+import { isNamed } from './certificate-names.js'
+
+/** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
+export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
+  return received$.pipe(
+    map((received) => {
+      const fault = faultOf(received, admit)
+      return fault === undefined ? received : { ...received, content: left(fault) }
+    }),
+  )
+}
+
+const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
+  if (isLeft(content) || (names === undefined && admit === undefined)) return undefined
+  return admissionFault(content.right.sender.name, parseAddress(from)?.host ?? from, names, admit)
+}
+
+/** Why a sender may not take part, if there is a reason. `names` are those in its certificate. */
+export const admissionFault = (
+  name: string,
+  address: string,
+  names: readonly string[] | undefined,
+  admit: Admit | undefined,
+): WireError | undefined => {
+  if (names !== undefined && !isNamed(name, names)) {
+    const issuedFor = names.length === 0 ? 'no name' : names.join(', ')
+    return {
+      kind: 'not-admitted',
+      detail: `its name is ${name}, and its certificate is for ${issuedFor}`,
+      refusal: {
+        reason: 'certificate',
+        expected: `one for ${name}`,
+        received: `for ${issuedFor}`.slice(0, longestWords),
+      },
+    }
+  }
+  if (admit === undefined || admits(admit, { name, address, names: names ?? [] })) return undefined
+  const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: name } as const
+  return { kind: 'not-admitted', detail: `${name} is refused by the option "admit"`, refusal }
+}
+
+const longestWords = 200
+
+/** Only `true` admits. An `async` function returns a promise, which would count as true for every sender. */
+const admits = (admit: Admit, sender: Applicant): boolean => {
+  try {
+    return (admit(sender) as unknown) === true
+  } catch {
+    return false
+  }
+}

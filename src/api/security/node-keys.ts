@@ -1,0 +1,78 @@
+import { distinctUntilChanged, merge, type Observable, Subject } from 'rxjs'
+import type { Clock } from '../../core/lib/clock.js'
+import type { Diagnostic } from '../../core/events.js'
+import type { PeerName } from '../../core/protocol/message.js'
+import type { Effect } from '../../core/step.js'
+import type { Config } from '../options/config.js'
+import type { KeyId } from '../../network/security/key.js'
+import { idOf, plain } from '../../network/security/key-list.js'
+import type { Keyring } from '../../network/security/keyring.js'
+import { KeySource } from './key-source.js'
+import { areSamePeers, keyIdsEntry, peersWithOtherKeys } from './peer-keys.js'
+import { currentState } from '../current-state.js'
+import type { Running } from '../running.js'
+
+/** The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers. */
+export class NodeKeys {
+  /** Live peers whose keys differ from those of this node. See `Gossip.otherKeys$`. */
+  readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly KeyId[]>>
+  readonly #source: KeySource | undefined
+  readonly #changes = new Subject<void>()
+  #running: Running | undefined
+
+  constructor(
+    { keys }: Config,
+    peerChanges$: Observable<void>,
+    private readonly clock: Clock,
+    report: (diagnostic: Diagnostic) => void,
+  ) {
+    if (keys !== undefined) this.#source = new KeySource(keys, () => this.#publish(), report)
+    this.otherKeys$ = merge(this.#changes, peerChanges$).pipe(
+      currentState(() => this.#otherKeys()),
+      distinctUntilChanged(areSamePeers),
+    )
+  }
+
+  /** Resolves when there are keys, at once if the node needs none. */
+  async open(): Promise<void> {
+    await this.#source?.open()
+  }
+
+  /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */
+  get keyring(): Keyring | undefined {
+    void this.#source?.open().catch(() => undefined) // in virtual time nothing waits for it
+    return this.#source?.keyring
+  }
+
+  /** The node runs from now on. */
+  run(running: Running): void {
+    this.#running = running
+    this.#publish()
+  }
+
+  /** Takes note if a peer has published other keys. */
+  take(effect: Effect): void {
+    if (effect.kind === 'update' && effect.update.key === keyIdsEntry) this.#changes.next()
+  }
+
+  /** If the node still waits for its first keys, `open` rejects with the cause. */
+  close(cause: Error): void {
+    this.#source?.close(cause)
+    this.#changes.complete()
+  }
+
+  get #ids(): readonly KeyId[] {
+    return this.#source === undefined ? [plain] : this.#source.keyring.keys.map(idOf)
+  }
+
+  #publish(): void {
+    if (this.#source === undefined || this.#running === undefined) return
+    this.#running.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
+    this.#changes.next()
+  }
+
+  #otherKeys(): ReadonlyMap<PeerName, readonly KeyId[]> {
+    if (this.#running === undefined) return new Map<PeerName, readonly KeyId[]>()
+    return peersWithOtherKeys(this.#running.node.peers, this.#ids, this.clock().monotonicMs)
+  }
+}

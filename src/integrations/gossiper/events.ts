@@ -1,0 +1,23 @@
+import type { Json } from '../../index.js'
+import type { PeerState } from './peer-state.js'
+
+/** What listeners are told about the cluster. Peers are named `host:port`, IPv6 hosts in brackets. */
+export interface ClusterEvents {
+  /** Another process set a key. `expiresAt` is Unix ms, or `undefined` for a value that lasts. */
+  update: [peer: string, key: string, value: Json, expiresAt: number | undefined]
+  /** A key expired or was deleted, here or at another process. `value` and `expiresAt` are those that it had. */
+  expire: [peer: string, key: string, value: Json, expiresAt: number | undefined]
+  /** A peer was heard of for the first time. Not emitted for seeds: they are known from the start. */
+  new_peer: [peer: PeerState]
+  /** A peer failed or stopped. */
+  peer_failed: [peer: string]
+  /** A peer that had failed or stopped is back. */
+  peer_alive: [peer: string]
+  /** A round begins: about once a second. */
+  'gossip start': []
+  /** This process contacted a peer in a round. */
+  gossip: [peer: PeerState]
+}
+
+/** Calls the listeners of one event. */
+export type Emit = <K extends keyof ClusterEvents>(event: K, ...args: ClusterEvents[K]) => void

@@ -1,0 +1,214 @@
+import { EventEmitter } from 'node:events'
+import { callbackify } from 'node:util'
+import type { Subscription } from 'rxjs'
+import { createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
+import type { ClusterEvents, Emit } from './events.js'
+import { follow } from './follow.js'
+import { Legacy } from './legacy/legacy.js'
+import { asExpiry, asJson, asKey, LocalState } from './local-state.js'
+import { type GossiperOptions, gossiperTransport, gossipOptionsOf, nameOf, readOptions, seedsOf } from './options.js'
+import { Peers } from './peers.js'
+
+type AnyGossip = Gossip<Record<string, Json>>
+
+/** What listeners of a `Gossiper` are called with. */
+export interface GossiperEvents extends ClusterEvents {
+  /** This process listens. */
+  started: [gossiper: Gossiper]
+}
+
+/** A value that expires sooner than this reaches nobody, and is not sent. */
+const leastLifeMs = 10
+
+/**
+ * The `Gossiper` of npm `grapevine` 1.x on this library. What behaves differently, and which stream replaces which event, is in
+ * docs/migration.md.
+ *
+ * @example
+ * const gossiper = new Gossiper({ port: 9001, seeds: ['127.0.0.1:9000'] })
+ * gossiper.on('update', (peer, key, value) => console.log(`${peer} set ${key} to ${value}`))
+ * gossiper.start()
+ * gossiper.setLocalState('somekey', 'somevalue')
+ */
+export class Gossiper extends EventEmitter<GossiperEvents> {
+  readonly address: string
+  readonly port: number
+  readonly seeds: readonly string[]
+  /** Whether this process listens. */
+  started = false
+  readonly #options: GossiperOptions
+  readonly #peers: Peers
+  readonly #local: LocalState
+  #speaksLegacy: boolean
+  #legacy: Legacy | undefined
+  #gossip!: AnyGossip
+  #following: Subscription | undefined
+  /** Why `createGossip` refused the options. */
+  #fault: Error | undefined
+  #starting: Promise<void> | undefined
+  #stopping: Promise<unknown> = Promise.resolve()
+
+  /**
+   * @param options A port, or an object with one.
+   * @throws `Error` 'must specify a port' (missing, 0, or no number) or 'cannot specify self as seed'. What else is wrong with the
+   *   options is reported by `start`.
+   */
+  constructor(options: number | GossiperOptions) {
+    super()
+    this.#options = readOptions(options)
+    this.address = this.#options.address ?? '127.0.0.1'
+    this.port = this.#options.port
+    this.seeds = seedsOf(this.#options)
+    this.#speaksLegacy = this.#options.legacy === true
+    this.#peers = new Peers(this.seeds, this.#emit)
+    this.#local = new LocalState((key, value, expiresAt) => this.#emit('expire', this.peer_name, key, value, expiresAt))
+    this.#renew()
+  }
+
+  /** The name of this process: `host:port`, an IPv6 host in brackets. */
+  get peer_name(): string {
+    return this.started ? this.#gossip.name : nameOf(this.#options)
+  }
+
+  /**
+   * The node underneath, with all its streams. A node runs only once, so `stop` replaces it by a new one: subscribe again then.
+   */
+  get gossip(): Gossip<Record<string, Json>> {
+    return this.#gossip
+  }
+
+  /**
+   * Listens, and looks for the others. The callback gets a `BindError` or a `ConfigError` when that fails; without a callback it
+   * becomes a warning of the process.
+   */
+  start(callback?: (error: Error | undefined, gossiper?: Gossiper) => void): void {
+    const isFirst = this.#starting === undefined
+    this.#starting ??= this.#open()
+    const opened = this.#starting
+    callbackify(() => opened)((error: Error | null) => {
+      if (error === null) {
+        callback?.(undefined, this)
+        if (isFirst) this.emit('started', this)
+      } else if (callback !== undefined) callback(error)
+      else if (!(error instanceof LifecycleError)) process.emitWarning(error.message, error.name)
+    })
+  }
+
+  /** Stops, and tells the others. The local state stays, for the next `start`. The callback is also called if nothing ran. */
+  stop(callback?: () => void): void {
+    if (this.#starting !== undefined) {
+      this.#stopping = Promise.allSettled([this.#stopping, this.#gossip.leave()])
+      this.#renew()
+    }
+    const stopped = this.#stopping
+    callbackify(() => stopped)(() => callback?.())
+  }
+
+  /**
+   * Publishes a value. It travels as JSON: `undefined` becomes `null`, a Date a string.
+   *
+   * @param expiresAt Unix ms; then the value disappears here and everywhere. Left out: it lasts.
+   * @throws `TypeError` for cycles and bigints, `ValueError` for a value of more than 4 MiB.
+   */
+  setLocalState(key: string, value: unknown, expiresAt?: number): void {
+    const entry = [asKey(key), asJson(value), asExpiry(expiresAt)] as const
+    this.#publish(...entry)
+    this.#legacy?.set(...entry)
+  }
+
+  /** A value of this process; `undefined` where there is none. */
+  getLocalState(key: string): Json | undefined {
+    return this.#gossip.get(asKey(key))
+  }
+
+  /** A value of a peer, or of this process under its own name; `undefined` where there is none. */
+  peerValue(peer: string, key: string): Json | undefined {
+    if (!peer) throw new Error('must specify a peer')
+    if (!key) throw new Error('must specify a key')
+    return peer === this.peer_name ? this.getLocalState(key) : this.#peers.value(peer, key)
+  }
+
+  /** The keys of a peer, or of this process under its own name; none of an unknown peer. */
+  peerKeys(peer: string): string[] {
+    if (!peer) throw new Error('must specify a peer')
+    return peer === this.peer_name ? this.#local.keys() : this.#peers.keys(peer)
+  }
+
+  /** The names of all peers, seeds first. */
+  allPeers(): string[] {
+    return this.#peers.names()
+  }
+
+  /** The peers that are alive, as far as this process knows. Seeds that were never reached are among them. */
+  livePeers(): string[] {
+    return this.#peers.names(true)
+  }
+
+  /** The peers that failed or stopped. */
+  deadPeers(): string[] {
+    return this.#peers.names(false)
+  }
+
+  /** With `legacy`: the live peers that are reached by the old protocol only. When there are none left, `stopLegacy` is safe. */
+  legacyPeers(): string[] {
+    return this.livePeers().filter(
+      (peer) => this.#peers.isAlive('legacy', peer) && !this.#peers.isAlive('gossip', peer),
+    )
+  }
+
+  /** Ends the old protocol for good, without a pause of the new one. Peers that speak no other count as failed. */
+  stopLegacy(): void {
+    this.#speaksLegacy = false
+    this.#legacy?.stop()
+    this.#legacy = undefined
+    this.#peers.end('legacy')
+  }
+
+  readonly #emit: Emit = (event, ...args) => void (this as EventEmitter).emit(event, ...args)
+
+  async #open(): Promise<void> {
+    const gossip = this.#gossip
+    await this.#stopping
+    if (this.#fault !== undefined) throw this.#fault
+    this.#peers.restart()
+    try {
+      await gossip.start()
+    } catch (cause) {
+      if (gossip === this.#gossip) this.#renew()
+      throw cause
+    }
+    if (gossip === this.#gossip) this.started = true
+  }
+
+  /** Makes the node for the next start, and hands the local state over to it. */
+  #renew(): void {
+    const former = this.#gossip as AnyGossip | undefined
+    this.started = false
+    this.#starting = undefined
+    this.#following?.unsubscribe()
+    this.#gossip = this.#create()
+    this.#following = follow(this.#gossip, this.#peers, this.#emit)
+    for (const [key, expiresAt] of this.#local.expiries()) {
+      const value = former?.get(key)
+      if (value !== undefined) this.setLocalState(key, value, expiresAt)
+    }
+  }
+
+  #create(): AnyGossip {
+    const name = nameOf(this.#options)
+    this.#legacy = this.#speaksLegacy ? new Legacy(name, this.seeds, this.#peers, this.#publish) : undefined
+    try {
+      return createGossip(gossipOptionsOf(this.#options), { transport: this.#legacy?.transport ?? gossiperTransport() })
+    } catch (cause) {
+      this.#fault = cause as Error
+      return createGossip({ cluster: 'not started' })
+    }
+  }
+
+  readonly #publish = (key: string, value: Json, expiresAt: number | undefined): void => {
+    const isOver = expiresAt !== undefined && expiresAt < Date.now() + leastLifeMs
+    if (isOver) this.#gossip.delete(key)
+    else this.#gossip.set(key, value, expiresAt)
+    this.#local.set(key, value, expiresAt)
+  }
+}

@@ -1,0 +1,177 @@
+import type { Json } from '../../../index.js'
+import { isDialable, parseAddress } from '../../../core/lib/address.js'
+import type { Peers } from '../peers.js'
+import { type Answer, heartbeatKey, type Message, type Request, type Update } from './messages.js'
+import { Replica } from './replica.js'
+
+/**
+ * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
+ * process to the next at the same address, and a heartbeat tells whether its process speaks the new protocol.
+ */
+const leastOfNew = 1e12
+
+/** A peer without a new heartbeat for so many ticks has failed. Old nodes take about 20. */
+const silentTicks = 30
+
+/** For so many ticks after its start a node asks others for the values of the old process that it replaces. */
+const inheritingTicks = 10
+
+/** No more peers are taken in. */
+const maxPeers = 16_384
+
+interface Other {
+  readonly replica: Replica
+  /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
+  silentFor: number | undefined
+  /** Whether its process speaks the new protocol as well. */
+  speaksNew: boolean
+}
+
+/**
+ * A node of the old protocol without its sockets. It answers messages as npm `grapevine` 1.x does, and tells `peers` what it
+ * learns. It is to be ticked once a second.
+ */
+export class LegacyNode {
+  readonly #own: Replica
+  readonly #others = new Map<string, Other>()
+  /** Keys taken over from the old process, with the versions that they had there. */
+  readonly #inherited = new Map<string, number>()
+  #heartbeat: number
+  #ticks = 0
+
+  /**
+   * @param startedAtMs Unix ms.
+   * @param inherit Called with each value that is taken over from the old process at this address.
+   */
+  constructor(
+    name: string,
+    seeds: readonly string[],
+    startedAtMs: number,
+    private readonly peers: Peers,
+    private readonly inherit: (key: string, value: Json, expiresAt: number | undefined) => void,
+  ) {
+    this.#own = new Replica(name, startedAtMs)
+    this.#heartbeat = startedAtMs
+    this.#beat()
+    for (const seed of seeds) this.#add(seed)
+  }
+
+  /** The other nodes that are thought to be alive, or those that are not. */
+  names(isAlive: boolean): string[] {
+    return [...this.#others].flatMap(([name, { silentFor = 0 }]) => (silentFor < silentTicks === isAlive ? [name] : []))
+  }
+
+  /** The live nodes whose processes speak the new protocol as well. */
+  newSpeakers(): string[] {
+    return this.names(true).filter((name) => this.#others.get(name)?.speaksNew === true)
+  }
+
+  /** Publishes a value of this process. */
+  set(key: string, value: Json, expiresAt: number | null): void {
+    if (key === heartbeatKey) return
+    this.#inherited.delete(key)
+    this.#own.write(key, value, expiresAt)
+  }
+
+  /** A second has passed. Silence is counted in ticks, so that a pause of this process counts against nobody. */
+  tick(nowMs: number): void {
+    this.#ticks += 1
+    this.#beat()
+    this.#own.expire(nowMs)
+    for (const [name, other] of this.#others) {
+      for (const key of other.replica.expire(nowMs)) this.peers.remove('legacy', name, key)
+      if (other.silentFor === undefined) continue
+      other.silentFor += 1
+      if (other.silentFor === silentTicks) this.peers.down('legacy', name)
+    }
+  }
+
+  /** The message that begins an exchange. */
+  request(): Request {
+    const replicas = [this.#own, ...[...this.#others.values()].map(({ replica }) => replica)]
+    const digest = replicas.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
+    return { type: 0, digest: Object.fromEntries(digest) }
+  }
+
+  /**
+   * Asks for the values of the old process that this one replaces. This must not wait for the exchanges that others begin: a peer that
+   * speaks the new protocol ends the old one with this node as soon as it knows it.
+   */
+  inheritanceRequest(): Request {
+    return { type: 0, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
+  }
+
+  /** Takes a message in; returns what is to be sent back. */
+  reply(message: Message, nowMs: number): Message | undefined {
+    if (message.type === 0) return this.#answer(message)
+    for (const update of message.updates) if (!isExpired(update, nowMs)) this.#learn(update)
+    if (message.type === 2) return undefined
+    const requests = Object.entries(message.request_digest)
+    return { type: 2, updates: requests.flatMap(([name, version]) => this.#replica(name)?.after(version) ?? []) }
+  }
+
+  #answer({ digest }: Request): Answer {
+    const requests: [string, number][] = []
+    const updates: Update[][] = []
+    for (const [name, { maxVersionSeen }] of Object.entries(digest)) {
+      const replica = this.#replica(name) ?? this.#meet(name)
+      if (replica === undefined) continue
+      if (replica === this.#own) {
+        if (this.#ticks < inheritingTicks && maxVersionSeen > 0) requests.push([name, 0])
+        // A former process of this name had a clock that was ahead: others would ignore all that this one writes.
+        if (maxVersionSeen > replica.maxVersion) replica.raiseAbove(maxVersionSeen)
+      } else if (maxVersionSeen > replica.maxVersion) requests.push([name, replica.maxVersion])
+      updates.push(replica.after(maxVersionSeen))
+    }
+    return { type: 1, request_digest: Object.fromEntries(requests), updates: updates.flat() }
+  }
+
+  #learn(update: Update): void {
+    const [name, key, value, version, expiresAt] = update
+    if (name === this.#own.name) return this.#inheritFrom(update)
+    const other = this.#others.get(name)
+    if (other === undefined || version <= other.replica.maxVersion) return
+    other.replica.take(key, { value, version, expiresAt })
+    if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
+    other.silentFor = 0
+    other.speaksNew = typeof value === 'number' && value >= leastOfNew
+    this.peers.up('legacy', name)
+  }
+
+  /** Takes over what the old process had set last, unless this one has set the key itself. */
+  #inheritFrom([, key, value, version, expiresAt]: Update): void {
+    if (key === heartbeatKey || version >= leastOfNew) return
+    const isFree = !this.#own.entries.has(key) || (this.#inherited.get(key) ?? Infinity) < version
+    if (!isFree) return
+    this.inherit(key, value, expiresAt ?? undefined)
+    this.#own.write(key, value, expiresAt)
+    this.#inherited.set(key, version)
+  }
+
+  #replica(name: string): Replica | undefined {
+    return name === this.#own.name ? this.#own : this.#others.get(name)?.replica
+  }
+
+  /** Takes in a peer that another node knows, if its name is an address. */
+  #meet(name: string): Replica | undefined {
+    const address = parseAddress(name)
+    if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined
+    const other = this.#add(name)
+    other.silentFor = 0
+    this.peers.up('legacy', name)
+    return other.replica
+  }
+
+  #add(name: string): Other {
+    const other = { replica: new Replica(name, 0), silentFor: undefined, speaksNew: false }
+    this.#others.set(name, other)
+    return other
+  }
+
+  #beat(): void {
+    this.#heartbeat += 1
+    this.#own.write(heartbeatKey, this.#heartbeat, null)
+  }
+}
+
+const isExpired = ([, , , , expiresAt]: Update, nowMs: number): boolean => expiresAt !== null && expiresAt <= nowMs

@@ -1,0 +1,68 @@
+import { type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
+import { formatAddress } from '../../core/lib/address.js'
+
+/** What `new Gossiper` takes: the options of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
+export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'name' | 'port' | 'schema'>> {
+  /** The TCP port to listen on. Must be given, and not 0: it is a part of this process's name. */
+  readonly port: number
+  /** The address to bind to, and for others to dial. Default `127.0.0.1`: this machine alone. */
+  readonly address?: string | undefined
+  /** `host:port` of processes through which to find the others. Default none. */
+  readonly seeds?: readonly string[] | undefined
+  /**
+   * Whether to speak the protocol of npm `grapevine` 1.x as well, on the same port. Default `false`. For the time in which
+   * processes of the old package are replaced; `stopLegacy()` ends it.
+   */
+  readonly legacy?: boolean | undefined
+}
+
+const MiB = 1024 * 1024
+
+/**
+ * What differs from the defaults of `createGossip`.
+ *
+ * The old package has no limits, so these are as high as a process can bear. Its users run small clusters, where a write reaches
+ * everybody by being pushed: rounds, which only repair what was lost, are rare, and cost less CPU than the old package needs.
+ */
+const defaults = {
+  cluster: 'grapevine',
+  roundIntervalMs: 4_000,
+  heartbeatIntervalMs: 4_000,
+  /** In a cluster of three, each round contacts both others: listeners for `gossip` may expect each peer within 8 s. */
+  fanout: 2,
+  /** In 19 of 20 writes to 20 peers, pushes alone reach all. */
+  newsFanout: 2,
+  maxMessageBytes: 16 * MiB,
+  maxEntryBytes: 4 * MiB,
+  maxKeyBytes: 4096,
+  maxDepth: 500,
+  maxKeysPerPeer: 1_000_000,
+  maxStateBytes: 1024 * MiB,
+} as const satisfies GossipOptions
+
+/** A transport that fits these defaults: connections last from one round to the next, and several large messages may wait. */
+export const gossiperTransport = (): Transport =>
+  nssocketTransport({ idleTimeoutMs: 60_000, inboundIdleTimeoutMs: 90_000, maxQueuedBytes: 64 * MiB })
+
+/** The options as an object with a port; throws the errors of the old package. */
+export const readOptions = (given: number | GossiperOptions): GossiperOptions => {
+  const options = typeof given === 'number' ? { port: given } : (given as GossiperOptions | undefined)
+  if (typeof options?.port !== 'number' || options.port === 0) throw new Error('must specify a port')
+  if (seedsOf(options).includes(nameOf(options))) throw new Error('cannot specify self as seed')
+  return options
+}
+
+/** The name of the process: where others reach it. */
+export const nameOf = ({ address = '127.0.0.1', port }: GossiperOptions): string =>
+  formatAddress({ host: address, port })
+
+/** The seeds; none where they are no list, which `start` reports. */
+export const seedsOf = ({ seeds }: GossiperOptions): readonly string[] =>
+  Array.isArray(seeds) ? (seeds as string[]) : []
+
+/** The same for `createGossip`. */
+export const gossipOptionsOf = ({ address, legacy: _, ...options }: GossiperOptions): GossipOptions => ({
+  ...defaults,
+  ...options,
+  host: address,
+})

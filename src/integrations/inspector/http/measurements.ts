@@ -1,0 +1,14 @@
+import type { Pressure } from '../../../core/events.js'
+
+/** What the dashboard draws over time; the inspector sends it each second. In a file of its own, because browsers get this type, too. */
+export interface Measurements {
+  /** The name of the inspected node. */
+  readonly node: string
+  /** Unix ms. */
+  readonly at: number
+  /** Suspicion of each live peer. */
+  readonly phi: Readonly<Record<string, number>>
+  readonly pressure: Pressure
+  /** The peers that the node has contacted in its rounds since the previous message. */
+  readonly contacted: readonly string[]
+}

@@ -1,0 +1,165 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Registry } from 'prom-client'
+import { type Observable, takeUntil } from 'rxjs'
+import { clusterFeed, type Gossip } from '../../../index.js'
+import { type Access, accessOf } from './access.js'
+import { deleteValue, RequestError, setValue } from './commands.js'
+import { sendDashboard } from './dashboard.js'
+import { sendEvents } from './event-stream.js'
+import { measure } from './measure.js'
+
+/** What the routes work with. */
+export interface Inspected {
+  readonly gossip: Gossip
+  readonly registry: Registry
+  readonly token: string | undefined
+  /** Ends the open event streams. */
+  readonly closing$: Observable<void>
+}
+
+interface Route {
+  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
+  readonly path: RegExp
+  readonly needs: Access
+  readonly answer: (inspected: Inspected, exchange: Exchange) => void | Promise<void>
+}
+
+interface Exchange {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly url: URL
+  /** The last part of the path. */
+  readonly key: string
+}
+
+const routes: readonly Route[] = [
+  {
+    method: 'GET',
+    path: /^\/(|main\.js|style\.css)$/,
+    needs: 'read',
+    answer: (_, { response, key }) => sendDashboard(response, key === '' ? 'index.html' : key),
+  },
+  {
+    method: 'GET',
+    path: /^\/health\/live$/,
+    needs: 'none',
+    answer: ({ gossip }, { response }) => sendJson(response, 200, { status: gossip.status.kind }),
+  },
+  {
+    method: 'GET',
+    path: /^\/health\/ready$/,
+    needs: 'none',
+    answer: ({ gossip }, { response }) => {
+      const { kind } = gossip.status
+      sendJson(response, kind === 'joined' ? 200 : 503, { status: kind })
+    },
+  },
+  {
+    method: 'GET',
+    path: /^\/metrics$/,
+    needs: 'read',
+    answer: async ({ registry }, { response }) => {
+      const text = await registry.metrics()
+      response.writeHead(200, { 'content-type': registry.contentType }).end(text)
+    },
+  },
+  {
+    method: 'GET',
+    path: /^\/events$/,
+    needs: 'read',
+    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, clusterFeed(gossip).pipe(takeUntil(closing$))),
+  },
+  {
+    method: 'GET',
+    path: /^\/measurements$/,
+    needs: 'read',
+    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, measure(gossip).pipe(takeUntil(closing$))),
+  },
+  {
+    method: 'PUT',
+    path: /^\/values\/([^/]+)$/,
+    needs: 'write',
+    answer: async ({ gossip }, { request, response, url, key }) => {
+      await setValue(gossip, key, url.searchParams.get('ttlMs'), request)
+      response.writeHead(204).end()
+    },
+  },
+  {
+    method: 'DELETE',
+    path: /^\/values\/([^/]+)$/,
+    needs: 'write',
+    answer: ({ gossip }, { response, key }) => {
+      deleteValue(gossip, key)
+      response.writeHead(204).end()
+    },
+  },
+  {
+    method: 'POST',
+    path: /^\/leave$/,
+    needs: 'write',
+    answer: async ({ gossip }, { response }) => {
+      await gossip.leave()
+      response.writeHead(204, { connection: 'close' }).end()
+    },
+  },
+]
+
+/** Answers a request. Errors of the client get one sentence as JSON: `{ "error": "..." }`. */
+export const answer = async (
+  inspected: Inspected,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> => {
+  response.setHeader('cache-control', 'no-store')
+  try {
+    const url = new URL(request.url ?? '/', 'http://inspector')
+    const { route, key } = find(request.method, url.pathname)
+    if (route.needs !== 'none') authorize(route, request, response, inspected.token)
+    await route.answer(inspected, { request, response, url, key })
+  } catch (error) {
+    const [status, message] =
+      error instanceof RequestError ? [error.status, error.message] : [500, `the inspector failed: ${String(error)}`]
+    if (response.headersSent) response.destroy()
+    else sendJson(response, status, { error: message })
+  }
+}
+
+const find = (method: string | undefined, path: string): { readonly route: Route; readonly key: string } => {
+  const matching = routes.filter((route) => route.path.test(path))
+  if (matching.length === 0) throw new RequestError(404, `there is nothing at ${path}`)
+  // Node leaves out the body of an answer to HEAD.
+  const route = matching.find((candidate) => candidate.method === (method === 'HEAD' ? 'GET' : method))
+  if (route === undefined) throw new RequestError(405, `use ${matching.map((other) => other.method).join(' or ')}`)
+  return { route, key: decode(route.path.exec(path)?.[1] ?? '') }
+}
+
+const decode = (text: string): string => {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new RequestError(400, 'the key is not encoded as a part of a URL')
+  }
+}
+
+const authorize = (
+  { needs }: Route,
+  request: IncomingMessage,
+  response: ServerResponse,
+  token: string | undefined,
+): void => {
+  const access = accessOf(request, token)
+  if (access === 'write' || access === needs) return
+  if (token === undefined) {
+    throw new RequestError(
+      403,
+      needs === 'write'
+        ? 'start the inspector with a "token" to change something through it'
+        : 'open the inspector as localhost, or start it with a "token"',
+    )
+  }
+  if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
+  throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')
+}
+
+const sendJson = (response: ServerResponse, status: number, body: object): void =>
+  void response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body))

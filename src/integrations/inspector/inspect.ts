@@ -1,0 +1,88 @@
+import { once } from 'node:events'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Registry } from 'prom-client'
+import { Subject, Subscription } from 'rxjs'
+import { type Gossip, LifecycleError } from '../../index.js'
+import { formatAddress } from '../../core/lib/address.js'
+import { bindError } from '../../lib/bind-error.js'
+import { nodeMetrics } from '../metrics/node-metrics.js'
+import { checkAccess, type InspectorOptions } from './options.js'
+import { register } from './prometheus.js'
+import { answer } from './http/routes.js'
+
+/** A running inspector. */
+export interface Inspector {
+  /** Where it listens, for example `http://127.0.0.1:9100/`. */
+  readonly url: string
+  /** Ends open connections and frees the port. The node goes on. Idempotent. */
+  close(): Promise<void>
+  /** Calls `close`. */
+  [Symbol.asyncDispose](): Promise<void>
+}
+
+/** Responses that are under way when the inspector closes get this long. The answer to `POST /leave` is one of them. */
+const closeMs = 2000
+
+/**
+ * Serves the state of a node over HTTP, until the node stops:
+ *
+ * - `GET /`: a dashboard for browsers
+ * - `GET /metrics` for Prometheus
+ * - `GET /health/live` and `GET /health/ready`, without a token
+ * - `GET /events`: the `clusterFeed` as server-sent events
+ * - `PUT /values/KEY` with JSON (`?ttlMs=` lets it expire), `DELETE /values/KEY`, `POST /leave`, with the token
+ *
+ * Start it before the node, and orchestrators see the node join.
+ *
+ * @throws `ConfigError` without a token on an address that other machines reach, or if the registry has these metrics already;
+ *   `BindError` if the port is in use; `LifecycleError` if the node has stopped.
+ * @example const inspector = await inspect(gossip, { port: 9100 })
+ */
+export async function inspect<V extends object>(
+  gossip: Gossip<V>,
+  { port = 0, host = '127.0.0.1', token, registry = new Registry() }: InspectorOptions = {},
+): Promise<Inspector> {
+  checkAccess(host, token)
+  if (gossip.status.kind === 'stopped') throw new LifecycleError('the node has stopped: there is nothing to inspect')
+  const node = gossip as unknown as Gossip
+  const closing = new Subject<void>()
+  const server = createServer(
+    (request, response) => void answer({ gossip: node, registry, token, closing$: closing }, request, response),
+  )
+  const { metrics, close: stopCounting } = nodeMetrics(node)
+  const ended = new Subscription(stopCounting)
+  try {
+    ended.add(register(metrics, registry))
+    await listen(server, port, host)
+  } catch (cause) {
+    ended.unsubscribe()
+    throw cause
+  }
+
+  let closed: Promise<void> | undefined
+  const close = (): Promise<void> => {
+    closed ??= closeServer(server)
+    closing.next()
+    ended.unsubscribe()
+    return closed
+  }
+  ended.add(gossip.status$.subscribe({ complete: () => void close() }))
+  const { address, port: bound } = server.address() as AddressInfo
+  return { url: `http://${formatAddress({ host: address, port: bound })}/`, close, [Symbol.asyncDispose]: close }
+}
+
+const listen = async (server: Server, port: number, host: string): Promise<void> => {
+  server.listen(port, host)
+  try {
+    await once(server, 'listening')
+  } catch (cause) {
+    throw bindError({ host, port }, cause as NodeJS.ErrnoException)
+  }
+}
+
+const closeServer = async (server: Server): Promise<void> => {
+  const deadline = setTimeout(() => server.closeAllConnections(), closeMs)
+  await new Promise((resolve) => server.close(resolve))
+  clearTimeout(deadline)
+}

@@ -1,0 +1,39 @@
+import type { Registry } from 'prom-client'
+import { ConfigError } from '../../index.js'
+import { isLoopback } from '../../lib/hosts.js'
+
+/** Where the inspector listens, and who may use it. */
+export interface InspectorOptions {
+  /** Default 0: any free port. */
+  readonly port?: number | undefined
+  /** The address to listen on. Default `127.0.0.1`, which only this machine reaches. Any other needs a `token`. */
+  readonly host?: string | undefined
+  /**
+   * The password of the inspector: at least 16 letters, digits and symbols. Programs send it as `Authorization: Bearer TOKEN`. Browsers ask for it:
+   * any user name, and the token as password. Requests that change something always need a token.
+   */
+  readonly token?: string | undefined
+  /**
+   * The registry of prom-client that `/metrics` serves. Default: a new one, with the metrics of this node only. Pass yours to serve
+   * them together.
+   */
+  readonly registry?: Registry | undefined
+}
+
+/** What an HTTP header can carry in every client. */
+const usableToken = /^[!-~]{16,}$/
+const advice = 'at least 16 letters, digits and symbols, for example from: openssl rand -hex 16'
+
+/** Throws a `ConfigError` if the options would let strangers in. */
+export const checkAccess = (host: string, token: string | undefined): void => {
+  if (token === undefined && !isLoopback(host)) {
+    throw new ConfigError(
+      `the inspector needs a "token" to listen on ${host}, which other machines can reach: ${advice}`,
+    )
+  }
+  if (token !== undefined && !usableToken.test(token)) {
+    throw new ConfigError(
+      `the "token" of the inspector is too short, or contains a space or a letter outside ASCII: it needs ${advice}`,
+    )
+  }
+}

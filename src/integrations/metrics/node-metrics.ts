@@ -1,0 +1,162 @@
+import { merge, tap } from 'rxjs'
+import type { Gossip, MembershipEvent, Pressure, Status } from '../../index.js'
+import { Counts } from './counts.js'
+import type { Metric, Sample } from './metric.js'
+
+const statuses: readonly Status[] = ['alive', 'failed', 'left']
+const eventKinds: readonly MembershipEvent['kind'][] = [
+  'joined',
+  'failed',
+  'recovered',
+  'left',
+  'restarted',
+  'forgotten',
+]
+
+/** The metrics of one node. */
+export interface NodeMetrics {
+  readonly metrics: readonly Metric[]
+  /** Stops counting. */
+  readonly close: () => void
+}
+
+/**
+ * Counts what a node does, from now on.
+ *
+ * No attribute contains the name of a peer, so the number of time series does not grow with the cluster. Each one is present from
+ * the start, because a counter that appears with its first event hides that event from `increase()`.
+ */
+export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
+  const events = new Counts(eventKinds)
+  const problems = new Counts(['info', 'warning', 'error'])
+  let pressure: Pressure = { limitPerSecond: 0, wantedPerSecond: 0, waitingKeys: 0 }
+  const subscription = merge(
+    gossip.diagnostics$.pipe(tap(({ severity }) => problems.add(severity))),
+    gossip.membership$.pipe(tap(({ kind }) => events.add(kind))),
+    gossip.pressure$.pipe(tap((current) => (pressure = current))),
+  ).subscribe()
+
+  const members = (): readonly Sample[] => {
+    const counts = new Counts(statuses)
+    for (const { status } of gossip.members.values()) counts.add(status)
+    return counts.samples
+  }
+  const keys = (): number => [...gossip.members.keys()].reduce((sum, name) => sum + gossip.entries(name).size, 0)
+  const traffic = (unit: 'messages' | 'bytes') => (): readonly Sample[] => {
+    const { sent, received } = gossip.traffic
+    return [
+      { of: 'sent', value: sent[unit] },
+      { of: 'received', value: received[unit] },
+    ]
+  }
+  const exchanges = (): readonly Sample[] => {
+    const { answered, timedOut, unreachable } = gossip.stats.exchanges
+    return Object.entries({ answered, timed_out: timedOut, unreachable }).map(([of, value]) => ({ of, value }))
+  }
+  const one = (read: () => number) => (): readonly Sample[] => [{ value: read() }]
+
+  const metrics: readonly Metric[] = [
+    {
+      name: 'grapevine.members',
+      description: 'Members that this node knows, itself included, by status.',
+      kind: 'gauge',
+      attribute: 'status',
+      read: members,
+    },
+    {
+      name: 'grapevine.membership.events',
+      description: 'What happened to other members, by kind.',
+      kind: 'counter',
+      attribute: 'kind',
+      read: () => events.samples,
+    },
+    {
+      name: 'grapevine.joined',
+      description: '1 while this node takes part in the cluster, otherwise 0.',
+      kind: 'gauge',
+      read: one(() => Number(gossip.status.kind === 'joined')),
+    },
+    {
+      name: 'grapevine.problems',
+      description: 'Problems that this node reported on diagnostics$, by severity.',
+      kind: 'counter',
+      attribute: 'severity',
+      read: () => problems.samples,
+    },
+    {
+      name: 'grapevine.messages',
+      description: 'Messages between this node and others, by direction.',
+      kind: 'counter',
+      attribute: 'direction',
+      read: traffic('messages'),
+    },
+    {
+      name: 'grapevine.message.size',
+      description: 'Bytes of these messages, by direction.',
+      kind: 'counter',
+      unit: 'By',
+      attribute: 'direction',
+      read: traffic('bytes'),
+    },
+    {
+      name: 'grapevine.exchanges',
+      description: 'Exchanges and probes that this node started, by result.',
+      kind: 'counter',
+      attribute: 'result',
+      read: exchanges,
+    },
+    {
+      name: 'grapevine.round_trip',
+      description: 'Sum of the round-trip times of the answered exchanges.',
+      kind: 'counter',
+      unit: 's',
+      read: one(() => gossip.stats.roundTripSumMs / 1000),
+    },
+    {
+      name: 'grapevine.staleness',
+      description: 'Longest time without a newer heartbeat of a live peer.',
+      kind: 'gauge',
+      unit: 's',
+      read: one(() => gossip.stats.stalenessMs / 1000),
+    },
+    {
+      name: 'grapevine.state.size',
+      description: 'Size of the state of all peers.',
+      kind: 'gauge',
+      unit: 'By',
+      read: one(() => gossip.stats.stateBytes),
+    },
+    {
+      name: 'grapevine.keys',
+      description: 'Keys with a value that this node knows, of all members.',
+      kind: 'gauge',
+      read: one(keys),
+    },
+    {
+      name: 'grapevine.write.limit',
+      description: 'Writes per second that this node may publish now.',
+      kind: 'gauge',
+      read: one(() => pressure.limitPerSecond),
+    },
+    {
+      name: 'grapevine.write.demand',
+      description: 'Writes per second that the application asks for.',
+      kind: 'gauge',
+      read: one(() => pressure.wantedPerSecond),
+    },
+    {
+      name: 'grapevine.write.waiting_keys',
+      description: 'Keys whose latest value waits because of the write limit.',
+      kind: 'gauge',
+      read: one(() => pressure.waitingKeys),
+    },
+    {
+      name: 'grapevine.event_loop.pause',
+      description: 'Time by which the heartbeats of this node were late.',
+      kind: 'counter',
+      unit: 's',
+      read: one(() => gossip.stats.pauseSumMs / 1000),
+    },
+  ]
+  return { metrics, close: () => subscription.unsubscribe() }
+}

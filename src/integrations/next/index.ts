@@ -1,0 +1,65 @@
+/**
+ * Lets several instances of a Next.js application revalidate their caches together.
+ *
+ * @module
+ */
+import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '../../index.js'
+import { SharedTags } from './shared-tags.js'
+
+/** What a cache handler of Next.js must have so that its tags can be shared. */
+export interface TagHandler {
+  updateTags(tags: string[], durations?: { expire?: number }): Promise<void>
+}
+
+/** Next.js may load the file of the cache handler several times in one process: all share one node. */
+const nodeKey = Symbol.for('grapevine-rx/next')
+const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
+
+/**
+ * Wraps a cache handler of Next.js 16, so that `revalidateTag` and `updateTag` on one instance reach the caches of all instances. What
+ * is cached stays where it is: only tags travel. During `next build` nothing is started.
+ *
+ * @example
+ * // cache-handler.mjs, named in next.config as `cacheHandlers: { default: require.resolve('./cache-handler.mjs') }`
+ * import { createDefaultCacheHandler } from 'next/dist/server/lib/cache-handlers/default.js'
+ * import { shareTags } from 'grapevine-rx/next'
+ *
+ * export default shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 9000, seeds: ['shop:9000'] })
+ */
+export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptions): H => {
+  if (process.env['NEXT_PHASE'] === 'phase-production-build') return handler
+  const sharedTags = (shared[nodeKey] ??= new SharedTags(startNode(options)))
+  sharedTags.received$.subscribe(({ tag, durations }) => {
+    handler.updateTags([tag], durations).catch((cause: unknown) => warn(`cannot revalidate ${tag}: ${String(cause)}`))
+  })
+  const updateTags: TagHandler['updateTags'] = (tags, durations) => {
+    for (const tag of tags) {
+      try {
+        sharedTags.publish(tag, durations)
+      } catch (cause) {
+        warn(`the revalidation of ${tag} stays on this instance: ${String(cause)}`)
+      }
+    }
+    return handler.updateTags(tags, durations)
+  }
+  return new Proxy(handler, {
+    get: (target, name) => {
+      if (name === 'updateTags') return updateTags
+      const member: unknown = Reflect.get(target, name)
+      return typeof member === 'function' ? (member.bind(target) as unknown) : member
+    },
+  })
+}
+
+const warn = (message: string): void => process.emitWarning(message, 'GrapevineWarning')
+
+const startNode = (options: GossipOptions): Gossip => {
+  const gossip = createGossip(options)
+  gossip.diagnostics$.subscribe(({ severity, message }: Diagnostic) => {
+    if (severity !== 'info') warn(message)
+  })
+  gossip.start().catch((cause: unknown) => {
+    warn(`revalidated tags are not shared: ${String(cause)}`)
+  })
+  return gossip
+}

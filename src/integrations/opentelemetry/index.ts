@@ -1,0 +1,42 @@
+/**
+ * The metrics of a node through OpenTelemetry: `grapevine-rx/opentelemetry`. They are those of `grapevine-rx/inspector`.
+ *
+ * @module
+ */
+import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
+import type { Gossip } from '../../index.js'
+import type { Metric } from '../metrics/metric.js'
+import { nodeMetrics } from '../metrics/node-metrics.js'
+
+/**
+ * Reports the metrics of a node to a meter until the node stops. Returns a function that ends it earlier.
+ *
+ * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
+ */
+export function observe<V extends object>(gossip: Gossip<V>, meter: Meter): () => void {
+  const { metrics, close } = nodeMetrics(gossip as unknown as Gossip)
+  const instruments = new Map(metrics.map((metric) => [instrumentOf(metric, meter), metric]))
+  let hasEnded = false
+  const report: BatchObservableCallback = (result) => {
+    for (const [instrument, { attribute, read }] of instruments) {
+      for (const { value, of } of read()) {
+        result.observe(instrument, value, attribute === undefined || of === undefined ? {} : { [attribute]: of })
+      }
+    }
+    // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.joined`
+    // is 0 by then. The SDK iterates over its callbacks now, so this one is removed later.
+    if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
+  }
+  meter.addBatchObservableCallback(report, [...instruments.keys()])
+  const end = (): void => {
+    close()
+    hasEnded = true
+  }
+  gossip.status$.subscribe({ complete: end })
+  return end
+}
+
+const instrumentOf = ({ name, description, unit, kind }: Metric, meter: Meter): Observable => {
+  const options = { description, ...(unit === undefined ? {} : { unit }) }
+  return kind === 'counter' ? meter.createObservableCounter(name, options) : meter.createObservableGauge(name, options)
+}

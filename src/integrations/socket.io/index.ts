@@ -1,0 +1,29 @@
+/**
+ * An adapter for Socket.IO servers in one cluster, without Redis or another server in the middle.
+ *
+ * @module
+ */
+import type { Adapter } from 'socket.io-adapter'
+import type { Gossip } from '../../index.js'
+import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
+import { GossipAdapter } from './adapter.js'
+
+/** What a Socket.IO server makes for each namespace. */
+export type AdapterFactory = (this: unknown, namespace: { readonly name: string }) => Adapter
+
+/**
+ * Makes the adapter with which several Socket.IO servers act as one: rooms, broadcasts and `fetchSockets` span all of them.
+ *
+ * @example
+ * const messages = await createMessages(gossip, { port: 9100 })
+ * const io = new Server(httpServer, { adapter: createAdapter(gossip, messages) })
+ */
+export const createAdapter = <V extends object, S extends MessageSchema>(
+  gossip: Gossip<V>,
+  messages: Messages | TypedMessages<S>,
+): AdapterFactory =>
+  // no arrow function: Socket.IO calls it with `new`
+  function (namespace) {
+    // The cast: schemas do not apply to the keys and topics of the adapter.
+    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages)
+  }

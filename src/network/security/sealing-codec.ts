@@ -1,0 +1,113 @@
+import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
+import type { KeyObject } from 'node:crypto'
+import type { Codec, Encoded, TextCodec, WireError } from '../../core/protocol/codec.js'
+import type { Message, Sender } from '../../core/protocol/message.js'
+import type { ClusterKey } from './key.js'
+import { idOf, plain } from './key-list.js'
+import { refusalMark, writeKeyRefusal } from './key-refusal.js'
+import type { Keyring } from './keyring.js'
+import { KnownRuns } from './known-runs.js'
+import { MessageCounter, wallMsOf } from './message-counter.js'
+import { binary, otherKey, refusedKey } from './plain-codec.js'
+import { noReceiver, receiverIdOf } from './receiver-id.js'
+import { newRunId, open, readFrame, seal, type SealedFrame } from './sealed-frame.js'
+import { restore, shorten } from './short-text.js'
+
+type Decoded = Either<WireError, Message>
+
+/**
+ * Encrypts what one run of one node sends, and rejects what was changed, forged or recorded.
+ *
+ * It wraps the codec that makes text of messages, so it works over every transport. Two rules stop recordings, and
+ * neither needs a clock:
+ *
+ * - Only the run in `receiver` accepts a message. `Handshake` finds out which run that is.
+ * - That run accepts it once.
+ */
+export class SealingCodec implements Codec {
+  readonly maxMessageBytes: number
+  readonly #runId = newRunId()
+  readonly #counter = new MessageCounter()
+  readonly #forThisRun = new KnownRuns()
+  /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this run. */
+  readonly #forOtherRuns = new KnownRuns()
+  /** This node with the latest generation that it has sent. No peer can address it before its first message. */
+  #self: Sender | undefined
+  /** The key that this run used last, and the secret derived from it. */
+  #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
+
+  /** @param wallMs Reads the wall clock. */
+  constructor(
+    private readonly json: TextCodec,
+    private readonly keyring: Keyring,
+    private readonly wallMs: () => number,
+  ) {
+    this.maxMessageBytes = json.maxMessageBytes
+  }
+
+  // Arrow functions, so that a wrapper can copy them from the codec.
+  readonly encode = (message: Message): Encoded => {
+    if (message.type === 'refusal' && message.reason === 'key') return writeKeyRefusal(message)
+    if (message.sender.generation > (this.#self?.generation ?? -1)) this.#self = message.sender
+    const text = this.json.encode(message)
+    const key = this.keyring.sending
+    if (key === plain) return text
+    if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#runId) }
+    const receiverId = message.receiver === undefined ? noReceiver : receiverIdOf(message.receiver)
+    const header = { keyId: key.id, runId: this.#runId, receiverId, counter: this.#counter.next(this.wallMs()) }
+    return seal(this.#own.secret, header, shorten(text))
+  }
+
+  readonly decode = (data: Encoded): Decoded => {
+    const bytes = binary(data)
+    if (bytes === undefined) return this.#decodePlain(data)
+    return bytes[0] === refusalMark ? left(refusedKey(bytes)) : this.#decodeSealed(bytes)
+  }
+
+  #decodePlain(data: Encoded): Decoded {
+    if (this.keyring.acceptsPlain) return this.json.decode(data)
+    const expected = idOf(this.keyring.sending)
+    return left(
+      otherKey(`a message that is not encrypted, and this node requires the key ${expected}`, expected, plain),
+    )
+  }
+
+  #decodeSealed(bytes: Buffer): Decoded {
+    const frame = readFrame(bytes)
+    if (frame === undefined)
+      return left({ kind: 'wrong-shape', detail: `an encrypted message of ${bytes.length} bytes` })
+    const { keyId } = frame
+    const key = this.keyring.find(keyId)
+    if (key === undefined || key === plain) {
+      const expected = idOf(this.keyring.sending)
+      const detail = `a message that is encrypted with the key ${keyId}, and this node uses ${expected}`
+      return left(otherKey(detail, expected, keyId))
+    }
+    return this.#decrypt(bytes, frame, key)
+  }
+
+  #decrypt(bytes: Buffer, frame: SealedFrame, key: ClusterKey): Decoded {
+    const isForThisRun = this.#self !== undefined && frame.receiverId === receiverIdOf(this.#self)
+    const runs = isForThisRun ? this.#forThisRun : this.#forOtherRuns
+    const secret = runs.secretOf(frame.runId, key)
+    const text = open(secret, bytes)?.toString()
+    if (text === undefined) return left(forged)
+    if (!runs.tryAccept(frame, key, secret)) return left(repeated)
+    const decoded = this.json.decode(restore(text))
+    if (isForThisRun || isLeft(decoded) || needsNoReceiver(decoded.right)) return decoded
+    if (decoded.right.type !== 'digest') return left(forOtherRun)
+    const misaddressed = { digest: decoded.right, sentWallMs: wallMsOf(frame.counter) }
+    return left({ ...forOtherRun, misaddressed })
+  }
+}
+
+/** A node may send these refusals without decoding the request, so it cannot name a receiver. They only cause a diagnostic. */
+const needsNoReceiver = (message: Message): boolean =>
+  message.type === 'refusal' && (message.reason === 'protocol-version' || message.reason === 'certificate')
+
+const forged: WireError = {
+  kind: 'forged',
+  detail: 'an encrypted message that was changed on the way, or made without the key',
+}
+const repeated: WireError = { kind: 'possible-replay', detail: 'an encrypted message that arrived before' }
+const forOtherRun: WireError = { kind: 'possible-replay', detail: 'an encrypted message that is not for this run' }

@@ -1,0 +1,42 @@
+import { ConfigError } from '../../lib/errors.js'
+import type { Overrides } from '../../lib/overrides.js'
+import { didYouMean } from '../../lib/nearest.js'
+import { show } from '../../lib/show.js'
+
+/** The valid values of a numeric option. */
+export interface Range {
+  readonly min: number
+  readonly max: number
+}
+
+/** Node fires a longer timer at once. */
+export const longestTimerMs = 2 ** 31 - 1
+
+/** Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values. */
+export const completeOptions = <T extends object>(
+  transport: string,
+  defaults: T,
+  given: Overrides<T>,
+  rangeOf: (option: string) => Range,
+): T => {
+  if (typeof given !== 'object' || (given as unknown) === null) {
+    throw new ConfigError(`the options of ${transport} must be an object, not ${show(given)}`)
+  }
+  const set = Object.entries(given).filter(([, value]) => value !== undefined)
+  for (const [option, value] of set) {
+    if (!Object.hasOwn(defaults, option)) {
+      const instead = didYouMean(option, Object.keys(defaults))
+      throw new ConfigError(`there is no option "${option}" of ${transport}${instead}`)
+    }
+    const wanted = wantedInstead(value, defaults[option as keyof T], rangeOf(option))
+    if (wanted === undefined) continue
+    throw new ConfigError(`option "${option}" of ${transport} must be ${wanted}, not ${show(value)}`)
+  }
+  return { ...defaults, ...Object.fromEntries(set) }
+}
+
+const wantedInstead = (value: unknown, standard: unknown, { min, max }: Range): string | undefined => {
+  if (typeof standard === 'function') return typeof value === 'function' ? undefined : 'a function'
+  const fits = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max
+  return fits ? undefined : `a whole number from ${min} to ${max}`
+}

@@ -1,0 +1,62 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { ConfigError } from '../../../../lib/errors.js'
+
+/** PEM text, or the bytes of a file that holds it. */
+type Pem = string | Uint8Array
+
+const textOf = (pem: Pem): string => (typeof pem === 'string' ? pem : Buffer.from(pem).toString())
+
+/** A node's certificate, and whose certificates it accepts. */
+export interface TlsCredentials {
+  /** The certificates of the authorities whose nodes this node accepts. */
+  readonly ca: Pem | readonly Pem[]
+  /** This node's certificate, followed by intermediate ones. It must be valid for servers and for clients. */
+  readonly cert: Pem
+  /** The private key of the certificate. */
+  readonly key: Pem
+}
+
+/** Converts credentials to Node's TLS options. Throws a `ConfigError` that says what is wrong, and never quotes the private key. */
+export const secureOptions = (credentials: TlsCredentials): SecureContextOptions => {
+  const { ca, cert, key } = checked(credentials)
+  const options: SecureContextOptions = {
+    ca: [ca].flat().map(textOf),
+    cert: textOf(cert),
+    key: textOf(key),
+    minVersion: 'TLSv1.3',
+  }
+  attempt('"tls" cannot be used', () => createSecureContext(options))
+  return options
+}
+
+const checked = (credentials: TlsCredentials): TlsCredentials => {
+  if (typeof credentials !== 'object' || (credentials as unknown) === null) {
+    throw new ConfigError('option "tls" must be an object with "ca", "cert" and "key", each PEM text')
+  }
+  for (const part of ['ca', 'cert', 'key'] as const) {
+    if (((credentials[part] as Pem | null | undefined) ?? '').length === 0) {
+      throw new ConfigError(`option "tls" needs "${part}": PEM text, as in readFileSync('${part}.pem')`)
+    }
+  }
+  for (const ca of [credentials.ca].flat()) {
+    attempt('"ca" is not a certificate in PEM', () => new X509Certificate(textOf(ca)))
+  }
+  const certificate = attempt('"cert" is not a certificate in PEM', () => new X509Certificate(textOf(credentials.cert)))
+  const privateKey = attempt('"key" is not a private key in PEM without a passphrase', () =>
+    createPrivateKey(textOf(credentials.key)),
+  )
+  if (certificate.checkPrivateKey(privateKey)) return credentials
+  throw new ConfigError(
+    'option "tls": "key" is not the private key of "cert"; both may have been renewed one after the other',
+  )
+}
+
+const attempt = <T>(fault: string, make: () => T): T => {
+  try {
+    return make()
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    throw new ConfigError(`option "tls": ${fault}${code === undefined ? '' : ` (${code})`}`)
+  }
+}

@@ -1,0 +1,74 @@
+import type { Either } from 'fp-ts/lib/Either.js'
+import type { Observable } from 'rxjs'
+import type { Address } from '../../core/lib/address.js'
+import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
+import type { Message } from '../../core/protocol/message.js'
+
+export type { Codec, Encoded, WireError }
+
+/** A received message, with a function to answer it. */
+export interface Received {
+  /** The source `host:port` on the network. It may differ from the address that the peer advertises. */
+  readonly from: string
+  /** The decoded message, or why it is invalid. */
+  readonly content: Either<WireError, Message>
+  /** The names in the sender's certificate. Left out if the transport uses no certificates. */
+  readonly names?: readonly string[] | undefined
+  /** Sends a message back over the same connection. Does nothing if that is closed. */
+  readonly reply: (message: Message) => void
+}
+
+/**
+ * How a message gets to its address.
+ *
+ * - `any`: over the connection that is open, if there is one.
+ * - `new`: by a new name lookup and a new connection (over UDP: from a new source port). An address may stand for several nodes, as a
+ *   DNS name or a load balancer does: only a new route can lead to another one of them.
+ */
+export type Route = 'any' | 'new'
+
+/** A problem that a transport reports. Transports never throw at a sender. */
+export interface TransportProblem {
+  readonly kind:
+    | 'unreachable' // could not connect: refused, timed out, name unknown
+    | 'disconnected' // the other side closed a connection that this side had dialled: its process may have ended
+    | 'not-sent' // this side has no descriptor, port, buffer or connection left; says nothing about the peer
+    | 'slow-reader' // the other side does not read, so the connection was closed
+    | 'oversized' // more bytes than a message may have
+    | 'stalled' // the other side connected or sent part of a message, and did not continue
+    | 'too-many-connections' // an inbound connection was refused because of a limit
+    | 'socket-error'
+    | 'credentials' // this node's certificate is not valid now, or a new one cannot be used
+  /** The address dialled, or for an inbound connection the remote end, as `host:port`. */
+  readonly address: string
+  /** Whether this side dialled. */
+  readonly outbound: boolean
+  /** Whether the other end actively refused: nobody listens there now. */
+  readonly refused: boolean
+  /** What happened, for a log. */
+  readonly detail: string
+}
+
+/**
+ * Carries messages with the guarantees of datagrams: they may be lost, repeated, delayed and reordered, but never cut. A
+ * transport opens nothing before `listen`. Its streams are hot, never error, and complete on `close`.
+ */
+export interface Transport {
+  /** Whether the transport encrypts its traffic or keeps it inside the process. */
+  readonly isProtected?: boolean
+  /** Binds. Rejects with a `BindError` when it cannot. Resolves to the address bound (port 0 becomes a real one). */
+  readonly listen: (codec: Codec, bind: Address) => Promise<Address>
+  /**
+   * Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. Pass the message to the
+   * codec unchanged, also in `reply`: replay protection needs all its properties.
+   */
+  readonly send: (to: Address, message: Message, route?: Route) => void
+  /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
+  readonly prefetch?: (host: string) => void
+  /** All received messages, the invalid ones included. */
+  readonly received$: Observable<Received>
+  /** Messages that could not be sent, and connections that were dropped. */
+  readonly problems$: Observable<TransportProblem>
+  /** Waits at most `flushMs` for queued messages, then closes all sockets. Idempotent. */
+  readonly close: (flushMs?: number) => Promise<void>
+}

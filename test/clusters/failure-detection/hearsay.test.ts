@@ -1,0 +1,41 @@
+import type { Message } from '../../../src/core/protocol/message.js'
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { jsonCodec } from '../../../src/network/wire/codec.js'
+import { delta } from '../../support/messages.js'
+import { wideBounds } from '../../network/wire/arbitraries.js'
+
+describe.each(['news', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
+  test.each(['stranger', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
+    const cluster = new SimulatedCluster()
+    const [a] = cluster.startMany(['a', 'b', 'c'])
+    cluster.advanceBy(5000)
+    const dialled = new Set<string>()
+    cluster.network.tap((_message, _from, to) => dialled.add(to.host))
+    const { generation } = cluster.node('b').own
+    const sender = { name: `${host}:7000`, address: { host, port: 7000 }, generation }
+    const deltas = Array.from({ length: 200 }, (_, i) =>
+      delta(`invented-${i}`, 1, [], { generation, address: { host: 'victim', port: i + 1 } }),
+    )
+    const message = { type, cluster: 'simulation', sender, deltas, exchange: 1, rows: [] } as Message
+    const stranger = cluster.network.transport()
+    stranger.bind(jsonCodec(wideBounds), { host: 'stranger', port: 7000 })
+
+    for (let i = 0; i < 5; i++) {
+      stranger.send(a.address, message)
+      cluster.advanceBy(1000)
+    }
+
+    expect([...a.peers.keys()].sort()).toEqual(['b:7000', 'c:7000'])
+    expect(dialled).not.toContain('victim')
+  })
+})
+
+test('a confirmed rumor of a new peer spreads to all nodes in less than a round', () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
+  const nodes = cluster.startMany(Array.from({ length: 30 }, (_, i) => `n${i}`))
+  cluster.introduce()
+  cluster.advanceBy(2000)
+  cluster.start('new')
+  cluster.advanceBy(400)
+  expect(nodes.filter(({ peers }) => !peers.has('new:7000')).map(({ name }) => name)).toEqual([])
+})

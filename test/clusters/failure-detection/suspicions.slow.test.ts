@@ -1,0 +1,132 @@
+import { SimulatedCluster, type SimulatedClusterOptions } from '../../../src/testing/index.js'
+import { MembershipLog } from '../../support/membership-log.js'
+
+/** Small digests and few probers make dozens of nodes behave like thousands. */
+const small = { maxDigestPeers: 16, probers: 10 }
+
+const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
+
+/** A settled cluster. Records its events and suspicions from now on. */
+const settled = (count: number, { options = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
+  const log = new MembershipLog()
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, options, watch: log.watch })
+  cluster.startMany(hosts(count))
+  cluster.introduce()
+  cluster.advanceBy(settleMs)
+  log.seen.length = 0
+  const told = { suspicions: 0 }
+  cluster.network.tap((message) => {
+    if (message.type === 'news' && message.suspicions !== undefined) told.suspicions += 1
+  })
+  return { cluster, log, told }
+}
+
+const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
+  cluster.gossip(observer).peers.get(`${peer}:7000`)?.status
+
+describe('a crash', () => {
+  it('is detected by all 120 nodes within ten seconds, although digests cover only 16', () => {
+    const { cluster, log } = settled(120, { options: small })
+    cluster.crash('n7')
+    const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
+    expect(cluster.runUntil(isSeen, 10_000)).toBeDefined()
+    cluster.advanceBy(10_000)
+    expect(new Set(log.of('failed'))).toEqual(new Set(['n7:7000']))
+    expect(log.of('recovered')).toEqual([])
+  })
+
+  it('has evidence that names the nodes whose probes failed', () => {
+    const { cluster, log } = settled(50, { options: small })
+    cluster.crash('n7')
+    cluster.advanceBy(15_000)
+    const failures = log.seen.flatMap(({ event }) => (event.kind === 'failed' ? [event] : []))
+    expect(failures).toHaveLength(49)
+    for (const { evidence } of failures) expect(evidence.accusers).toBeGreaterThan(0)
+  })
+})
+
+describe('a peer that is paused for four seconds among a hundred', () => {
+  it('is declared failed by nobody, and is not suspected any more afterwards', () => {
+    const { cluster, log, told } = settled(100, { options: small })
+    for (const name of ['n3', 'n40', 'n77']) {
+      cluster.pause(name)
+      cluster.advanceBy(4000)
+      cluster.resume(name)
+      cluster.advanceBy(11_000)
+    }
+    expect(told.suspicions).toBeGreaterThan(0)
+    expect(log.seen).toEqual([])
+    const suspected = cluster.names.flatMap((name) => [...cluster.node(name).peers.live].map((peer) => peer.suspicion))
+    expect(suspected.filter((suspicion) => suspicion !== undefined)).toEqual([])
+  })
+})
+
+describe('a partition in a cluster with partial digests', () => {
+  it.each([
+    ['in halves', 120, 60, 15, 1],
+    ['in halves', 120, 60, 25, 3],
+    ['of a tenth', 200, 20, 40, 2],
+  ])('heals within 15 s and causes no further failure: %s of %d', (_, count, few, splitS, seed) => {
+    const { cluster, log } = settled(count, { seed, options: { maxDigestPeers: 16 } })
+    cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
+    cluster.advanceBy(splitS * 1000)
+    expect(log.of('failed').length).toBeGreaterThan(few * (count - few))
+    log.seen.length = 0
+    cluster.network.heal()
+    const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === count - 1)
+    expect(cluster.runUntil(isWhole, 15_000)).toBeDefined()
+    cluster.advanceBy(8000)
+    expect(log.of('failed')).toEqual([])
+  })
+})
+
+describe('two nodes that cannot reach each other', () => {
+  it('raise no suspicion: other nodes reach both', () => {
+    const { cluster, log, told } = settled(60, { options: small })
+    cluster.network.cut('n3', 'n5')
+    cluster.network.cut('n5', 'n3')
+    cluster.advanceBy(120_000)
+    expect(log.seen).toEqual([])
+    expect(told.suspicions).toBe(0)
+  })
+})
+
+describe('two nodes with slow heartbeats that cannot reach each other', () => {
+  it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
+    const { cluster, told } = settled(30, { seed, options: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
+    cluster.network.cut('n3', 'n5')
+    cluster.network.cut('n5', 'n3')
+    cluster.advanceBy(320_000)
+    expect(told.suspicions).toBe(0)
+  })
+})
+
+describe('a partition of eight seconds', () => {
+  it('leaves no peer failed a few seconds after it heals', () => {
+    const { cluster, log } = settled(60, { options: small })
+    cluster.network.partition(hosts(20))
+    cluster.advanceBy(8000)
+    cluster.network.heal()
+    const isWhole = () => cluster.names.every((name) => cluster.node(name).peers.live.size === 59)
+    expect(log.of('failed').length).toBeGreaterThan(0)
+    expect(cluster.runUntil(isWhole, 20_000)).toBeDefined()
+    log.seen.length = 0
+    cluster.advanceBy(30_000)
+    expect(log.seen).toEqual([])
+  })
+})
+
+describe('a restart', () => {
+  it('within half a second is no failure, and nobody suspects the new run', () => {
+    const { cluster, log } = settled(60, { options: small })
+    for (const name of ['n4', 'n30']) {
+      cluster.crash(name)
+      cluster.advanceBy(500)
+      cluster.restart(name)
+      cluster.advanceBy(8000)
+    }
+    expect(log.of('failed')).toEqual([])
+    expect(log.of('restarted')).toHaveLength(2 * 59)
+    expect(log.seen.filter(({ event }) => event.kind === 'restarted' || event.kind === 'joined')).toEqual(log.seen)
+  })
+})

@@ -1,0 +1,149 @@
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { differences } from '../../../src/testing/views.js'
+import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+
+const names = ['a', 'b', 'c', 'd', 'e', 'f']
+const keys = Array.from({ length: 200 }, (_, i) => `k${i}`)
+const valueBytes = 1000
+/** The total state: about twenty messages. */
+const stateBytes = names.length * keys.length * valueBytes
+
+const started = ({ latencyMs = 2, loss = 0 } = {}): SimulatedCluster => {
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs, loss } })
+  cluster.startMany(names)
+  cluster.advanceBy(5000)
+  return cluster
+}
+
+/** Each given node writes all keys, a few per second. */
+const write = (cluster: SimulatedCluster, writers: readonly string[], letter: string): void => {
+  for (const key of keys) {
+    for (const name of writers) cluster.gossip(name).set(key, letter.repeat(valueBytes))
+    cluster.advanceBy(200)
+  }
+}
+
+const isEqual = (cluster: SimulatedCluster) => (): boolean => differences(cluster).length === 0
+
+const counted = (cluster: SimulatedCluster): { bytes: number } => {
+  const sent = { bytes: 0 }
+  cluster.network.tap((message) => (sent.bytes += messageBytes(message)))
+  return sent
+}
+
+describe('a newcomer', () => {
+  it('learns all peers at once and their values soon after', () => {
+    const cluster = started()
+    write(cluster, names, 'x')
+    cluster.advanceBy(10_000)
+    const sent = counted(cluster)
+    const newcomer = cluster.start('newcomer')
+    expect(cluster.runUntil(() => newcomer.peers.size === names.length, 10_000)).toBeLessThanOrEqual(300)
+    expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(1000)
+    expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
+  })
+
+  it('does not push old state as rumors', () => {
+    const cluster = started({ latencyMs: 50 })
+    write(cluster, names, 'x')
+    cluster.advanceBy(10_000)
+    let bytes = 0
+    cluster.network.tap((message, from) => {
+      if (from.host === 'newcomer') bytes += messageBytes(message)
+    })
+    cluster.start('newcomer')
+    cluster.advanceBy(10_000)
+    expect(isEqual(cluster)()).toBe(true)
+    expect(bytes).toBeLessThan(0.1 * stateBytes)
+  })
+
+  it('is hardly slower where messages get lost', () => {
+    const cluster = started({ loss: 0.05 })
+    write(cluster, names, 'x')
+    cluster.advanceBy(10_000)
+    const newcomer = cluster.start('newcomer')
+    expect(cluster.runUntil(() => newcomer.peers.size === names.length, 10_000)).toBeLessThanOrEqual(500)
+    expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(2000)
+  })
+
+  it('asks for no more than there is room for', () => {
+    const cluster = started()
+    write(cluster, names, 'x')
+    cluster.advanceBy(10_000)
+    const sent = counted(cluster)
+    cluster.start('newcomer', { options: { maxStateBytes: stateBytes / 4 } })
+    cluster.advanceBy(10_000)
+    expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
+  })
+})
+
+test('a newcomer learns all peers at once, even if they do not fit into one message', () => {
+  const options = { maxMessageBytes: 4096, maxEntryBytes: 512 }
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+  const many = Array.from({ length: 60 }, (_, i) => `n${i}`)
+  cluster.startMany(many)
+  cluster.advanceBy(30_000)
+  const newcomer = cluster.start('newcomer')
+  expect(cluster.runUntil(() => newcomer.peers.size === many.length, 60_000)).toBeLessThanOrEqual(200)
+})
+
+test('nodes that were introduced without values soon have them', () => {
+  const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+  for (const name of names) cluster.start(name, { seeds: ['hub'] })
+  write(cluster, names, 'x')
+  cluster.advanceBy(100_000)
+  cluster.start('hub')
+  const isMet = (): boolean => names.every((name) => cluster.gossip(name).peers.size === names.length)
+  expect(cluster.runUntil(isMet, 60_000)).toBeDefined()
+  expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(3000)
+})
+
+test('two nodes that both catch up send each write once', () => {
+  const cluster: SimulatedCluster = new SimulatedCluster({
+    seed: 3,
+    link: { latencyMs: 2 },
+    options: { newsFanout: 0 },
+  })
+  for (const name of ['a', 'b']) cluster.start(name, { seeds: ['hub'] })
+  write(cluster, ['a', 'b'], 'x')
+  cluster.advanceBy(100_000)
+  const sent = counted(cluster)
+  cluster.start('hub')
+  expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeDefined()
+  const neededBytes = 2 * 2 * keys.length * valueBytes
+  expect(sent.bytes).toBeLessThan(1.2 * neededBytes)
+})
+
+test('a node catches up soon after minutes of partition', () => {
+  const cluster = started()
+  write(cluster, names, 'x')
+  cluster.network.partition(names.slice(1), ['a'])
+  write(cluster, names.slice(1), 'y')
+  write(cluster, names.slice(1), 'z')
+  cluster.network.heal()
+  expect(cluster.runUntil(isEqual(cluster), 120_000)).toBeLessThanOrEqual(5000)
+})
+
+test('catch-up does not bypass flow control', () => {
+  const cluster: SimulatedCluster = new SimulatedCluster({
+    seed: 3,
+    link: { latencyMs: 2 },
+    options: { newsFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
+  })
+  cluster.startMany(names)
+  cluster.advanceBy(5000)
+  // the writes of the first minute still count as catch-up
+  for (let i = 0; i < 700; i++) {
+    for (const name of names) cluster.gossip(name).set(`k${i % 50}`, 'x'.repeat(500))
+    cluster.advanceBy(100)
+  }
+  const sent = counted(cluster)
+  const seconds = 20
+  for (let i = 0; i < 10 * seconds; i++) {
+    for (const name of names) cluster.gossip(name).set(`k${i % 50}`, `${'x'.repeat(500)}${i}`)
+    cluster.advanceBy(100)
+  }
+  // an exchange a round: a digest of half a message, and two messages of deltas
+  expect(sent.bytes / seconds / names.length).toBeLessThan(2.5 * 4096)
+})

@@ -1,0 +1,31 @@
+import { Column, DigestColumns } from '../../../../src/core/anti-entropy/positional/digest-columns.js'
+import { hashEnd } from '../../../../src/core/state/fingerprint.js'
+import { jsonSizes } from '../../../../src/network/wire/sizes.js'
+import { Parts } from '../../support/context.js'
+import { set } from '../../support/make.js'
+
+/** Adds a section, a peer, and another section. */
+const fill = (budget: number): boolean[] => {
+  const parts = new Parts()
+  const { slot } = parts.meet('p', { heartbeat: 1234, gcVersion: 50, entries: [set(567, 'k')] })
+  const room = new DigestColumns(parts.peers.digestView, jsonSizes, new Column(jsonSizes), budget)
+  const section = { start: 0, size: 12, fingerprint: hashEnd - 1 }
+  return [room.startSection(section), room.addPeer(slot), room.startSection(section)]
+}
+
+const bytesOf = (...numbers: readonly number[]): number => numbers.reduce((sum, n) => sum + jsonSizes.number(n), 0)
+
+const sectionBytes = bytesOf(12, hashEnd - 1)
+const peerBytes = bytesOf(1234, 567, 50)
+
+describe('the byte budget of digest columns', () => {
+  it.each([
+    ['a section', sectionBytes, [true, false, false]],
+    ['a peer of it beside it', sectionBytes + peerBytes, [true, true, false]],
+    ['another section beside these', 2 * sectionBytes + peerBytes, [true, true, true]],
+  ])('holds %s where that fits to the byte, and not with a byte less', (_, bytes, fits) => {
+    expect(fill(bytes)).toEqual(fits)
+    const last = fits.lastIndexOf(true)
+    expect(fill(bytes - 1)[last]).toBe(false)
+  })
+})

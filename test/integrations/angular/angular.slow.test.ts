@@ -1,0 +1,132 @@
+import { buildSync } from 'esbuild'
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Browser, Route } from 'playwright-core'
+import { clusterFeed, createGossip, type Gossip } from '../../../src/index.js'
+import { startBrowser } from '../../support/browser.js'
+import { install } from '../../support/install.js'
+
+const temp = mkdtempSync(join(tmpdir(), 'grapevine-rx-angular-'))
+let browser: Browser
+beforeAll(async () => (browser = await startBrowser()), 60_000)
+afterAll(async () => {
+  await browser.close()
+  rmSync(temp, { recursive: true, force: true })
+})
+
+const onServer = `
+  import { bootstrap } from './page.mjs'
+  import { provideServerRendering, renderApplication } from '@angular/platform-server'
+  const document = '<app-root></app-root><script type=module src=/page.js></script>'
+  console.log = () => {} // Angular announces its development mode
+  process.stdout.write(await renderApplication((context) => bootstrap([provideServerRendering()], context), { document }))`
+
+// Hydration and service workers wait until the application is stable.
+const inBrowser = `
+  import { bootstrap } from './page.mjs'
+  bootstrap().then((app) => app.whenStable()).then(() => document.body.append('stable'))`
+
+interface Site {
+  readonly html: string
+  readonly script: string
+}
+
+/** Renders and bundles the page with one major version of Angular. The bundler fails if the page contains Node code. */
+const buildSite = (major: number, hasZone: boolean): Site => {
+  const cwd = join(temp, String(major))
+  const angular = ['core', 'common', 'compiler', 'platform-browser', 'platform-server']
+  install(cwd, [...angular.map((name) => `@angular/${name}@${major}`), 'rxjs@7', 'zone.js@0.15'])
+  const options = { bundle: true, format: 'esm' } as const
+  const external = ['@angular/*', 'rxjs']
+  buildSync({ ...options, external, entryPoints: [join(__dirname, 'page.ts')], outfile: join(cwd, 'page.mjs') })
+  const input = (hasZone ? `import 'zone.js/node'` : '') + onServer
+  const html = execFileSync(process.execPath, ['--input-type=module'], { cwd, input, encoding: 'utf8' })
+  const contents = (hasZone ? `import 'zone.js'` : '') + inBrowser
+  const { outputFiles } = buildSync({ ...options, write: false, stdin: { contents, resolveDir: cwd } })
+  return { html, script: outputFiles[0]!.text }
+}
+
+/** Serves the page and the feed of a node. */
+const serve = async ({ html, script }: Site, gossip: Gossip<{ load: number }>, port = 0): Promise<Server> => {
+  const server = createServer((request, response) => {
+    if (request.url === '/') {
+      response.setHeader('content-type', 'text/html').end(html)
+    } else if (request.url === '/page.js') {
+      response.setHeader('content-type', 'text/javascript').end(script)
+    } else if (request.url === '/cluster') {
+      response.writeHead(200, { 'content-type': 'text/event-stream' })
+      const subscription = clusterFeed(gossip).subscribe({
+        next: (message) => response.write(`data: ${JSON.stringify(message)}\n\n`),
+        complete: () => response.end(),
+      })
+      response.on('close', () => subscription.unsubscribe())
+    } else response.writeHead(404).end()
+  })
+  server.listen(port, '127.0.0.1')
+  await once(server, 'listening')
+  return server
+}
+
+// The dashboard runs Angular 20 without zone.js, and the example Angular 21.
+it.each([
+  { major: 20, hasZone: true },
+  { major: 21, hasZone: true },
+  { major: 22, hasZone: false },
+])(
+  'Angular $major, zone.js $hasZone: a page from the server shows the cluster, also after the server was away',
+  async ({ major, hasZone }) => {
+    const site = buildSite(major, hasZone)
+    expect(site.html).toMatch(new RegExp(`ng-version="${major}.* ngh=.*connecting`))
+    const options = { cluster: `angular-${major}`, name: 'ada' } as const
+    const ada = createGossip<{ load: number }>(options)
+    await ada.start()
+    const seeds = [`127.0.0.1:${ada.address.port}`]
+    const bob = createGossip<{ load: number }>({ ...options, name: 'bob', seeds })
+    await bob.start()
+    await bob.joined()
+    bob.set('load', 0.5)
+    ada.set('load', 0.25)
+
+    const server = await serve(site, ada)
+    const { port } = server.address() as AddressInfo
+    const page = await browser.newPage()
+    const errors: string[] = []
+    page.on('pageerror', (error) => errors.push(error.message))
+    const feed = new Promise<Route>((resolve) => void page.route('**/cluster', resolve, { times: 1 }))
+    await page.goto(`http://127.0.0.1:${port}/`)
+    await page.getByText('stable').waitFor({ timeout: 20_000 }) // while the feed has not answered yet
+    await (await feed).continue()
+    await page.getByText('ada 0.25').waitFor()
+    await page.getByText('bob 0.5').waitFor()
+    expect(await page.locator('#connection').innerText()).toBe('open')
+
+    await bob.leave()
+    await page.getByText('bob left').waitFor()
+    expect(await page.getByRole('listitem').count()).toBe(1)
+
+    server.close()
+    server.closeAllConnections()
+    await page.getByText('lost').waitFor()
+    expect(await page.getByText('ada 0.25').isVisible()).toBe(true) // the last known state stays
+    const failing = createServer((_, response) => response.writeHead(502).end()).listen(port, '127.0.0.1')
+    await once(failing, 'request')
+    failing.close()
+    failing.closeAllConnections()
+    ada.set('load', 0.75)
+    const again = await serve(site, ada, port)
+    await page.getByText('ada 0.75').waitFor()
+    expect(await page.locator('#connection').innerText()).toBe('open')
+
+    expect(errors).toEqual([])
+    await page.close()
+    again.close()
+    again.closeAllConnections()
+    await ada.stop()
+  },
+  240_000,
+)

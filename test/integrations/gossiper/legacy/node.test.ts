@@ -1,0 +1,195 @@
+import fc from 'fast-check'
+import type { Emit } from '../../../../src/integrations/gossiper/events.js'
+import { decode, encode, type Message } from '../../../../src/integrations/gossiper/legacy/messages.js'
+import { LegacyNode } from '../../../../src/integrations/gossiper/legacy/node.js'
+import { Peers } from '../../../../src/integrations/gossiper/peers.js'
+import { OldGossiper, travelled } from './old-package.js'
+
+const startedAtMs = 1_800_000_000_000
+const nowMs = startedAtMs + 1_000
+const oldName = '127.0.0.1:7300'
+const newName = '127.0.0.1:7301'
+
+/** A node of ours without sockets, and what it tells. */
+const node = (name = newName, seeds: string[] = [oldName], startMs = startedAtMs) => {
+  const events: unknown[][] = []
+  const inherited: unknown[][] = []
+  const emit: Emit = (event, ...args) => void events.push([event, ...args.map((arg) => (isPeer(arg) ? arg.name : arg))])
+  const peers = new Peers(seeds, emit)
+  return {
+    node: new LegacyNode(name, seeds, startMs, peers, (...entry) => inherited.push(entry)),
+    peers,
+    events,
+    inherited,
+  }
+}
+
+const isPeer = (arg: unknown): arg is { name: string } => typeof arg === 'object' && arg !== null && 'name' in arg
+
+type Speaker = (message: Message) => Message | undefined
+
+/** One exchange, over the wire format; returns the messages. */
+const exchange = (request: Message, asked: Speaker, asking: Speaker): Message[] => {
+  const messages = [request]
+  for (const speaker of [asked, asking, asked]) {
+    const reply = speaker(decode(encode(messages.at(-1)!).trimEnd()))
+    if (reply === undefined) break
+    messages.push(travelled(reply))
+  }
+  return messages
+}
+
+const ours =
+  ({ node }: { node: LegacyNode }): Speaker =>
+  (message) =>
+    node.reply(message, nowMs)
+
+const theirs =
+  (old: OldGossiper): Speaker =>
+  (message) =>
+    old.handleMessage(message)
+
+test('the messages of an exchange have the form of those that old nodes send to each other', () => {
+  const [old, third] = [new OldGossiper({ port: 7300 }), new OldGossiper({ port: 7300 })]
+  const other = new OldGossiper({ port: 7301, seeds: [oldName] })
+  for (const each of [old, third, other]) each.my_state.beatHeart()
+  const among = exchange(travelled(other.requestMessage()), theirs(old), theirs(other))
+
+  const ourNode = node()
+  const asking = exchange(ourNode.node.request(), theirs(third), ours(ourNode))
+  const asked = exchange(travelled(other.requestMessage()), ours(node(oldName, [])), theirs(other))
+
+  for (const messages of [asking, asked]) expect(messages.map(shape)).toEqual(among.map(shape))
+})
+
+/** The types of all parts of a message, without names and numbers. */
+const shape = (message: Message): unknown => {
+  if (message.type === 0)
+    return { type: 0, digest: [...new Set(Object.values(message.digest).map((row) => Object.keys(row).join()))] }
+  const updates = message.updates.map((update) => update.map((part) => (part === null ? 'null' : typeof part)).join())
+  const requests =
+    'request_digest' in message ? [...new Set(Object.values(message.request_digest).map((from) => typeof from))] : []
+  return { type: message.type, keys: Object.keys(message).sort(), updates: [...new Set(updates)], requests }
+}
+
+test('whatever is written at an old and a new node, both know it after two exchanges, whichever begins them', () => {
+  const write = fc.record({
+    atOld: fc.boolean(),
+    key: fc.constantFrom('a', 'b', 'c'),
+    value: fc.jsonValue({ maxDepth: 2 }),
+    exchange: fc.constantFrom('none', 'by old', 'by new'),
+  })
+  fc.assert(
+    fc.property(fc.array(write, { maxLength: 20 }), (writes) => {
+      const old = new OldGossiper({ port: 7300 })
+      const our = node()
+      const last: Record<'old' | 'new', Map<string, unknown>> = { old: new Map(), new: new Map() }
+      const run = (byOld: boolean) =>
+        byOld
+          ? exchange(travelled(old.requestMessage()), ours(our), theirs(old))
+          : exchange(our.node.request(), theirs(old), ours(our))
+      for (const { atOld, key, value, exchange: who } of writes) {
+        const json = JSON.parse(JSON.stringify(value)) as never
+        if (atOld) old.setLocalState(key, json)
+        else our.node.set(key, json, null)
+        last[atOld ? 'old' : 'new'].set(key, json)
+        if (who !== 'none') run(who === 'by old')
+      }
+      run(false)
+      run(true)
+      for (const [key, value] of last.old) expect(our.peers.value(oldName, key)).toEqual(value)
+      for (const [key, value] of last.new) expect(old.peerValue(newName, key)).toEqual(value)
+    }),
+    { numRuns: 100 },
+  )
+})
+
+test('a new process takes over what the old one at its address had set, but for what it sets itself', () => {
+  const former = new OldGossiper({ port: 7301, seeds: [oldName] })
+  const old = new OldGossiper({ port: 7300 })
+  former.setLocalState('once', 'by the old process')
+  former.setLocalState('again', 'old')
+  former.my_state.beatHeart()
+  exchange(travelled(former.requestMessage()), theirs(old), theirs(former))
+
+  const our = node()
+  our.node.set('again', 'new', null)
+  exchange(travelled(old.requestMessage()), ours(our), theirs(old))
+  expect(our.inherited).toEqual([['once', 'by the old process', undefined]])
+  exchange(our.node.request(), theirs(old), ours(our))
+  expect(old.peerValue(newName, 'once')).toBe('by the old process')
+  expect(old.peerValue(newName, 'again')).toBe('new')
+
+  // The next process at that address replaces a new one: it begins empty.
+  const next = node(newName, [oldName], startedAtMs + 60_000)
+  exchange(travelled(old.requestMessage()), ours(next), theirs(old))
+  expect(next.inherited).toEqual([])
+})
+
+test('the first writes of a new process reach others that hold a higher version of its name', () => {
+  const old = new OldGossiper({ port: 7300 })
+  const former = node(newName, [oldName], startedAtMs + 3_600_000)
+  exchange(former.node.request(), theirs(old), ours(former))
+
+  const our = node() // whose clock is an hour behind
+  our.node.set('key', 'first', null)
+  exchange(travelled(old.requestMessage()), ours(our), theirs(old))
+  exchange(our.node.request(), theirs(old), ours(our))
+  expect(old.peerValue(newName, 'key')).toBe('first')
+})
+
+test('a peer whose heartbeat does not rise for 30 seconds has failed, and is back with the next one', () => {
+  const old = new OldGossiper({ port: 7300 })
+  const our = node(newName, [])
+  const hear = () => {
+    old.my_state.beatHeart()
+    exchange(travelled(old.requestMessage()), ours(our), theirs(old))
+  }
+  hear()
+  for (let second = 0; second < 29; second++) our.node.tick(nowMs)
+  expect(our.events).toEqual([['new_peer', oldName]])
+  our.node.tick(nowMs)
+  hear()
+  expect(our.events).toEqual([
+    ['new_peer', oldName],
+    ['peer_failed', oldName],
+    ['peer_alive', oldName],
+  ])
+})
+
+test('a heartbeat tells whether its process also speaks the new protocol', () => {
+  const [our, another, old] = [node(newName, []), node('127.0.0.1:7302', []), new OldGossiper({ port: 7300 })]
+  old.my_state.beatHeart()
+  for (const [request, speaker] of [
+    [another.node.request(), ours(another)],
+    [travelled(old.requestMessage()), theirs(old)],
+  ] as const) {
+    exchange(request, ours(our), speaker)
+  }
+  expect(our.node.names(true)).toEqual(['127.0.0.1:7302', oldName])
+  expect(our.node.newSpeakers()).toEqual(['127.0.0.1:7302'])
+})
+
+test('names that cannot be dialled are passed over', () => {
+  const our = node(newName, [])
+  const digest = {
+    'localhost:NaN': { maxVersionSeen: 3 },
+    __proto__: { maxVersionSeen: 3 },
+    [oldName]: { maxVersionSeen: 3 },
+  }
+  expect(our.node.reply({ type: 0, digest }, nowMs)).toEqual({ type: 1, request_digest: { [oldName]: 0 }, updates: [] })
+})
+
+test.each([
+  ['no JSON', '["msg",{'],
+  ['another event', '["other",{"type":2,"updates":[]}]'],
+  ['another type', '["msg",{"type":3}]'],
+  ['a version out of bounds', '["msg",{"type":1,"request_digest":{"a:1":1e999},"updates":[]}]'],
+  ['an update that is cut', '["msg",{"type":2,"updates":[["a:1","key",1]]}]'],
+  [
+    'a value that nests too deeply',
+    `["msg",{"type":2,"updates":[["a:1","key",${'['.repeat(600)}${']'.repeat(600)},1,null]]}]`,
+  ],
+])('refuses a line with %s', (_, line) => {
+  expect(() => decode(line)).toThrow('a line that is no message of npm grapevine 1.x')
+})

@@ -1,0 +1,102 @@
+import { execFileSync } from 'node:child_process'
+import { join } from 'node:path'
+import type { Browser, Page } from 'playwright-core'
+import { createGossip } from '../../../src/index.js'
+import { inspect } from '../../../src/integrations/inspector/index.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
+import { startBrowser } from '../../support/browser.js'
+
+let browser: Browser
+beforeAll(async () => {
+  execFileSync(process.execPath, [join(__dirname, '../../../../scripts/build-dashboard.mjs')], { stdio: 'pipe' })
+  browser = await startBrowser()
+}, 300_000)
+afterAll(() => browser.close(), 60_000)
+
+/** Errors include violations of the Content-Security-Policy. A lost connection is no error here. */
+const open = async (url: string): Promise<{ page: Page; errors: string[] }> => {
+  const page = await browser.newPage({ viewport: { width: 360, height: 740 } })
+  page.setDefaultTimeout(30_000)
+  const errors: string[] = []
+  page.on('pageerror', (error) => errors.push(error.message))
+  page.on('console', (message) => {
+    if (message.type() === 'error' && !message.text().includes('net::ERR')) errors.push(message.text())
+  })
+  await page.goto(url)
+  return { page, errors }
+}
+
+it('shows values and a failure with its reasons on a phone, and returns after a restart of the server', async () => {
+  const options = { cluster: 'dashboard', roundIntervalMs: 200, heartbeatIntervalMs: 200 }
+  await using ada = createGossip({ ...options, name: 'ada' })
+  await ada.start()
+  await using bob = createGossip({ ...options, name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
+  bob.set('load', 0.5)
+  await bob.start()
+  const inspector = await inspect(ada)
+  const { page, errors } = await open(inspector.url)
+
+  await page
+    .getByRole('row', { name: /bob alive/ })
+    .getByText('load: 0.5')
+    .waitFor()
+  await page.getByText('Highest now: bob').waitFor()
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
+
+  const background = () => page.evaluate('getComputedStyle(document.documentElement).backgroundColor')
+  const light = await background()
+  await page.emulateMedia({ colorScheme: 'dark' })
+  expect(await background()).not.toBe(light)
+
+  await page.getByRole('searchbox').focus()
+  await page.keyboard.type('bob')
+  await page.getByRole('button', { name: 'ada' }).waitFor({ state: 'detached' })
+  await page.keyboard.press('Tab') // the table, which scrolls
+  await page.keyboard.press('Tab')
+  await page.keyboard.press('Enter')
+  await page.getByRole('button', { name: 'bob', pressed: true }).waitFor()
+
+  await bob.stop()
+  const reason = page.getByText(/It was silent for .* ada could not connect/)
+  await reason.waitFor()
+  await page.reload() // a page that opens after the failure shows it, too
+  await reason.waitFor()
+  await page.getByRole('row', { name: /bob failed/ }).waitFor()
+
+  await inspector.close()
+  await page.getByText('Connection lost').waitFor()
+  await inspect(ada, { port: Number(new URL(inspector.url).port) })
+  await page.getByText('Live', { exact: true }).waitFor()
+  expect(errors).toEqual([])
+  await page.close()
+}, 240_000)
+
+it('stays responsive with 300 peers', async () => {
+  const cluster = new SimulatedCluster({ seed: 1, options: { roundIntervalMs: 5000, heartbeatIntervalMs: 5000 } })
+  const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
+  nodes.forEach((node, i) => node.set('load', i))
+  cluster.introduce()
+  const time = setInterval(() => {
+    // The cluster runs in virtual time, five times slower than the clock: the inspector needs this process, too.
+    cluster.advanceBy(50)
+    nodes[Math.floor(cluster.random() * nodes.length)]!.set('load', cluster.random())
+  }, 250).unref()
+  const inspector = await inspect(nodes[0]!)
+  const { page, errors } = await open(inspector.url)
+  await page.getByRole('row').nth(301).waitFor()
+
+  const busySeconds = async () => {
+    const { metrics } = await client.send('Performance.getMetrics')
+    return metrics.find(({ name }) => name === 'TaskDuration')!.value
+  }
+  const client = await page.context().newCDPSession(page)
+  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
+  const [before, beginMs] = [await busySeconds(), Date.now()]
+  await page.waitForTimeout(5000)
+  const share = ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
+  expect(share).toBeLessThan(0.2)
+  expect(errors).toEqual([])
+  clearInterval(time)
+  await inspector.close()
+  await page.close()
+}, 240_000)

@@ -1,0 +1,193 @@
+import { once } from 'node:events'
+import { request } from 'node:http'
+import { register, Registry } from 'prom-client'
+import { filter, firstValueFrom } from 'rxjs'
+import {
+  BindError,
+  type ClusterFeedMessage,
+  ConfigError,
+  createGossip,
+  type Gossip,
+  LifecycleError,
+} from '../../../src/index.js'
+import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
+
+const token = 'a-token-for-tests'
+const bearer = { authorization: `Bearer ${token}` }
+const login = { authorization: `Basic ${btoa(`anybody:${token}`)}` }
+
+const running: { stop(): Promise<void> }[] = []
+afterEach(async () => {
+  await Promise.all(running.splice(0).map((gossip) => gossip.stop()))
+})
+
+const create = (name: string, seeds: readonly string[] = []): Gossip => {
+  const gossip = createGossip({ cluster: 'inspector', name, seeds, roundIntervalMs: 200 })
+  running.push(gossip)
+  return gossip
+}
+
+/** A node that runs, and its inspector. */
+const inspected = async (options?: InspectorOptions): Promise<{ gossip: Gossip; inspector: Inspector }> => {
+  const gossip = create('ada')
+  await gossip.start()
+  return { gossip, inspector: await inspect(gossip, options) }
+}
+
+/** The samples of `/metrics`, by name and labels. */
+const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> => {
+  const lines = (await (await fetch(`${url}metrics`)).text()).split('\n').filter((line) => /^\w/.test(line))
+  return new Map(lines.map((line) => [line.replace(/ \S+$/, ''), Number(line.replace(/^.* /, ''))]))
+}
+
+describe('/metrics', () => {
+  it('counts members, events, keys and messages', async () => {
+    const { gossip, inspector } = await inspected()
+    const bob = create('bob', [`127.0.0.1:${gossip.address.port}`])
+    bob.set('load', 1)
+    const update = firstValueFrom(gossip.updates$)
+    await bob.start()
+    await update
+    const left = firstValueFrom(gossip.membership$.pipe(filter(({ kind }) => kind === 'left')))
+    const before = await scrape(inspector)
+    await bob.leave()
+    await left
+    const after = await scrape(inspector)
+
+    expect(before.get('grapevine_members{status="alive"}')).toBe(2)
+    expect(before.get('grapevine_members{status="left"}')).toBe(0)
+    expect(before.get('grapevine_keys')).toBe(1)
+    expect(before.get('grapevine_joined')).toBe(1)
+    expect(after.get('grapevine_members{status="alive"}')).toBe(1)
+    expect(after.get('grapevine_members{status="left"}')).toBe(1)
+    expect(after.get('grapevine_membership_events_total{kind="joined"}')).toBe(1)
+    expect(after.get('grapevine_membership_events_total{kind="left"}')).toBe(1)
+    expect(after.get('grapevine_membership_events_total{kind="failed"}')).toBe(0)
+    for (const direction of ['sent', 'received']) {
+      const { messages, bytes } = gossip.traffic[direction as 'sent']
+      expect(after.get(`grapevine_messages_total{direction="${direction}"}`)).toBeGreaterThan(0)
+      expect(messages).toBeGreaterThanOrEqual(after.get(`grapevine_messages_total{direction="${direction}"}`)!)
+      expect(bytes).toBeGreaterThan(20 * messages)
+    }
+  })
+
+  it('leaves the default registry alone, and serves that of the application on request', async () => {
+    const registry = new Registry()
+    const { gossip, inspector } = await inspected({ registry })
+    expect(register.getMetricsAsArray()).toEqual([])
+    expect(await registry.metrics()).toContain('grapevine_members')
+    await expect(inspect(gossip, { registry })).rejects.toThrow('already contains grapevine_members')
+    await inspector.close()
+    expect(registry.getMetricsAsArray()).toEqual([])
+  })
+})
+
+it('tells orchestrators whether the node takes part', async () => {
+  const gossip = create('ada')
+  const { url } = await inspect(gossip)
+  const answers = async () => {
+    const responses = await Promise.all(['live', 'ready'].map((probe) => fetch(`${url}health/${probe}`)))
+    return responses.map(({ status }) => status)
+  }
+  expect(await answers()).toEqual([200, 503])
+  await gossip.start()
+  await gossip.joined()
+  expect(await answers()).toEqual([200, 200])
+})
+
+it('streams the cluster', async () => {
+  const { gossip, inspector } = await inspected()
+  gossip.set('load', 0.5)
+  const response = await fetch(`${inspector.url}events`)
+  const chunks = response.body!.pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]()
+  const { value } = (await chunks.next()) as { value: string }
+  const message = JSON.parse(value.replace(/^data: /, '')) as ClusterFeedMessage
+  expect(message.members).toMatchObject([{ name: 'ada', status: 'alive', values: { load: 0.5 } }])
+  await inspector.close()
+  while (!(await chunks.next()).done); // closing ends the stream
+})
+
+describe('changes', () => {
+  it('sets and deletes values, and lets the node leave', async () => {
+    const { gossip, inspector } = await inspected({ token })
+    const send = (method: string, path: string, body?: string) =>
+      fetch(inspector.url + path, { method, headers: bearer, ...(body === undefined ? {} : { body }) })
+    expect((await send('PUT', 'values/a%2Fb?ttlMs=60000', '{"n":1}')).status).toBe(204)
+    expect(gossip.get('a/b')).toEqual({ n: 1 })
+    expect((await send('DELETE', 'values/a%2Fb')).status).toBe(204)
+    expect(gossip.get('a/b')).toBeUndefined()
+
+    const refused = await send('PUT', 'values/load', 'high')
+    expect(refused.status).toBe(400)
+    expect(await refused.json()).toEqual({ error: expect.stringContaining('JSON') as string })
+    expect((await send('PUT', 'values/load?ttlMs=soon', '1')).status).toBe(400)
+    expect((await send('PUT', 'values/load', `"${'x'.repeat(10_000)}"`)).status).toBe(400)
+    expect((await send('GET', 'values/load')).status).toBe(405)
+    expect((await send('GET', 'nothing')).status).toBe(404)
+
+    expect((await send('POST', 'leave')).status).toBe(204)
+    expect(gossip.status.kind).toBe('stopped')
+  })
+
+  it.each([
+    ['nothing', {}, 401, 401],
+    ['a wrong token', { authorization: 'Bearer a-token-for-test!' }, 401, 401],
+    ['a login in a browser, which other sites can use', login, 200, 401],
+    ['the token', bearer, 200, 204],
+  ])('with %s', async (_, headers, read, write) => {
+    const { inspector } = await inspected({ token })
+    expect((await fetch(`${inspector.url}metrics`, { headers })).status).toBe(read)
+    expect((await fetch(`${inspector.url}values/a`, { method: 'PUT', body: '1', headers })).status).toBe(write)
+    expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
+  })
+
+  it('needs a token, also on this machine', async () => {
+    const { inspector } = await inspected()
+    expect((await fetch(`${inspector.url}leave`, { method: 'POST' })).status).toBe(403)
+  })
+})
+
+it('without a token, answers no website that took the address of this machine', async () => {
+  const { inspector } = await inspected()
+  const statusFor = async (host: string) => {
+    const sent = request(`${inspector.url}metrics`, { headers: { host } }).end()
+    const [response] = (await once(sent, 'response')) as [{ statusCode: number; resume(): void }]
+    response.resume()
+    return response.statusCode
+  }
+  expect(await statusFor('attacker.example:80')).toBe(403)
+  expect(await statusFor('localhost:9100')).toBe(200)
+  expect(await statusFor('[::1]:9100')).toBe(200)
+})
+
+describe('refuses', () => {
+  it('to listen for other machines without a token', async () => {
+    const gossip = create('ada')
+    await expect(inspect(gossip, { host: '0.0.0.0' })).rejects.toThrow(ConfigError)
+    await expect(inspect(gossip, { host: '0.0.0.0', token: '' })).rejects.toThrow('too short')
+    await expect(inspect(gossip, { host: '0.0.0.0', token })).resolves.toHaveProperty('url')
+  })
+
+  it('a port in use, and goes on without a trace', async () => {
+    const { gossip, inspector } = await inspected()
+    const registry = new Registry()
+    const port = Number(new URL(inspector.url).port)
+    const error: unknown = await inspect(gossip, { port, registry }).catch((cause: unknown) => cause)
+    expect(error).toBeInstanceOf(BindError)
+    expect((error as Error).message).toContain(`cannot listen on 127.0.0.1:${port}: the port is in use`)
+    expect(registry.getMetricsAsArray()).toEqual([])
+  })
+
+  it('a node that has stopped', async () => {
+    const gossip = create('ada')
+    await gossip.stop()
+    await expect(inspect(gossip)).rejects.toThrow(LifecycleError)
+  })
+})
+
+it('closes when the node stops', async () => {
+  const { gossip, inspector } = await inspected()
+  await gossip.stop()
+  await inspector.close() // the same end
+  await expect(fetch(`${inspector.url}health/live`)).rejects.toThrow()
+})

@@ -1,0 +1,105 @@
+import { buildSync } from 'esbuild'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { ClusterFeedMessage } from '../../../src/index.js'
+import { install } from '../../support/install.js'
+
+interface App {
+  readonly process: ChildProcess
+  readonly url: string
+  readonly port: number
+  readonly output: () => string
+}
+
+const running: ChildProcess[] = []
+
+/** Starts the application in `app.ts` and waits until it listens. */
+const startApp = async (folder: string, name: string, seedPort: number): Promise<App> => {
+  const script = join(folder, 'app.mjs')
+  const child = spawn(process.execPath, [script, name, String(seedPort)], { stdio: 'pipe' })
+  running.push(child)
+  let output = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
+  const ready = /^ready (.*)$/m
+  while (!ready.test(output)) {
+    if (child.exitCode !== null) throw new Error(`${name} ended with ${child.exitCode}:\n${output}`)
+    await delay(20)
+  }
+  const { url, port } = JSON.parse(ready.exec(output)?.[1] ?? '') as { url: string; port: number }
+  return { process: child, url, port, output: () => output }
+}
+
+const getJson = async (url: string): Promise<unknown> => (await fetch(url)).json()
+
+/** Asks again until the answer fits. The test's time limit ends it. */
+const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Promise<T> => {
+  for (;;) {
+    const answer = await ask()
+    if (fits(answer)) return answer
+    await delay(50)
+  }
+}
+
+afterAll(() => running.forEach((child) => child.kill('SIGKILL')))
+
+describe.each([11, 12])('NestJS %i', (major) => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
+  afterAll(() => rmSync(folder, { recursive: true }))
+  beforeAll(() => {
+    const nest = ['common', 'core', 'platform-express', 'terminus', 'testing'].map((name) => `@nestjs/${name}@${major}`)
+    if (major === 12) symlinkSync(join(__dirname, '../../../node_modules'), join(folder, 'node_modules'))
+    else install(folder, [...nest, 'nssocket@0.6.0'])
+    buildSync({
+      entryPoints: [join(__dirname, 'app.ts'), join(__dirname, 'simulated.ts')],
+      outdir: folder,
+      outExtension: { '.js': '.mjs' },
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket'],
+    })
+  }, 240_000)
+
+  it('runs an application in a simulated cluster', () => {
+    const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8' })
+    expect(output).toBe('other:7000 joined\nother:7000 failed\nclosed\n'.repeat(2))
+  })
+
+  it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {
+    const ada = await startApp(folder, 'ada', 0)
+    const bob = await startApp(folder, 'bob', ada.port)
+
+    const ready = (await until(
+      () => getJson(`${bob.url}/ready`),
+      (answer) => (answer as { status: string }).status === 'ok',
+    )) as { details: unknown }
+    expect(ready.details).toEqual({ cluster: { status: 'up', node: 'joined', livePeers: 1 } })
+
+    await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
+    const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>
+    expect(await until(journal, (lines) => lines.length === 2)).toEqual(['bob joined', 'bob load 13'])
+    while (!ada.output().includes('the handler onLoad failed')) await delay(20)
+    await fetch(`${bob.url}/load/0.5`, { method: 'PUT' })
+    expect(await until(journal, (lines) => lines.length === 3)).toContain('bob load 0.5')
+
+    const feed = await fetch(`${bob.url}/cluster`)
+    const reader = feed.body?.pipeThrough(new TextDecoderStream()).getReader()
+    const first = /^data: (.*)$/m.exec((await reader?.read())?.value ?? '')?.[1]
+    const { kind, members } = JSON.parse(first ?? 'null') as ClusterFeedMessage
+    expect(kind).toBe('all')
+    expect(members.map(({ name, status, values }) => ({ name, status, values }))).toEqual([
+      { name: 'ada', status: 'alive', values: {} },
+      { name: 'bob', status: 'alive', values: { load: 0.5 } },
+    ])
+
+    const ended = once(bob.process, 'exit')
+    bob.process.kill('SIGTERM')
+    while ((await reader?.read())?.done === false); // the response ends, so the server can close
+    expect(await ended).toEqual([null, 'SIGTERM']) // Nest sends the signal again once everything is closed
+    expect(await until(journal, (lines) => lines.length === 4)).toContain('bob left')
+  }, 120_000)
+})

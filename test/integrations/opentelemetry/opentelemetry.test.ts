@@ -1,0 +1,41 @@
+import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
+import { Registry } from 'prom-client'
+import { createGossip } from '../../../src/index.js'
+import { inspect } from '../../../src/integrations/inspector/index.js'
+import { observe } from '../../../src/integrations/opentelemetry/index.js'
+
+class Reader extends MetricReader {
+  protected override async onForceFlush(): Promise<void> {}
+  protected override async onShutdown(): Promise<void> {}
+}
+
+const unitNames: Readonly<Record<string, string>> = { s: '_seconds', By: '_bytes' }
+
+it('reports the same metrics to OpenTelemetry as to Prometheus, until the node stops', async () => {
+  const reader = new Reader()
+  const meter = new MeterProvider({ readers: [reader] }).getMeter('test')
+  const collect = async () => (await reader.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics)
+  const gossip = createGossip({ cluster: 'opentelemetry', name: 'ada' })
+  const registry = new Registry()
+  observe(gossip, meter)
+  await inspect(gossip, { registry })
+  await gossip.start()
+
+  const metrics = await collect()
+  const names = metrics.map(({ descriptor: { name, unit }, ...metric }) => {
+    const isCounter = 'isMonotonic' in metric && metric.isMonotonic
+    return name.replaceAll('.', '_') + (unitNames[unit] ?? '') + (isCounter ? '_total' : '')
+  })
+  expect(names).toEqual(registry.getMetricsAsArray().map(({ name }) => name))
+  const members = metrics.find(({ descriptor }) => descriptor.name === 'grapevine.members')
+  expect(members?.dataPoints.map(({ attributes, value }) => [attributes['status'], value])).toEqual([
+    ['alive', 1],
+    ['failed', 0],
+    ['left', 0],
+  ])
+
+  await gossip.stop()
+  await collect()
+  const joined = (await collect()).find(({ descriptor }) => descriptor.name === 'grapevine.joined')
+  expect(joined?.dataPoints).toMatchObject([{ value: 0 }])
+})

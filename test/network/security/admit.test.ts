@@ -1,0 +1,43 @@
+import { BlockList } from 'node:net'
+import type { Diagnostic } from '../../../src/api/diagnostic.js'
+import type { Admit } from '../../../src/api/options/admit.js'
+import { VirtualCluster } from '../../support/virtual-cluster.js'
+
+let cluster: VirtualCluster
+beforeEach(() => (cluster = new VirtualCluster()))
+afterEach(() => cluster.stop())
+
+test.each<[string, Admit]>([
+  ['refuses it', ({ name }) => name !== 'b'],
+  ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
+  ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
+])('a node that "admit" %s stays outside, and both sides say why', async (_, admit) => {
+  const a = await cluster.start('a', { admit })
+  const b = cluster.make('b', { seeds: ['a:9000'] })
+  const diagnostics: Diagnostic[] = []
+  for (const node of [a, b]) node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
+  await cluster.until(b.start())
+  await cluster.start('c', { seeds: ['a:9000'] })
+  cluster.run(3000)
+  expect([...a.peers.keys()]).toEqual(['c'])
+  expect(diagnostics.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['not-admitted', 'refused-by-peer']))
+  expect(diagnostics.find(({ kind }) => kind === 'refused-by-peer')?.message).toContain(
+    'check the option "admit" there',
+  )
+})
+
+test('it is given the IP address in the form that a net.BlockList takes', async () => {
+  const blocked = new BlockList()
+  blocked.addSubnet('10.1.0.0', 16)
+  const seen: string[] = []
+  const admit: Admit = ({ address }) => {
+    seen.push(address)
+    return !blocked.check(address)
+  }
+  const a = await cluster.start('a', { admit })
+  await cluster.start('b', { host: '10.1.0.7', seeds: ['a:9000'] })
+  await cluster.start('c', { host: '10.2.0.7', seeds: ['a:9000'] })
+  cluster.run(3000)
+  expect([...new Set(seen)].sort()).toEqual(['10.1.0.7', '10.2.0.7'])
+  expect([...a.peers.keys()]).toEqual(['c'])
+})

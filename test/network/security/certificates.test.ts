@@ -1,0 +1,178 @@
+import { once } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
+import { BehaviorSubject, NEVER } from 'rxjs'
+import {
+  createGossip,
+  type Diagnostic,
+  type Gossip,
+  nssocketTransport,
+  type TlsCredentials,
+} from '../../../src/index.js'
+import { ConfigError } from '../../../src/lib/errors.js'
+import { transportConformance } from '../../../src/testing/index.js'
+import { readCertificate } from '../../../src/network/transport/tcp/tls/certificate.js'
+import { isNamed } from '../../../src/api/security/certificate-names.js'
+import { jsonCodec } from '../transport/json-codec.js'
+import { message } from '../transport/messages.js'
+import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
+import { makeAuthority } from './certificates.js'
+
+type Tls = Parameters<typeof nssocketTransport>[0]
+
+let authority: Awaited<ReturnType<typeof makeAuthority>>
+let [a, b]: TlsCredentials[] = []
+beforeAll(async () => {
+  authority = await makeAuthority()
+  ;[a, b] = await Promise.all([authority.issue('a'), authority.issue('b')])
+})
+afterEach(closeAll)
+afterEach(() => jest.restoreAllMocks())
+
+const node = (name: string, tls: NonNullable<Tls>['tls'], seed?: Gossip): Gossip => {
+  const seeds = seed === undefined ? [] : [`127.0.0.1:${seed.address.port}`]
+  const pace = { roundIntervalMs: 100, roundJitterMs: 10, seedBackoffCapMs: 100 }
+  const gossip = createGossip({ cluster: 'test', name, seeds, ...pace }, { transport: nssocketTransport({ tls }) })
+  cleanUp(() => gossip.stop())
+  return gossip
+}
+
+const reported = (gossip: Gossip, kind: Diagnostic['kind']): Promise<Diagnostic> =>
+  next(gossip.diagnostics$, (diagnostic) => diagnostic.kind === kind)
+
+test('nodes with certificates of one authority meet', async () => {
+  const first = node('a', a)
+  await first.start()
+  const second = node('b', b, first)
+  const met = next(first.membership$)
+  await second.start()
+  expect(await met).toMatchObject({ kind: 'joined', peer: 'b' })
+})
+
+test('a paused process is not unreachable, although its TLS handshake times out', async () => {
+  const paused = createServer({ pauseOnConnect: true }, (socket) => cleanUp(() => void socket.destroy()))
+  await once(paused.listen(0, '127.0.0.1'), 'listening')
+  const transport = nssocketTransport({ tls: a, connectTimeoutMs: 100 })
+  cleanUp(() => void paused.close())
+  cleanUp(() => transport.close())
+  await transport.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })
+  transport.send({ host: '127.0.0.1', port: (paused.address() as AddressInfo).port }, message(1))
+  expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
+})
+
+describe('is refused, and both sides say why:', () => {
+  test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
+    ['an expired certificate', () => authority.issue('b', -2), /expired at .*, and the local time is 20/],
+    ['one that is not valid yet', () => authority.issue('b', 2), /not valid before .*, and the local time is 20/],
+    ['one for another name', () => authority.issue('c'), /for c/],
+    [
+      'one of another authority',
+      async () => ({ ...(await (await makeAuthority()).issue('b')), ca: a!.ca }),
+      /not accepted/,
+    ],
+  ])('%s', async (_, issue, why) => {
+    const first = node('a', a)
+    await first.start()
+    const second = node('b', await issue(), first)
+    const [here, there] = [reported(first, 'not-admitted'), reported(second, 'refused-by-peer')]
+    await second.start()
+    expect((await here).message).toMatch(why)
+    expect((await there).message).toMatch(why)
+    expect(first.peers.size).toBe(0)
+  })
+})
+
+test('a seed with an expired certificate is refused, and both sides say why', async () => {
+  const seed = node('a', await authority.issue('a', -2))
+  await seed.start()
+  const newcomer = node('b', b, seed)
+  const reports = [seed, newcomer].map(({ diagnostics$ }) =>
+    next(diagnostics$, ({ message }) => message.includes('expired at')),
+  )
+  await newcomer.start()
+  expect(await Promise.all(reports)).toMatchObject([{ kind: 'transport' }, { kind: 'not-admitted' }])
+})
+
+test('a certificate also expires on a connection that is open', async () => {
+  const [client, server] = [await listening({ tls: a } as object), await listening({ tls: b } as object)]
+  const send = async () => {
+    client.transport.send(server.address, message(1))
+    return (await next(server.transport.received$)).content
+  }
+  expect(await send()).toHaveProperty('right')
+  jest.spyOn(Date, 'now').mockReturnValue(Date.now() + 2 * 86_400_000)
+  expect(await send()).toMatchObject({ left: { kind: 'not-admitted' } })
+})
+
+test('a certificate is renewed at run time: connections from before end, and new ones use it', async () => {
+  const credentials = new BehaviorSubject(a!)
+  const first = node('a', credentials)
+  await first.start()
+  const second = node('b', b, first)
+  const met = next(first.membership$)
+  await second.start()
+  await met
+  const failures: unknown[] = []
+  for (const gossip of [first, second]) gossip.failures$.subscribe((failure) => failures.push(failure))
+  const unusable = reported(first, 'transport')
+  credentials.next({ ...a!, key: b!.key })
+  expect((await unusable).message).toContain('"key" is not the private key of "cert"')
+  credentials.next(await authority.issue('a'))
+  const arrived = next(second.updates$)
+  first.set('load', 1)
+  await arrived
+  // A certificate for another name shows that it is used: the other side refuses it.
+  const refused = reported(second, 'not-admitted')
+  credentials.next(await authority.issue('somebody-else'))
+  expect((await refused).message).toContain('its name is a, and its certificate is for somebody-else')
+  expect(failures).toEqual([])
+})
+
+test.each<[string, () => object, string]>([
+  ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
+  ['the private key of another one', () => ({ ...a!, key: b!.key }), 'is not the private key of "cert"'],
+  ['a file name as the authority', () => ({ ...a!, ca: 'ca.pem' }), '"ca" is not a certificate in PEM'],
+  ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a certificate in PEM'],
+])('%s is refused at once', (_, credentials, message) => {
+  expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)
+  expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(message)
+})
+
+test('a stream without credentials holds start() back until stop()', async () => {
+  const waiting = node('a', NEVER)
+  const started = waiting.start().catch((cause: unknown) => cause)
+  await waiting.stop()
+  expect(await started).toBeInstanceOf(Error)
+})
+
+test('a certificate names a peer by its name, its host, or a wildcard for one label', () => {
+  expect(isNamed('a.example.org', ['b', 'A.example.org'])).toBe(true)
+  expect(isNamed('10.0.0.1:9000', ['10.0.0.1'])).toBe(true)
+  expect(isNamed('a.example.org', ['*.example.org'])).toBe(true)
+  expect(isNamed('a.b.example.org', ['*.example.org'])).toBe(false)
+  expect(isNamed('[2001:db8::1]:9000', ['2001:DB8:0:0:0:0:0:1'])).toBe(true)
+  expect(isNamed('spiffe://a.example.org', ['*.example.org'])).toBe(false)
+  expect(isNamed('a', ['*'])).toBe(false)
+  expect(isNamed('example.org', ['*.example.org'])).toBe(false)
+})
+
+test('names with special characters are read as one name', () => {
+  const certificate = {
+    subjectAltName: 'DNS:a, DNS:"b, DNS:c", IP Address:10.0.0.1',
+    validFrom: '2000',
+    validTo: '2200',
+  }
+  const socket = { authorized: true, getPeerX509Certificate: () => certificate } as never
+  expect(readCertificate(socket)).toEqual({
+    names: ['a', 'b, DNS:c', '10.0.0.1'],
+    fault: undefined,
+  })
+})
+
+describe('the transport with certificates', () => {
+  const harness = {
+    bind: { host: '127.0.0.1', port: 0 },
+    patienceMs: 20_000,
+    create: () => nssocketTransport({ tls: a! }),
+  }
+  for (const { name, run } of transportConformance(harness)) test(name, run, 30_000)
+})

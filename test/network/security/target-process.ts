@@ -1,0 +1,46 @@
+// A node in a process of its own. It answers each IPC message with a `Report`.
+import { merge } from 'rxjs'
+import {
+  createGossip,
+  type GossipOptions,
+  nssocketTransport,
+  type Transport,
+  udpTransport,
+} from '../../../src/index.js'
+
+export interface Report {
+  readonly port: number
+  /** The live peers that have published a value. */
+  readonly peers: readonly string[]
+  /** The kinds of all membership events, updates and diagnostics. */
+  readonly events: readonly string[]
+  /** All sent messages as a wiretap would record them, in base64. */
+  readonly sent: readonly string[]
+}
+
+const [protocol, options = ''] = process.argv.slice(2)
+const events: string[] = []
+const sent: string[] = []
+
+const inner = protocol === 'UDP' ? udpTransport() : nssocketTransport()
+const listen: Transport['listen'] = (codec, bind) => {
+  const encode: typeof codec.encode = (message) => {
+    const encoded = codec.encode(message)
+    sent.push(Buffer.from(encoded).toString('base64'))
+    return encoded
+  }
+  return inner.listen({ ...codec, encode }, bind)
+}
+const gossip = createGossip(JSON.parse(options) as GossipOptions, { transport: { ...inner, listen } })
+merge(gossip.membership$, gossip.updates$, gossip.diagnostics$).subscribe(({ kind }) => events.push(kind))
+await gossip.start()
+gossip.set('owner', 'me')
+
+process.on('disconnect', () => process.exit())
+process.on('message', () => {
+  const live = [...gossip.peers.values()].filter(
+    ({ name, status }) => status === 'alive' && gossip.value(name, 'owner') === 'me',
+  )
+  const report: Report = { port: gossip.address.port, peers: live.map(({ name }) => name).sort(), events, sent }
+  process.send?.(report)
+})

@@ -1,0 +1,124 @@
+import { BehaviorSubject } from 'rxjs'
+import { createGossip } from '../../../src/api/create-gossip.js'
+import type { Gossip } from '../../../src/api/types.js'
+import { generateKey, readKey } from '../../../src/network/security/key.js'
+import type { Transport } from '../../../src/network/transport/transport.js'
+import { nssocketTransport } from '../../../src/network/transport/tcp/index.js'
+import { udpTransport } from '../../../src/network/transport/udp/index.js'
+import { message } from '../transport/messages.js'
+import { rawUdp } from '../transport/datagrams.js'
+import { type Proxy, tcpProxy, udpProxy } from '../transport/proxies.js'
+import { cleanUp, closeAll, next } from '../transport/sockets.js'
+
+afterEach(closeAll)
+
+const secrets = ['the-cluster-name', 'the-value', 'the-key', 'the-peer-name']
+const [clusterName, value, key, name] = secrets as [string, string, string, string]
+const host = '127.0.0.1'
+
+const startNode = async (options: object, transport: Transport): Promise<Gossip<Record<string, string>>> => {
+  const gossip = createGossip(
+    { cluster: clusterName, roundIntervalMs: 100, roundJitterMs: 10, ...options },
+    { transport },
+  )
+  cleanUp(() => gossip.stop())
+  await gossip.start()
+  return gossip as unknown as Gossip<Record<string, string>>
+}
+
+describe.each<[string, Proxy, () => Transport]>([
+  ['TCP', tcpProxy, () => nssocketTransport()],
+  ['UDP', udpProxy, () => udpTransport({ refusalWaitMs: 0 })],
+])('somebody who listens to the network over %s', (_, tap, transport) => {
+  test.each([
+    ['reads everything without keys: the control', undefined],
+    ['finds neither names nor values with a key', [generateKey()]],
+  ])('%s', async (_case, keys) => {
+    const options = { keys, maxMessageBytes: 60_000 }
+    const first = await startNode({ ...options, name }, transport())
+    first.set(key, value) // before the other node comes: so it travels in the answer to its first question
+    const wire = await tap(() => first.address)
+    const second = await startNode({ ...options, seeds: [wire.address] }, transport())
+    await next(second.values$(key), ({ size }) => size > 0)
+    await next(second.rounds$)
+    const found = secrets.filter((secret) => wire.heard().includes(secret))
+    expect(wire.heard().length).toBeGreaterThan(100)
+    expect(found).toEqual(keys === undefined ? secrets : [])
+  })
+
+  test('finds no value on the open connections after the nodes have switched to a key', async () => {
+    const newKey = generateKey()
+    const keys = new BehaviorSubject(['plain'])
+    const startTapped = async (seeds: readonly string[]) => {
+      const inner = transport()
+      let bound = { host, port: 1 }
+      const listen: Transport['listen'] = async (codec, bind) => (bound = await inner.listen(codec, bind))
+      const wire = await tap(() => bound)
+      return { wire, node: await startNode({ keys, seeds, advertise: wire.address }, { ...inner, listen }) }
+    }
+    const first = await startTapped([])
+    const second = await startTapped([first.wire.address])
+    const isOverheard = async (text: string): Promise<boolean> => {
+      first.node.set(key, text)
+      await next(second.node.values$(key), (values) => values.get(first.node.name) === text)
+      return [first, second].some(({ wire }) => wire.heard().includes(text))
+    }
+    expect(await isOverheard('before the key')).toBe(true)
+    keys.next([newKey, 'plain'])
+    expect(await isOverheard('under the key')).toBe(false)
+  })
+})
+
+describe.each<[string, () => Transport]>([
+  ['TCP', () => nssocketTransport()],
+  ['UDP', () => udpTransport()],
+])('over %s', (_, transport) => {
+  const [oneKey, otherKey] = [generateKey(), generateKey()]
+  test('each process that a host starts with a wrong key learns the reason', async () => {
+    const seed = await startNode({ keys: [oneKey], maxMessageBytes: 60_000 }, transport())
+    const options = { keys: [otherKey], seeds: [`${host}:${seed.address.port}`], maxMessageBytes: 60_000 }
+    for (let i = 0; i < 2; i++) {
+      const newcomer = createGossip({ cluster: clusterName, ...options }, { transport: transport() })
+      cleanUp(() => newcomer.stop())
+      const [told] = await Promise.all([next(newcomer.diagnostics$), newcomer.start()])
+      expect(told).toMatchObject({ kind: 'refused-by-peer' })
+    }
+  })
+
+  test.each([
+    ['other keys', [oneKey], [otherKey]],
+    ['a key on one side only', [oneKey], undefined],
+    ['a key on the other side only', undefined, [otherKey]],
+  ])('nodes with %s refuse each other, and both say why', async (_case, keys, otherKeys) => {
+    const seed = await startNode({ keys, maxMessageBytes: 60_000 }, transport())
+    const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')
+    const seeds = [`${host}:${seed.address.port}`]
+    const stranger = createGossip(
+      { cluster: clusterName, keys: otherKeys, seeds, maxMessageBytes: 60_000 },
+      { transport: transport() },
+    )
+    cleanUp(() => stranger.stop())
+    const told = next(stranger.diagnostics$, ({ kind }) => kind === 'refused-by-peer')
+    await stranger.start()
+    for (const { message } of [await refused, await told]) {
+      for (const used of [keys, otherKeys]) {
+        expect(message).toContain(used === undefined ? '' : readKey(used[0] as string)!.id)
+        expect(message).toContain('give all nodes the same "keys"')
+      }
+    }
+    expect([seed.peers.size, stranger.peers.size]).toEqual([0, 0])
+  })
+})
+
+test('a stranger who sends 100 datagrams to a node with a key gets 9 bytes in all, so it cannot flood a third host', async () => {
+  const options = { keys: [generateKey()], maxMessageBytes: 60_000 }
+  const node = await startNode(options, udpTransport())
+  node.set(key, value.repeat(500))
+  const { socket } = await rawUdp()
+  let bytes = 0
+  socket.on('message', (datagram) => (bytes += datagram.length))
+  for (let i = 0; i < 100; i++) socket.send(JSON.stringify(message(i)), node.address.port, host)
+  const member = await startNode({ ...options, seeds: [`${host}:${node.address.port}`] }, udpTransport())
+  await next(member.values$(key), ({ size }) => size > 0)
+  expect(bytes).toBe(9)
+})

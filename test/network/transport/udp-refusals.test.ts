@@ -1,0 +1,123 @@
+import type { RemoteInfo } from 'node:dgram'
+import { once } from 'node:events'
+import { fromEvent } from 'rxjs'
+import type { DigestMessage, Message } from '../../../src/core/protocol/message.js'
+import { answer, heardBy, portCheckAt, portChecksAt, listeningUdp, rawUdp } from './datagrams.js'
+import { jsonCodec } from './json-codec.js'
+import { message } from './messages.js'
+import { closeAll, next, problem, several } from './sockets.js'
+
+afterEach(closeAll)
+
+describe('refusals', () => {
+  test('a question to a port where nobody listens is refused', async () => {
+    const node = await listeningUdp()
+    const { socket, address } = await rawUdp()
+    await new Promise<void>((resolve) => socket.close(() => resolve()))
+    const told = problem(node, 'unreachable')
+    node.transport.send(address, message(1))
+    expect(await told).toMatchObject({ address: `127.0.0.1:${address.port}`, refused: true, outbound: true })
+  })
+
+  test('by the name that was dialled, and over IPv6', async () => {
+    const node = await listeningUdp({ lookup: async () => ['::1'] }, jsonCodec(), { host: '::1', port: 0 })
+    const gone = await listeningUdp({}, jsonCodec(), { host: '::1', port: 0 })
+    await gone.transport.close()
+    const told = problem(node, 'unreachable')
+    node.transport.send({ host: 'peer.test', port: gone.address.port }, message(1))
+    expect(await told).toMatchObject({ address: `peer.test:${gone.address.port}`, refused: true })
+  })
+
+  test.each([
+    ['127.0.0.1', '127.0.0.1'],
+    ['::1', '0:0:0:0:0:0:0:1'],
+  ])('a reply from %s ends the check of %s, so the next digest starts a new one', async (host, dialled) => {
+    const node = await listeningUdp({ refusalWaitMs: 60_000 }, jsonCodec(), { host, port: 0 })
+    const { socket, address } = await rawUdp(host)
+    const checks = portChecksAt(socket)
+    for (const exchange of [1, 2]) {
+      node.transport.send({ ...address, host: dialled }, message(exchange))
+      await portCheckAt(socket)
+      socket.send(JSON.stringify(answer(exchange)), node.address.port, host)
+      await next(node.transport.received$)
+    }
+    expect(checks()).toBe(2)
+  })
+
+  test('a check is not taken for a message', async () => {
+    const a = await listeningUdp()
+    const b = await listeningUdp()
+    const { socket } = await rawUdp()
+    const arrived = several(b.transport.received$, 2)
+    socket.send('\n', b.address.port, b.address.host, () => {
+      a.transport.send(b.address, message(1))
+      a.transport.send(b.address, message(2))
+    })
+    for (const { content, from } of await arrived) {
+      expect(content).toMatchObject({ right: { type: 'digest' } })
+      expect(from).toBe(`127.0.0.1:${a.address.port}`)
+    }
+  })
+
+  test('only digests are followed by a check, and none if checks are disabled', async () => {
+    const asking = await listeningUdp()
+    const silent = await listeningUdp({ refusalWaitMs: 0 })
+    const [first, second, third] = [await rawUdp(), await rawUdp(), await rawUdp()]
+    const { cluster, sender } = message(1) as DigestMessage
+    const news: Message = { type: 'news', cluster, sender, deltas: [] }
+    const checks = [portChecksAt(first.socket), portChecksAt(second.socket)]
+    const check = portCheckAt(third.socket)
+    silent.transport.send(first.address, message(1))
+    asking.transport.send(second.address, news)
+    asking.transport.send(third.address, message(1))
+    await check
+    expect(checks.map((count) => count())).toEqual([0, 0])
+  })
+
+  test('one of the addresses of a name is not checked: its refusal would be taken for that of all', async () => {
+    const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
+    const node = await listeningUdp({ lookup, random: () => 0.99 }, jsonCodec(), { host: '::', port: 0 })
+    const { socket, address } = await rawUdp()
+    const other = await rawUdp()
+    const checks = portChecksAt(socket)
+    const question = next(heardBy(socket), (text) => text !== '\n')
+    node.transport.send({ host: 'both.test', port: address.port }, message(1))
+    await question
+    const check = portCheckAt(other.socket)
+    node.transport.send(other.address, message(2))
+    await check
+    expect(checks()).toBe(0)
+  })
+
+  test('of many that are asked at once 64 are checked', async () => {
+    const node = await listeningUdp({ refusalWaitMs: 60_000 })
+    const asked = await Promise.all(Array.from({ length: 80 }, () => rawUdp()))
+    const checks = asked.map(({ socket }) => portChecksAt(socket))
+    const checked = Promise.all(asked.slice(0, 64).map(({ socket }) => portCheckAt(socket)))
+    for (const { address } of asked) node.transport.send(address, message(1))
+    await checked
+    // what was sent before this has arrived before this
+    const others = asked.slice(64).map(({ socket, address }) => {
+      const mark = next(heardBy(socket), (text) => text === 'mark')
+      socket.send('mark', address.port, address.host)
+      return mark
+    })
+    await Promise.all(others)
+    expect(checks.map((count) => count())).toEqual(asked.map((_, i) => (i < 64 ? 1 : 0)))
+  })
+
+  test('nothing is left of them after closing', async () => {
+    const node = await listeningUdp({ refusalWaitMs: 60_000 })
+    const { socket, address } = await rawUdp()
+    const checked = next(
+      fromEvent(socket, 'message', (_: Buffer, { port }: RemoteInfo) => port),
+      (port) => port !== node.address.port,
+    )
+    node.transport.send(address, message(1))
+    const port = await checked
+    await node.transport.close()
+    const refused = once(socket, 'error')
+    socket.connect(port, '127.0.0.1', () => socket.send('anybody?'))
+    expect(await refused).toMatchObject([{ code: 'ECONNREFUSED' }])
+  })
+})
