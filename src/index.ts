@@ -20,8 +20,8 @@ export type {
   DetectionOptions,
   GossipOptions,
   LimitOptions,
-  PaceOptions,
-  PlaceOptions,
+  TimingOptions,
+  AddressOptions,
   SecurityOptions,
 } from './api/options/options.js'
 export type { Admit, Applicant } from './api/options/admit.js'
@@ -51,7 +51,7 @@ export type { ClusterFeedMessage, MemberView } from './api/feed/message.js'
 export { gossipRounds, heartbeatTicks, phiEvaluations, type RoundTiming, wakeUps } from './runtime/timers.js'
 export { inOrder } from './runtime/in-order.js'
 export {
-  type Aside,
+  type LocalInput,
   commandInputs,
   effectsOf,
   type Incoming,

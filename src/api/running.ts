@@ -7,7 +7,7 @@ import type { PeerName } from '../core/protocol/message.js'
 import { makeGeneration } from '../core/generation.js'
 import { GossipNode } from '../core/node.js'
 import type { Command, Effect, Input } from '../core/step.js'
-import { type Aside, protocol, type Stepper } from '../runtime/protocol.js'
+import { type LocalInput, protocol, type Stepper } from '../runtime/protocol.js'
 import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import { admitted } from './security/admission.js'
@@ -22,7 +22,7 @@ export class Running implements Stepper {
   readonly node: GossipNode
   readonly queued = new QueuedWrites()
   readonly #commands = new Subject<Command>()
-  readonly #asides = new Subject<Aside>()
+  readonly #asides = new Subject<LocalInput>()
   readonly #stop = new Subject<void>()
   /** Only a node with keys has one. */
   readonly #handshake: Handshake | undefined

@@ -41,7 +41,7 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       return exchange.finish(message, channel)
     case 'deltas':
       return exchange.receive(message, channel)
-    case 'news':
+    case 'rumor':
       exchange.receive(message, channel)
       for (const report of message.suspicions ?? []) suspicions.receive(report, channel)
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)

@@ -14,14 +14,14 @@ export interface Settings {
   readonly exchangeTimeoutMs: number
   readonly seedBackoffCapMs: number
   readonly goodbyeFanout: number
-  readonly newsPauseMs: number
-  readonly newsFanout: number
-  readonly newsRepeats: number
-  readonly newsOverlapMs: number
+  readonly rumorDelayMs: number
+  readonly rumorFanout: number
+  readonly rumorRepeats: number
+  readonly rumorOverlapMs: number
   readonly minWritesPerSecond: number
   readonly phi: PhiSettings
-  readonly phiThreshold: number
   readonly suspectPhi: number
+  readonly probePhi: number
   readonly probeTimeoutMs: number
   readonly probers: number
   readonly phiWindow: number

@@ -27,7 +27,7 @@ export interface Incoming extends Channel {
 }
 
 /** A local input other than a write: a diagnostic, a request for phi, a peer to probe, or a new address. */
-export type Aside = Extract<Input, { kind: 'reported' | 'sample' | 'suspected' | 'moved' }>
+export type LocalInput = Extract<Input, { kind: 'reported' | 'sample' | 'suspected' | 'moved' }>
 
 /** Everything that reaches a node. */
 export interface ProtocolSources {
@@ -37,7 +37,7 @@ export interface ProtocolSources {
   readonly commands$: Observable<Command>
   /** Failures of the transport. */
   readonly problems$: Observable<Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>>
-  readonly asides$?: Observable<Aside>
+  readonly asides$?: Observable<LocalInput>
   /** Completes the protocol after all earlier inputs have been handled. */
   readonly stop$?: Observable<unknown>
 }

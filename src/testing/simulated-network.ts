@@ -18,7 +18,7 @@ export interface Traffic {
   /** Encoded bytes, as they would travel. */
   bytes: number
   /** The part of `bytes` that belongs to rumors. */
-  newsBytes: number
+  rumorBytes: number
   /** Encoded bytes of the largest message. */
   largestBytes: number
   lost: number
@@ -221,7 +221,7 @@ export class SimulatedNetwork implements Carrier {
   #count({ type }: Message, bytes: number): void {
     this.traffic.messages += 1
     this.traffic.bytes += bytes
-    if (type === 'news') this.traffic.newsBytes += bytes
+    if (type === 'rumor') this.traffic.rumorBytes += bytes
     this.traffic.largestBytes = Math.max(this.traffic.largestBytes, bytes)
   }
 }
@@ -232,7 +232,7 @@ const firstFreePort = 10_000
 const emptyTraffic = (): Traffic => ({
   messages: 0,
   bytes: 0,
-  newsBytes: 0,
+  rumorBytes: 0,
   largestBytes: 0,
   lost: 0,
   duplicated: 0,

@@ -44,11 +44,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     ],
     ['an advertised port in words', { cluster: 'x', advertise: 'b:http' }, 'option "advertise" must be'],
     ['an advertised URL', { cluster: 'x', advertise: 'http://b:9000' }, 'option "advertise" must be'],
-    [
-      'contradicting thresholds',
-      { cluster: 'x', phiThreshold: 2, suspectPhi: 2 },
-      /"suspectPhi" \(2\) must be below "phi/,
-    ],
+    ['contradicting thresholds', { cluster: 'x', suspectPhi: 2, probePhi: 2 }, /"probePhi" \(2\) must be below "suspectPhi"/],
     ['jitter of a whole interval', { cluster: 'x', roundJitterMs: 1000 }, /"roundJitterMs" \(1000\) must be below/],
     ['entries too large for messages', { cluster: 'x', maxMessageBytes: 2048 }, /"maxEntryBytes" .8192. .* 512$/],
     ['a schema that is no record', { cluster: 'x', schema: 5 }, 'option "schema"'],

@@ -95,7 +95,7 @@ describe('the wire format in docs/protocol.md', () => {
   it('shows a frame that a decoder reads', () => {
     const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(unframe(line), chain(jsonCodec({ ...bounds, maxMessageBytes: 65_536 }).decode))
-    expect(message).toMatchObject({ _tag: 'Right', right: { type: 'news', deltas: [{ name: 'ada', toVersion: 7 }] } })
+    expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
 })
 

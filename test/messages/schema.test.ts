@@ -23,7 +23,7 @@ test('a schema types the messages, and both sides check them', async () => {
   // @ts-expect-error -- not a string
   expect(() => a.broadcast('chat', 1)).toThrow(ValueError)
   // @ts-expect-error -- not in the schema
-  expect(() => a.of$('news')).toThrow(UnknownKeyError)
+  expect(() => a.of$('rumor')).toThrow(UnknownKeyError)
 
   const heard = firstValueFrom(a.of$('chat'))
   const lost = firstValueFrom(a.lost$)

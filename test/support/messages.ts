@@ -99,8 +99,8 @@ export const deltasFrom = (name: string, ...deltas: readonly Delta[]): DeltasMes
   deltas,
 })
 
-export const newsFrom = (name: string, ...deltas: readonly Delta[]): RumorMessage => ({
-  type: 'news',
+export const rumorFrom = (name: string, ...deltas: readonly Delta[]): RumorMessage => ({
+  type: 'rumor',
   cluster,
   sender: sender(name),
   deltas,

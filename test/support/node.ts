@@ -14,10 +14,10 @@ type NodeOptions = Partial<Omit<GossipOptions, 'schema'>> & { readonly random?: 
 
 const hourMs = 3_600_000
 
-/** The settings that these options make. Writes are not pushed unless `newsFanout` is given. */
+/** The settings that these options make. Writes are not pushed unless `rumorFanout` is given. */
 export const settings = (options: NodeOptions = {}): Settings => {
   const { random: _, ...rest } = options
-  const config = parseOptions({ cluster, evaluationIntervalMs: hourMs, newsFanout: 0, ...rest })
+  const config = parseOptions({ cluster, evaluationIntervalMs: hourMs, rumorFanout: 0, ...rest })
   if (isLeft(config)) throw new Error(config.left)
   return config.right.settings
 }

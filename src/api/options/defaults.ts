@@ -1,4 +1,4 @@
-import type { DetectionOptions, LimitOptions, PaceOptions } from './options.js'
+import type { DetectionOptions, LimitOptions, TimingOptions } from './options.js'
 
 /** The default of each option. `options.ts` describes the trade-offs. */
 export const defaults = {
@@ -16,17 +16,17 @@ export const defaults = {
   seedBackoffCapMs: 4_000,
   /** High, because the receivers may leave at the same moment. */
   goodbyeFanout: 16,
-  newsPauseMs: 20,
-  newsFanout: 3,
-  newsRepeats: 3,
+  rumorDelayMs: 20,
+  rumorFanout: 3,
+  rumorRepeats: 3,
   /** A shorter overlap leaves gaps on a lossy network. At 1,000 writes a second, 500 ms cost 50 % more bytes. */
-  newsOverlapMs: 200,
+  rumorOverlapMs: 200,
   /** Enough for presence and similar data. */
   minWritesPerSecond: 1,
 
   phiDistribution: 'normal',
-  phiThreshold: 3,
-  suspectPhi: 1.5,
+  suspectPhi: 3,
+  probePhi: 1.5,
   probeTimeoutMs: 250,
   probers: 8,
   phiWindow: 100,
@@ -48,4 +48,4 @@ export const defaults = {
   maxKeysPerPeer: 10_000,
   maxPeers: 16_384,
   maxStateBytes: 64 * 1024 * 1024,
-} as const satisfies Required<PaceOptions & DetectionOptions & LimitOptions>
+} as const satisfies Required<TimingOptions & DetectionOptions & LimitOptions>

@@ -3,7 +3,7 @@ import type { Admit } from './admit.js'
 import type { Schema } from './schema.js'
 
 /** The name and address of a node, and how it finds the cluster. */
-export interface PlaceOptions {
+export interface AddressOptions {
   /** The cluster's name. Nodes of different clusters refuse each other. */
   readonly cluster: string
   /**
@@ -58,7 +58,7 @@ export interface SecurityOptions {
 }
 
 /** How fast the protocol runs. */
-export interface PaceOptions {
+export interface TimingOptions {
   /**
    * The time between two gossip rounds. Rounds spread heartbeats and repair what rumors missed. Half the time doubles
    * the traffic.
@@ -92,16 +92,16 @@ export interface PaceOptions {
    * How long a node collects rumors (writes, joins, departures) before it pushes them. Each hop adds this delay. An
    * overloaded node waits longer, up to one round.
    */
-  readonly newsPauseMs?: number | undefined
+  readonly rumorDelayMs?: number | undefined
   /** How many live peers receive each push of rumors. With 0, only rounds spread writes; suspicions are still pushed. */
-  readonly newsFanout?: number | undefined
+  readonly rumorFanout?: number | undefined
   /**
    * How many times each node pushes a rumor. The number grows with message loss, and above 100 nodes. A rumor costs about
-   * `newsFanout` x `newsRepeats` messages for each node.
+   * `rumorFanout` x `rumorRepeats` messages for each node.
    */
-  readonly newsRepeats?: number | undefined
+  readonly rumorRepeats?: number | undefined
   /** A push repeats the writes of this period, so that a lost push leaves no gap. This costs bytes when writes are frequent. */
-  readonly newsOverlapMs?: number | undefined
+  readonly rumorOverlapMs?: number | undefined
   /** Flow control never limits this node to fewer writes a second. */
   readonly minWritesPerSecond?: number | undefined
 }
@@ -111,9 +111,9 @@ export interface DetectionOptions {
   /** The assumed distribution of heartbeat intervals. `normal` reacts sooner, and `exponential` tolerates more variation. */
   readonly phiDistribution?: 'normal' | 'exponential' | undefined
   /** Phi, of silence and failed probes, at which a peer is suspected. It fails unless it refutes the suspicion. */
-  readonly phiThreshold?: number | undefined
-  /** A silent peer is probed when its phi reaches this value. Must be below `phiThreshold`. */
   readonly suspectPhi?: number | undefined
+  /** A silent peer is probed when its phi reaches this value. Must be below `suspectPhi`. */
+  readonly probePhi?: number | undefined
   /** An ack that takes longer is overdue. Where acks usually take longer, more is allowed. */
   readonly probeTimeoutMs?: number | undefined
   /** About how many nodes probe a silent or suspected peer at a time. */
@@ -165,7 +165,7 @@ export interface LimitOptions {
 
 /** All options of a node. `undefined` selects the default. */
 export interface AllOptions<S extends Schema = Schema>
-  extends PlaceOptions, SecurityOptions, PaceOptions, DetectionOptions, LimitOptions {
+  extends AddressOptions, SecurityOptions, TimingOptions, DetectionOptions, LimitOptions {
   /** An io-ts codec or Standard Schema validator for each key. It checks keys and values at compile time and at run time. */
   readonly schema?: S | undefined
 }

@@ -40,8 +40,8 @@ const withDefaults = (given: Partial<AllOptions>): Partial<Completed> => {
 }
 
 const contradiction = (all: Completed): string | undefined => {
-  if (all.suspectPhi >= all.phiThreshold) {
-    return `option "suspectPhi" (${all.suspectPhi}) must be below "phiThreshold" (${all.phiThreshold})`
+  if (all.probePhi >= all.suspectPhi) {
+    return `option "probePhi" (${all.probePhi}) must be below "suspectPhi" (${all.suspectPhi})`
   }
   if (all.roundJitterMs >= all.roundIntervalMs) {
     return `option "roundJitterMs" (${all.roundJitterMs}) must be below "roundIntervalMs" (${all.roundIntervalMs})`

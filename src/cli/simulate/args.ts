@@ -67,7 +67,7 @@ export const parseCommand = (argv: readonly string[]): SimulateCommand => {
     throw new UsageError('--plot-sizes must be two or more whole numbers from 2 up, with commas between them')
   }
   if (plot !== undefined && text('plot-thresholds') !== undefined) {
-    for (const phiThreshold of thresholds) checkOptions({ ...setup.options, phiThreshold }, 'plot-thresholds')
+    for (const suspectPhi of thresholds) checkOptions({ ...setup.options, suspectPhi }, 'plot-thresholds')
   }
   return {
     setup,

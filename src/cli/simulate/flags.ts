@@ -144,14 +144,14 @@ const saysOfOptions: Partial<Record<OptionName | (string & {}), string>> = {
   exchangeTimeoutMs: 'How long a reply may take.',
   seedBackoffCapMs: 'Longest pause between attempts at a silent seed.',
   goodbyeFanout: 'Peers told directly when a node leaves.',
-  newsPauseMs: 'How long rumors are collected before a push.',
-  newsFanout: 'Live peers that receive each push; 0 for none.',
-  newsRepeats: 'Minimum number of pushes of each rumor.',
-  newsOverlapMs: 'A push repeats the writes of this period.',
+  rumorDelayMs: 'How long rumors are collected before a push.',
+  rumorFanout: 'Live peers that receive each push; 0 for none.',
+  rumorRepeats: 'Minimum number of pushes of each rumor.',
+  rumorOverlapMs: 'A push repeats the writes of this period.',
   minWritesPerSecond: 'Lowest write limit under congestion.',
   phiDistribution: 'Assumed distribution of heartbeat intervals.',
-  phiThreshold: 'Phi, of silence and failed probes, at which a peer is suspected.',
-  suspectPhi: 'Phi of its silence at which a peer is probed.',
+  suspectPhi: 'Phi, of silence and failed probes, at which a peer is suspected.',
+  probePhi: 'Phi of its silence at which a peer is probed.',
   probeTimeoutMs: 'Minimum time to wait for an ack.',
   probers: 'About how many nodes probe the same peer.',
   phiWindow: 'Intervals remembered for each peer.',
@@ -171,7 +171,7 @@ const saysOfOptions: Partial<Record<OptionName | (string & {}), string>> = {
   maxStateBytes: 'Maximum size of the values of all peers.',
 }
 
-/** The flag of an option: `phiThreshold` is `phi-threshold`. */
+/** The flag of an option: `suspectPhi` is `suspect-phi`. */
 export const flagOf = (option: string): string => option.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 
 /** The library's own options, each under its kebab-case name; their values are checked by the library. */

@@ -23,9 +23,9 @@ export interface Measures {
   readonly deathMedianMs: readonly Sample[]
   readonly deathAllMs: readonly Sample[]
   /** The bytes of all rumors about these writes. */
-  readonly newsBytes: number
+  readonly rumorBytes: number
   /** Writes times nodes. */
-  readonly newsNodeWrites: number
+  readonly rumorNodeWrites: number
   /** How often a running, reachable node was declared failed after the cluster had formed. */
   readonly falseFailures: number
   /** The node-hours in which false failures were counted. */
@@ -73,8 +73,8 @@ export const joined = (runs: readonly Measures[]): Measures => {
   const most = (of: (run: Measures) => number): number => Math.max(0, ...runs.map(of))
   return {
     ...samples,
-    newsBytes: sum((run) => run.newsBytes),
-    newsNodeWrites: sum((run) => run.newsNodeWrites),
+    rumorBytes: sum((run) => run.rumorBytes),
+    rumorNodeWrites: sum((run) => run.rumorNodeWrites),
     falseFailures: sum((run) => run.falseFailures),
     nodeHours: sum((run) => run.nodeHours),
     restBytes: sum((run) => run.restBytes),

@@ -10,7 +10,7 @@ const width = 1200
 const height = 620
 const sizeBox: Box = { left: 70, top: 150, right: 570, bottom: 470 }
 const phiBox: Box = { left: 670, top: 150, right: 1170, bottom: 470 }
-const varied = ['phiDistribution', 'phiThreshold']
+const varied = ['phiDistribution', 'suspectPhi']
 
 /** Two charts: times against cluster sizes, and detection time against phi thresholds with the false failures that each costs. */
 export const plot = (setup: SimulationSetup, curves: Curves): Svg => {
@@ -73,13 +73,13 @@ const phiChart = (points: readonly PhiPoint[], nodes: number): Svg[] => {
   const times = points.flatMap((point) => [...secondsOf(point.deathMedianMs), ...secondsOf(point.deathAllMs)])
   if (times.length === 0) return []
   const { left, right, bottom, top } = phiBox
-  const thresholds = points.map(({ phiThreshold }) => phiThreshold)
+  const thresholds = points.map(({ suspectPhi }) => suspectPhi)
   const x = linearAxis(thresholds, left, right - 12)
   const y = linearAxis(times, bottom, top)
   const series = phiSeries.map(({ distribution, measure, ...style }): Series => {
     const own = points.filter((point) => point.distribution === distribution)
     const placed = (point: PhiPoint, time: number): Point => ({
-      x: x.place(point.phiThreshold),
+      x: x.place(point.suspectPhi),
       y: y.place(time),
       ...(measure === 'deathAllMs' && point.falseFailures > 0 ? { label: rateOf(point) } : {}),
     })

@@ -102,10 +102,10 @@ export class SimulationRun {
     }
   }
 
-  async #writes(): Promise<Pick<Measures, 'newsBytes' | 'newsNodeWrites'> & { found: Quantiles[] }> {
+  async #writes(): Promise<Pick<Measures, 'rumorBytes' | 'rumorNodeWrites'> & { found: Quantiles[] }> {
     const { writes, withinMs, nodes } = this.setup
     const { traffic } = this.#cluster.network
-    const { newsBytes } = traffic
+    const { rumorBytes } = traffic
     const found: Quantiles[] = []
     for (let i = 0; i < writes; i++) {
       const key = `write-${i}`
@@ -120,7 +120,7 @@ export class SimulationRun {
       found.push(quantilesOf(seen, nodeCount, atMs))
     }
     if (writes > 0) await this.#driver.pass(echoMs, 'writes', [0.75, 0.75])
-    return { found, newsBytes: traffic.newsBytes - newsBytes, newsNodeWrites: writes * nodes }
+    return { found, rumorBytes: traffic.rumorBytes - rumorBytes, rumorNodeWrites: writes * nodes }
   }
 
   async #newcomers(): Promise<Quantiles[]> {

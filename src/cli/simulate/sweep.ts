@@ -16,7 +16,7 @@ export interface SizePoint {
 /** Detection times and false failures at one phi threshold. */
 export interface PhiPoint {
   readonly distribution: 'normal' | 'exponential'
-  readonly phiThreshold: number
+  readonly suspectPhi: number
   readonly deathMedianMs: Sample
   readonly deathAllMs: Sample
   readonly falseFailures: number
@@ -46,33 +46,33 @@ export const sweep = async (
   known?: Measures,
   control: SimulationControl = {},
 ): Promise<Curves> => {
-  const suspectPhi = setup.options.suspectPhi ?? defaults.suspectPhi
+  const probePhi = setup.options.probePhi ?? defaults.probePhi
   const phiNodes = Math.min(setup.nodes, maxPhiNodes)
   const jobs = [
-    ...over.sizes.map((nodes) => ({ nodes, phiThreshold: undefined, distribution: undefined })),
+    ...over.sizes.map((nodes) => ({ nodes, suspectPhi: undefined, distribution: undefined })),
     ...distributions.flatMap((distribution) =>
       over.thresholds
-        .filter((phiThreshold) => phiThreshold > suspectPhi)
-        .map((phiThreshold) => ({ nodes: phiNodes, phiThreshold, distribution })),
+        .filter((suspectPhi) => suspectPhi > probePhi)
+        .map((suspectPhi) => ({ nodes: phiNodes, suspectPhi, distribution })),
     ),
   ]
   const unsplit = { ...setup, splitMs: 0 }
-  const setups = jobs.map(({ nodes, phiThreshold, distribution }): SimulationSetup =>
-    phiThreshold === undefined
+  const setups = jobs.map(({ nodes, suspectPhi, distribution }): SimulationSetup =>
+    suspectPhi === undefined
       ? { ...unsplit, nodes, restMs: Math.min(setup.restMs, restOfSizesMs), repeats: repeatsFor(setup, nodes) }
       : {
           ...unsplit,
           nodes,
           writes: 0,
           newcomers: 0,
-          options: { ...setup.options, phiThreshold, phiDistribution: distribution },
+          options: { ...setup.options, suspectPhi, phiDistribution: distribution },
         },
   )
   const share = progressOf(setups.map(costOf))
   const found: Measures[] = []
   for (const [i, one] of setups.entries()) {
-    const doing = `${one.nodes} nodes${jobs[i]?.phiThreshold === undefined ? '' : `, phi ${jobs[i].phiThreshold}`}`
-    const isKnown = known !== undefined && jobs[i]?.phiThreshold === undefined && one.nodes === setup.nodes
+    const doing = `${one.nodes} nodes${jobs[i]?.suspectPhi === undefined ? '' : `, phi ${jobs[i].suspectPhi}`}`
+    const isKnown = known !== undefined && jobs[i]?.suspectPhi === undefined && one.nodes === setup.nodes
     const progress = (part: number): void => control.progress?.(share(i, part), doing)
     const { signal } = control
     found.push(isKnown ? known : await simulate(one, signal === undefined ? { progress } : { progress, signal }))
@@ -80,9 +80,9 @@ export const sweep = async (
   const points = jobs.map((job, i) => ({ ...job, ...medians(found[i] as Measures) }))
   return {
     phiNodes,
-    sizes: points.filter(({ phiThreshold }) => phiThreshold === undefined).map(sizePoint),
-    phi: points.flatMap(({ distribution, phiThreshold, deathMedianMs, deathAllMs, ...point }) =>
-      phiThreshold === undefined ? [] : [{ distribution, phiThreshold, deathMedianMs, deathAllMs, ...failures(point) }],
+    sizes: points.filter(({ suspectPhi }) => suspectPhi === undefined).map(sizePoint),
+    phi: points.flatMap(({ distribution, suspectPhi, deathMedianMs, deathAllMs, ...point }) =>
+      suspectPhi === undefined ? [] : [{ distribution, suspectPhi, deathMedianMs, deathAllMs, ...failures(point) }],
     ),
   }
 }

@@ -50,7 +50,7 @@ export const table = (setup: SimulationSetup, measures: Measures, cpuAtRest?: Cp
 
 const counts = (setup: SimulationSetup, measures: Measures, cpuMs: number | undefined): string[][] => {
   const { restBytes, restMessages, restNodeSeconds, restLargestBytes, largestBytes } = measures
-  const { falseFailures, nodeHours, newsBytes, newsNodeWrites } = measures
+  const { falseFailures, nodeHours, rumorBytes, rumorNodeWrites } = measures
   const { perNodeHour, atMost } = falseFailureRate(measures)
   const rate = falseFailures === 0 ? `0 (below ${brief(atMost)})` : brief(perNodeHour)
   return [
@@ -59,7 +59,9 @@ const counts = (setup: SimulationSetup, measures: Measures, cpuMs: number | unde
     ['bytes per node-second', thousands(restBytes / restNodeSeconds), 'at rest'],
     ...(cpuMs === undefined ? [] : [['CPU per node-second', `${brief(cpuMs)} ms`, 'at rest, simulating included']]),
     ...(setup.inputCostMs === 0 ? [] : [['of the core that all share', brief(coreShare(setup, measures)), 'at rest']]),
-    ...(newsNodeWrites === 0 ? [] : [['bytes of news per node and write', thousands(newsBytes / newsNodeWrites), '']]),
+    ...(rumorNodeWrites === 0
+      ? []
+      : [['bytes of news per node and write', thousands(rumorBytes / rumorNodeWrites), '']]),
     ['largest message, bytes', thousands(restLargestBytes), `at rest; ${thousands(largestBytes)} in the whole run`],
   ]
 }

@@ -144,7 +144,7 @@ export class Exchange {
 
   /** Handles deltas that end an exchange, and rumors. If a rumor shows that an earlier one was lost, requests what is missing. */
   receive(message: DeltasMessage | RumorMessage, channel: Channel): void {
-    const isRumor = message.type === 'news'
+    const isRumor = message.type === 'rumor'
     const { name, address } = message.sender
     const deltas = this.#withoutHearsay(message, channel)
     if (this.#receiver.receiveDeltas(deltas, name, isRumor) && this.#catchUp.requestNext(address)) return
@@ -160,7 +160,7 @@ export class Exchange {
     const isHearsay = (delta: Delta): boolean => this.#hearsay.isHearsay(delta, sender.name, channel)
     if (!deltas.some(isHearsay)) return deltas
     const wanted = deltas.filter(
-      (delta) => isHearsay(delta) && this.#hearsay.request(delta, sender.name, type === 'news'),
+      (delta) => isHearsay(delta) && this.#hearsay.request(delta, sender.name, type === 'rumor'),
     )
     const request = this.#digestBuilder.makeRequest(wanted.map(({ name }) => requestRow(name)))
     if (request !== undefined) this.initiator.probeAddress(sender.address, request)

@@ -28,9 +28,9 @@ export class Dissemination {
     private readonly context: Context,
     private readonly peers: PeerTable,
   ) {
-    const { newsPauseMs, roundIntervalMs, newsOverlapMs } = context.settings
-    this.#rumors = new RumorQueue(newsPauseMs, roundIntervalMs, newsOverlapMs)
-    this.#statusRumors = new RumorQueue(newsPauseMs, roundIntervalMs, newsOverlapMs, maxStatusPauses)
+    const { rumorDelayMs, roundIntervalMs, rumorOverlapMs } = context.settings
+    this.#rumors = new RumorQueue(rumorDelayMs, roundIntervalMs, rumorOverlapMs)
+    this.#statusRumors = new RumorQueue(rumorDelayMs, roundIntervalMs, rumorOverlapMs, maxStatusPauses)
     this.#targets = new GossipTargets(context, peers)
   }
 
@@ -42,11 +42,11 @@ export class Dissemination {
   /** The state of a peer, or of this node, changed. `versionBefore`: its max version before the change. */
   spread(name: PeerName, versionBefore: number): void {
     const run = this.peers.stateOf(name)
-    if (this.context.settings.newsFanout === 0 || run === undefined) return
+    if (this.context.settings.rumorFanout === 0 || run === undefined) return
     this.#rumors.add(run, versionBefore, this.context.now.monotonicMs, this.#transmitLimit)
   }
 
-  /** This node is alive, which refutes a suspicion: its heartbeat is pushed whatever `newsFanout` is. */
+  /** This node is alive, which refutes a suspicion: its heartbeat is pushed whatever `rumorFanout` is. */
   refute(): void {
     const { own, now } = this.context
     this.#rumors.add(own, own.maxVersion, now.monotonicMs, this.#transmitLimit)
@@ -113,7 +113,7 @@ export class Dissemination {
     const { deltas } = packing
     const suspicions = packing.suspicions.length === 0 ? undefined : packing.suspicions
     if (deltas.length === 0 && suspicions === undefined) return
-    const message: RumorMessage = { type: 'news', cluster: settings.cluster, sender, deltas, suspicions }
+    const message: RumorMessage = { type: 'rumor', cluster: settings.cluster, sender, deltas, suspicions }
     const targets = [...targetsOf().map(senderOf), ...also]
     const byAddress = new Map(targets.map((target) => [formatAddress(target.address), target]))
     for (const receiver of byAddress.values()) emit({ kind: 'send', to: receiver.address, receiver, message })
@@ -128,7 +128,7 @@ export class Dissemination {
 }
 
 /**
- * How many times a node pushes a rumor, to `newsFanout` peers each time (the transmit limit of SWIM's and memberlist's dissemination).
+ * How many times a node pushes a rumor, to `rumorFanout` peers each time (the transmit limit of SWIM's and memberlist's dissemination).
  *
  * If p pushes arrive at an average node, about n * e^(-p) of n nodes get none, and have to wait for a round. To keep this number as
  * low as among 100 nodes, p grows with the logarithm of n, and the number of pushes with the share that gets lost.
@@ -136,11 +136,11 @@ export class Dissemination {
  * @param failureRate The share of exchanges without a reply, below 1. An exchange fails if either of its two messages is lost.
  */
 export const transmitLimit = (
-  settings: Pick<Settings, 'newsRepeats' | 'newsFanout'>,
+  settings: Pick<Settings, 'rumorRepeats' | 'rumorFanout'>,
   nodes: number,
   failureRate: number,
 ): number => {
   const arrivingShare = Math.sqrt(1 - failureRate)
   const additional = Math.max(0, Math.log(nodes / ordinaryNodes)) / fanoutOf(settings)
-  return Math.round((settings.newsRepeats + additional) / arrivingShare)
+  return Math.round((settings.rumorRepeats + additional) / arrivingShare)
 }

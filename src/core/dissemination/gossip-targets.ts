@@ -12,12 +12,12 @@ import type { Context } from '../step.js'
  */
 const pushesWithoutRepetition = 4
 
-/** The fan-out of suspicions and refutations where `newsFanout` is 0: the failure detector relies on them. */
+/** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
 const minFanout = 3
 
 /** How many live peers get each push. */
-export const fanoutOf = ({ newsFanout }: Pick<Settings, 'newsFanout'>): number =>
-  newsFanout === 0 ? minFanout : newsFanout
+export const fanoutOf = ({ rumorFanout }: Pick<Settings, 'rumorFanout'>): number =>
+  rumorFanout === 0 ? minFanout : rumorFanout
 
 /** After this many rounds another peer replaces one target. */
 const roundsToSwap = 8
@@ -64,7 +64,7 @@ export class GossipTargets {
   #removeSilentMajority(): void {
     const { context, peers } = this
     if (peers.live.size <= this.#places) return // there is nobody to replace them
-    const silent = this.#sample.members.filter((target) => silencePhi(context, target) > context.settings.suspectPhi)
+    const silent = this.#sample.members.filter((target) => silencePhi(context, target) > context.settings.probePhi)
     if (silent.length > this.#places / 2) for (const { name } of silent) this.#sample.remove(name)
   }
 

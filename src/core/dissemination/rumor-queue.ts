@@ -21,7 +21,7 @@ interface Rumor {
 
 /** A rumor to push now, with the versions from which its delta may start. */
 export interface DueRumor extends Run {
-  /** The version `newsOverlapMs` ago. A delta from there repeats recent writes, in case an earlier push was lost. */
+  /** The version `rumorOverlapMs` ago. A delta from there repeats recent writes, in case an earlier push was lost. */
   readonly overlapping: number
   /** The version before the first change that was never pushed; the same as `newest` if all were. */
   readonly unpushed: number

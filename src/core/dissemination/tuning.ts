@@ -10,5 +10,5 @@ export const pausesPerRumor = 4
  */
 export const pausePerDelay = 16
 
-/** `newsRepeats` applies unchanged to clusters of up to this many nodes. */
+/** `rumorRepeats` applies unchanged to clusters of up to this many nodes. */
 export const ordinaryNodes = 100

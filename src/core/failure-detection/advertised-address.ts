@@ -27,7 +27,7 @@ export class AdvertisedAddress {
     this.#isConnected = true
     this.#compare(message)
     if (message.type === 'digest' && message.to === this.#address) this.#reachedAt = message.to
-    if (message.type !== 'news') return
+    if (message.type !== 'rumor') return
     const { name, generation } = this.context.own
     const suspicion = message.suspicions?.find((report) => report.name === name && report.generation === generation)
     this.#suspicion = suspicion ?? this.#suspicion

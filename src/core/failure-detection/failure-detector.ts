@@ -20,7 +20,7 @@ import { confirmPhi, maxProbesAtOnce, redialDelayMs } from './tuning.js'
  *
  * 1. Each exchange of a round is a probe, and its reply the ack. Silent peers are probed as well (`SilentPeers`).
  * 2. A peer with a failed probe is probed again at each evaluation.
- * 3. Once phi of its silence and its failed probes reaches `phiThreshold`, other nodes probe it (`IndirectProbes`).
+ * 3. Once phi of its silence and its failed probes reaches `suspectPhi`, other nodes probe it (`IndirectProbes`).
  * 4. If none of them has an ack, the suspicion is pushed to all nodes (`Suspicions`).
  * 5. If the peer does not refute it in time, it is declared failed.
  */
@@ -157,7 +157,7 @@ export class FailureDetector {
     } else if (failedProbes !== undefined && failedProbes.count > 0) {
       // a heartbeat from before a crash may still arrive and lower phi: it does not stop the indirect probes
       const isUnderWay = failedProbes.indirect !== undefined
-      if (isUnderWay || phiOf(context, replica) >= settings.phiThreshold) this.#probeIndirectly(replica, failedProbes)
+      if (isUnderWay || phiOf(context, replica) >= settings.suspectPhi) this.#probeIndirectly(replica, failedProbes)
     }
   }
 

@@ -116,7 +116,7 @@ export class IndirectProbes {
     const sender = senderOf(own)
     const bytes = sizes.envelope(settings.cluster, sender, '') + sizes.indirectProbe(probe)
     if (bytes > settings.maxMessageBytes) return
-    const message: RumorMessage = { type: 'news', cluster: settings.cluster, sender, deltas: [], probes: [probe] }
+    const message: RumorMessage = { type: 'rumor', cluster: settings.cluster, sender, deltas: [], probes: [probe] }
     emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 }

@@ -6,7 +6,7 @@ import { type IntervalEstimate, silenceReaching } from '../evidence/phi.js'
 import { maxScanned, maxSilentProbes } from './tuning.js'
 
 /**
- * Finds live peers that are silent for longer than usual: phi of their silence is above `suspectPhi`. Together all nodes probe each of
+ * Finds live peers that are silent for longer than usual: phi of their silence is above `probePhi`. Together all nodes probe each of
  * them about `probers` times per heartbeat, so a peer that nobody contacts is noticed as well.
  */
 export class SilentPeers {
@@ -18,7 +18,7 @@ export class SilentPeers {
     private readonly context: Context,
     private readonly peers: PeerTable,
   ) {
-    this.#suspiciousSilence = silenceReaching(context.settings.suspectPhi, context.settings.phi)
+    this.#suspiciousSilence = silenceReaching(context.settings.probePhi, context.settings.phi)
   }
 
   /** The peers to probe now. Scans a part of a large cluster only: the other nodes scan the rest. */

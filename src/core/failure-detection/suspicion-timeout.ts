@@ -45,6 +45,6 @@ const timeoutMs = ({ settings, roundTrips }: Context, cause: keyof typeof timeTo
   return Math.max(
     time.rounds * settings.roundIntervalMs,
     time.roundTrips * roundTrips.medianMs,
-    time.pushes * settings.newsPauseMs,
+    time.pushes * settings.rumorDelayMs,
   )
 }

@@ -104,7 +104,7 @@ export class Suspicions {
   /** Raises this node's heartbeat above the one in a suspicion, and pushes it. */
   #refute(heartbeat: number): void {
     const { own, now, settings, emit } = this.context
-    const isBeingPushed = now.monotonicMs - this.#refuted.atMs < refutationPushes * settings.newsPauseMs
+    const isBeingPushed = now.monotonicMs - this.#refuted.atMs < refutationPushes * settings.rumorDelayMs
     if (isBeingPushed && heartbeat <= this.#refuted.heartbeat) return
     this.#refuted = { heartbeat, atMs: now.monotonicMs }
     if (own.heartbeat <= heartbeat) {
@@ -128,6 +128,6 @@ export class Suspicions {
     const { cluster, maxMessageBytes } = settings
     const sender = senderOf(own)
     if (sizes.envelope(cluster, sender, '') + bytes > maxMessageBytes) return
-    emit({ kind: 'reply', channel, message: { type: 'news', cluster, sender, ...content } })
+    emit({ kind: 'reply', channel, message: { type: 'rumor', cluster, sender, ...content } })
   }
 }

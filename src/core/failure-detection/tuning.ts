@@ -32,7 +32,7 @@ export const maxScanned = 256
 export const redialDelayMs = 40
 
 /**
- * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`newsPauseMs`).
+ * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`rumorDelayMs`).
  * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
  *
  * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.

@@ -8,7 +8,7 @@ export const silencePhi = ({ now, settings }: Context, replica: Replica): number
 
 /** Whether the silence of a peer alone is suspicious. */
 export const isSilent = (context: Context, replica: Replica): boolean =>
-  silencePhi(context, replica) >= context.settings.phiThreshold
+  silencePhi(context, replica) >= context.settings.suspectPhi
 
 /** Phi of this node's failed probes of a peer. */
 export const probesPhi = ({ lossRate }: Context, { failedProbes }: Replica): number =>
@@ -16,14 +16,14 @@ export const probesPhi = ({ lossRate }: Context, { failedProbes }: Replica): num
 
 /**
  * The total phi of a peer. Its parts are logarithms of probabilities, so they add up: the silence, the failed probes, and
- * `phiThreshold` if another node suspects the peer or has declared it failed.
+ * `suspectPhi` if another node suspects the peer or has declared it failed.
  */
 export const phiOf = (context: Context, replica: Replica, silence = silencePhi(context, replica)): number => {
   const { own, settings } = context
   const { suspicion, failedProbes } = replica
   const isFailedElsewhere = (failedProbes?.reportedFailedBy.size ?? 0) > 0
   const isReported = isFailedElsewhere || suspicion?.isReportedByOthers(own.name) === true
-  return Math.min(maxPhi, silence + probesPhi(context, replica) + (isReported ? settings.phiThreshold : 0))
+  return Math.min(maxPhi, silence + probesPhi(context, replica) + (isReported ? settings.suspectPhi : 0))
 }
 
 /** A heartbeat may have been under way for this many average intervals when it arrives. */

@@ -27,7 +27,7 @@ export class StateMerger {
     private readonly context: Context,
     private readonly peers: PeerTable,
     private readonly deadlines: Deadlines,
-    private readonly news: RumorSink,
+    private readonly rumors: RumorSink,
     private readonly suspicions: RefutationSink,
   ) {
     this.#admission = new Admission(context, peers)
@@ -109,8 +109,8 @@ export class StateMerger {
     if (isNew && (isRumor || sender === delta.name)) {
       // a peer sends its departure only once, so it does not wait for other rumors
       if (isFurther || known.status === undefined || replica.status === 'left') {
-        this.news.spread(delta.name, known.version)
-      } else this.news.spreadStatus(replica)
+        this.rumors.spread(delta.name, known.version)
+      } else this.rumors.spreadStatus(replica)
     }
     if (applied === undefined || !isCut) return false
     return thisRun === undefined || (applied.advanced && this.#isCatchingUp(replica))

@@ -207,7 +207,7 @@ export interface IndirectProbe {
 
 /** Deltas that are pushed without a digest, suspicions, and indirect probes. */
 export interface RumorMessage extends Envelope {
-  readonly type: 'news'
+  readonly type: 'rumor'
   readonly deltas: readonly Delta[]
   /** Left out where there are none. */
   readonly suspicions?: readonly SuspicionReport[] | undefined

@@ -31,7 +31,7 @@ const defaults = {
   /** In a cluster of three, each round contacts both others: listeners for `gossip` may expect each peer within 8 s. */
   fanout: 2,
   /** In 19 of 20 writes to 20 peers, pushes alone reach all. */
-  newsFanout: 2,
+  rumorFanout: 2,
   maxMessageBytes: 16 * MiB,
   maxEntryBytes: 4 * MiB,
   maxKeyBytes: 4096,

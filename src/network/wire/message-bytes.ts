@@ -55,7 +55,7 @@ export const messageBytes = (message: Message): number => {
     }
     case 'deltas':
       return envelope + listBytes(message.deltas, deltaBytes)
-    case 'news': {
+    case 'rumor': {
       const { deltas, suspicions, probes } = message
       const saidBytes = suspicions === undefined ? 0 : frames.suspicions + listBytes(suspicions, suspicionBytes)
       const probesBytes = probes === undefined ? 0 : frames.probes + listBytes(probes, indirectProbeBytes)

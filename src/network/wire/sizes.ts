@@ -16,7 +16,7 @@ export const frames = {
   digest: frame('{"v":1,"c":_,"t":"digest","s":_,"x":_,"to":_,"full":_,"rows":[_]}'),
   reply: frame('{"v":1,"c":_,"t":"reply","s":_,"x":_,"rows":[_],"deltas":[_]}'),
   deltas: frame('{"v":1,"c":_,"t":"deltas","s":_,"deltas":[_]}'),
-  news: frame('{"v":1,"c":_,"t":"news","s":_,"deltas":[_]}'),
+  rumor: frame('{"v":1,"c":_,"t":"rumor","s":_,"deltas":[_]}'),
   refusal: frame('{"v":1,"c":_,"t":"refusal","s":_,"reason":_,"expected":_,"received":_}'),
   answers: frame('"x":_,'),
   base: frame('"g":_,'),

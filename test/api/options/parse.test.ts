@@ -33,15 +33,15 @@ const ranges: readonly [option: keyof GossipOptions, least: number, most: number
   ['exchangeTimeoutMs', 10, hourMs],
   ['seedBackoffCapMs', 10, hourMs],
   ['goodbyeFanout', 0, 1000],
-  ['newsPauseMs', 1, hourMs],
-  ['newsFanout', 0, 64],
-  ['newsRepeats', 1, 64],
-  ['newsOverlapMs', 0, hourMs],
+  ['rumorDelayMs', 1, hourMs],
+  ['rumorFanout', 0, 64],
+  ['rumorRepeats', 1, 64],
+  ['rumorOverlapMs', 0, hourMs],
   ['minWritesPerSecond', 0.01, 1000],
   ['probeTimeoutMs', 1, hourMs],
   ['probers', 1, 1_000_000],
-  ['phiThreshold', 0.1, 100, { suspectPhi: 0.01 }],
-  ['suspectPhi', 0.01, 99, { phiThreshold: 100 }],
+  ['suspectPhi', 0.1, 100, { probePhi: 0.01 }],
+  ['probePhi', 0.01, 99, { suspectPhi: 100 }],
   ['phiWindow', 1, 10_000],
   ['phiMinDeviationMs', 1, hourMs],
   ['phiAcceptablePauseMs', 0, hourMs],
@@ -68,7 +68,7 @@ describe('ranges', () => {
     }
   })
 
-  test.each(ranges.filter(([option]) => !['maxMessageBytes', 'suspectPhi', 'roundJitterMs'].includes(option)))(
+  test.each(ranges.filter(([option]) => !['maxMessageBytes', 'probePhi', 'roundJitterMs'].includes(option)))(
     '%s is refused below %d and above %d',
     (option, least, most, alongside = {}) => {
       const step = Number.isInteger(least) ? 1 : 0.005
@@ -79,7 +79,7 @@ describe('ranges', () => {
 
   test('counts and times are whole, phi need not be', () => {
     expect(faultOf({ fanout: 1.5 })).toBe('option "fanout" must be a whole number from 1 to 64, not 1.5')
-    expect(faultOf({ phiThreshold: 7.5, suspectPhi: 0.5 })).toBe('none')
+    expect(faultOf({ suspectPhi: 7.5, probePhi: 0.5 })).toBe('none')
   })
 
   test('names are of 1 to 255 characters, none of them a control character', () => {
@@ -163,8 +163,8 @@ describe('addresses', () => {
 
 describe('relations', () => {
   test.each([
-    [{ suspectPhi: 9, phiThreshold: 8 }, 'option "suspectPhi" (9) must be below "phiThreshold" (8)'],
-    [{ phiThreshold: 1 }, `option "suspectPhi" (${defaults.suspectPhi}) must be below "phiThreshold" (1)`],
+    [{ probePhi: 9, suspectPhi: 8 }, 'option "probePhi" (9) must be below "suspectPhi" (8)'],
+    [{ suspectPhi: 1 }, `option "probePhi" (${defaults.probePhi}) must be below "suspectPhi" (1)`],
     [{ roundIntervalMs: 50 }, 'option "roundJitterMs" (100) must be below "roundIntervalMs" (50)'],
     [{ maxMessageBytes: 16_384 }, 'option "maxEntryBytes" (8192) must be at most a quarter of "maxMessageBytes": 4096'],
   ])('%j contradicts', (options, fault) => {
@@ -178,7 +178,7 @@ describe('defaults', () => {
     expect(settings).toMatchObject({
       fanout: 1,
       roundIntervalMs: 1000,
-      phiThreshold: defaults.phiThreshold,
+      suspectPhi: defaults.suspectPhi,
       maxMessageBytes: 65_536,
     })
     expect([seeds, name, schema, roundJitterMs]).toEqual([[], undefined, undefined, 100])

@@ -31,9 +31,9 @@ describe('flags', () => {
   })
 
   test('of the library', () => {
-    expect(setupOf('--round-interval-ms 500 --phi-threshold 9.5 --phi-distribution exponential').options).toEqual({
+    expect(setupOf('--round-interval-ms 500 --suspect-phi 9.5 --phi-distribution exponential').options).toEqual({
       roundIntervalMs: 500,
-      phiThreshold: 9.5,
+      suspectPhi: 9.5,
       phiDistribution: 'exponential',
     })
   })
@@ -65,7 +65,7 @@ test.each([
   ['100', '"100" is not a flag; see --help'],
   ['--fanout 0', '--fanout must be a whole number from 1 to 64, not 0'],
   ['--fanout many', '--fanout must be a whole number from 1 to 64, not "many"'],
-  ['--phi-threshold 1 --suspect-phi 2', '--suspect-phi (2) must be below --phi-threshold (1)'],
+  ['--suspect-phi 1 --probe-phi 2', '--probe-phi (2) must be below --suspect-phi (1)'],
   ['--phi-distribution flat', '--phi-distribution must be "normal" or "exponential", not "flat"'],
   [
     '--plot a.svg --plot-sizes 10',

@@ -16,8 +16,8 @@ test('everything is measured, and in order', async () => {
     expect(measures.write99Ms[i]).toBeGreaterThanOrEqual(measures.writeHalfMs[i]!)
   }
   expect(measures.writeAllMs).toHaveLength(3)
-  expect(measures.newsNodeWrites).toBe(36)
-  expect(measures.newsBytes / measures.newsNodeWrites).toBeGreaterThan(100)
+  expect(measures.rumorNodeWrites).toBe(36)
+  expect(measures.rumorBytes / measures.rumorNodeWrites).toBeGreaterThan(100)
   expect(measures.newPeerAllMs).toEqual([expect.any(Number), expect.any(Number)])
   for (const [i, all] of measures.deathAllMs.entries()) {
     expect(all).toBeGreaterThanOrEqual(measures.deathMedianMs[i]!)
@@ -79,7 +79,7 @@ test('a timeout gives no sample', async () => {
 })
 
 test('false failures are counted against nodes that run', async () => {
-  const hasty = { phiThreshold: 0.5, suspectPhi: 0.4, phiMinDeviationMs: 50 }
+  const hasty = { suspectPhi: 0.5, probePhi: 0.4, phiMinDeviationMs: 50 }
   // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail.
   const measures = await simulate({ ...small, settled: true, options: hasty, link: { loss: 0.9 }, victims: 0 })
   expect(measures.falseFailures).toBeGreaterThan(0)

@@ -13,7 +13,7 @@ const digestBytes = (effects: readonly Effect[]): number[] =>
 
 describe('defect 3 (chitchat 170): the budget counts what stands beside the deltas', () => {
   it('no message is longer than allowed, whatever digest, rows and deltas come together', () => {
-    const lab = new Lab({ maxMessageBytes, newsFanout: 3 })
+    const lab = new Lab({ maxMessageBytes, rumorFanout: 3 })
     const nodes = lab.cluster('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h')
     for (let second = 0; second < 15; second++) {
       for (const node of nodes) for (let i = 0; i < 4; i++) lab.set(node, `${second}-${i}`, 'x'.repeat(100))
@@ -59,7 +59,7 @@ describe('defect 3 (chitchat 170): the budget counts what stands beside the delt
     const deltas = Array.from({ length: 10 }, (_, i) => delta({ name: `p${i}` }))
     for (let n = 0; n < 20; n++) {
       const some = deltas.map((each) => ({ ...each, name: `${each.name}-${n}` }))
-      lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas: some })
+      lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: some })
     }
     const [largest] = digestBytes(lab.step(a, { kind: 'round' }))
     expect(largest).toBeLessThanOrEqual(maxMessageBytes / 2)
@@ -101,7 +101,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     const { generation } = b.node.own
     const sender = { name: 'b', address: addressOf('b'), generation }
     for (let i = 0; i < 2000; i++) {
-      lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas: [delta({ name: `phantom${i}` })] })
+      lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: `phantom${i}` })] })
       const rows = [row({ name: `row${i}` })]
       lab.say(b, a, { type: 'digest', cluster: 'test', sender, exchange: i, to: 'a:1', complete: false, rows })
       lab.wire = []
@@ -120,7 +120,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
     const sender = { name: 'b', address: addressOf('b'), generation: b.node.own.generation }
-    const hear = (...deltas: Delta[]) => lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas })
+    const hear = (...deltas: Delta[]) => lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas })
     const value = 'x'.repeat(200)
     for (let i = 0; i < 19; i++) hear(delta({ name: `phantom${i}`, entries: [set(1, 'k', value)], status, ageMs: 10 }))
     hear(delta({ name: 'phantom19', status, ageMs: 10 })) // one of them does not make room for the other
@@ -139,7 +139,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
     const sender = { name: 'b', address: addressOf('b'), generation: b.node.own.generation }
-    const hear = (...deltas: Delta[]) => lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas })
+    const hear = (...deltas: Delta[]) => lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas })
     const gone = { status: 'failed', ageMs: 10 } as const
     const small = [set(1, 'k', 'x'.repeat(300))]
     hear(delta({ name: 'empty', ...gone }), delta({ name: 'small', entries: small, ...gone }))
@@ -181,7 +181,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
         remainingMs: Infinity,
         bytes: 240,
       } as const
-      lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas: [delta({ name: `p${i}`, entries: [entry] })] })
+      lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: `p${i}`, entries: [entry] })] })
     }
     expect(a.node.peers.bytes).toBeLessThanOrEqual(5000)
     expect(a.node.peers.bytes).toBeGreaterThan(4500)

@@ -98,7 +98,7 @@ describe('an exchange', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     const peers = ['p', 'q', 'r', 's'].map((name) => delta({ name, heartbeat: 9 }))
-    lab.say(a, b, { type: 'news', ...envelope(a), deltas: peers })
+    lab.say(a, b, { type: 'rumor', ...envelope(a), deltas: peers })
     const rows = ['p', 'q', 'r', 's'].map((name) => row({ name, maxVersion: name === 's' ? 5 : 0 }))
     lab.say(a, b, { type: 'digest', ...envelope(a), exchange: 1, to: 'b:1', complete: false, rows })
     expect(lastOf(lab, 'reply').rows.map(({ name }) => name)).toEqual(['s', 'p', 'q', 'r'])
@@ -111,13 +111,13 @@ test('prefers the address that a peer sends itself', () => {
   const { generation, address } = b.node.own
   const sender = { name: 'c', address: addressOf('c'), generation: generationAt(0) }
   const wrong = delta({ name: 'b', generation, address: addressOf('elsewhere') })
-  lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas: [wrong] })
+  lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: [wrong] })
   expect(a.node.peers.get('b')!.address).toEqual(addressOf('elsewhere'))
   const before = { name: 'b', generation: generation - 1, address: addressOf('former') }
-  lab.say(b, a, { type: 'news', cluster: 'test', sender: before, deltas: [] })
+  lab.say(b, a, { type: 'rumor', cluster: 'test', sender: before, deltas: [] })
   expect(a.node.peers.get('b')!.address).toEqual(addressOf('elsewhere'))
   const effects = lab.say(b, a, {
-    type: 'news',
+    type: 'rumor',
     cluster: 'test',
     sender: { name: 'b', generation, address },
     deltas: [],
@@ -132,7 +132,7 @@ test('a step with two membership changes emits one `peers` effect, at the end', 
   const { generation } = b.node.own
   const wrong = delta({ name: 'b', generation, address: addressOf('elsewhere') })
   const teller = { name: 'c', address: addressOf('c'), generation: generationAt(0) }
-  lab.say(b, a, { type: 'news', cluster: 'test', sender: teller, deltas: [wrong] })
-  const effects = lab.say(b, a, { type: 'news', ...envelope(b), deltas: [delta({ name: 'p' })] })
+  lab.say(b, a, { type: 'rumor', cluster: 'test', sender: teller, deltas: [wrong] })
+  const effects = lab.say(b, a, { type: 'rumor', ...envelope(b), deltas: [delta({ name: 'p' })] })
   expect(effects.map(({ kind }) => kind)).toEqual(['membership', 'peers'])
 })

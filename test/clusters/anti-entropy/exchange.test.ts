@@ -1,4 +1,4 @@
-import { ask, delta, deltasFrom, digestFrom, entry, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { ask, delta, deltasFrom, digestFrom, entry, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
@@ -83,7 +83,7 @@ describe('an exchange', () => {
 
   test('of a quiet cluster: heartbeats travel in rows, no deltas, no third message', () =>
     inVirtualTime((time) => {
-      const known = heard(newsFrom('b', delta('b', 1)))
+      const known = heard(rumorFrom('b', delta('b', 1)))
       const digest = heard(digestFrom('b', { rows: [row('b', 3), row('a', 1)] }))
       const digestA = digestFrom('a', { to: 'b:9000', rows: [row('a', 2), row('b', 3)] })
       const replyB = heard(replyFrom('b', { rows: [row('b', 4)] }))
@@ -101,7 +101,7 @@ describe('an exchange', () => {
 
   test('relays the newer state of a third peer', () =>
     inVirtualTime((time) => {
-      const known = heard(newsFrom('c', delta('c', 9, [role])))
+      const known = heard(rumorFrom('c', delta('c', 9, [role])))
       const behind = heard(digestFrom('b', { complete: false, rows: [row('c', 4)] }))
       const answer = replyFrom('a', { rows: [row('c', 9, { maxVersion: 1 })], deltas: [delta('c', 9, [role])] })
       const received = time.hot('n--d----', { n: known, d: behind })
@@ -112,9 +112,9 @@ describe('an exchange', () => {
 
   test('a repeated, late or non-contiguous delta emits nothing', () =>
     inVirtualTime((time) => {
-      const first = heard(newsFrom('b', delta('b', 1, [role])))
-      const gap = heard(newsFrom('b', delta('b', 2, [entry('load', 5, 1)], { fromVersion: 4 })))
-      const next = heard(newsFrom('b', delta('b', 2, [entry('load', 2, 1)], { fromVersion: 1 })))
+      const first = heard(rumorFrom('b', delta('b', 1, [role])))
+      const gap = heard(rumorFrom('b', delta('b', 2, [entry('load', 5, 1)], { fromVersion: 4 })))
+      const next = heard(rumorFrom('b', delta('b', 2, [entry('load', 2, 1)], { fromVersion: 1 })))
       const received = time.hot('f-f-g-n-f-n--', { f: first, g: gap, n: next })
       const updates = '          u-----v------'
       const { updates$ } = play(time, nodeA(), { received })

@@ -37,7 +37,7 @@ describe('nodes that know the same runs', () => {
   })
 
   it('find missing writes by position, in both directions', () => {
-    const { lab, nodes } = settled({ newsFanout: 0 })
+    const { lab, nodes } = settled({ rumorFanout: 0 })
     lab.set(nodes[3]!, 'k', 'v')
     lab.run(8000)
     for (const node of nodes) expect(node.map('n3')).toEqual({ k: 'v' })
@@ -77,7 +77,7 @@ describe('nodes that know different runs', () => {
     const { lab, nodes } = settled({ partners: 0 })
     const [a, b] = [nodes[0]!, nodes[1]!]
     lab.say(a, b, {
-      type: 'news',
+      type: 'rumor',
       cluster: lab.settings.cluster,
       sender: a.sender,
       deltas: [{ ...a.sender, ...nobody, name: 'stranger' }],

@@ -9,7 +9,7 @@ const peers = Array.from({ length: 300 }, (_, i) => `p${i}`)
 
 /** Two nodes that know each other and many others, of whom each has not met some; and the network between them. */
 const differing = (unknownToA: readonly string[], unknownToB: readonly string[], settings = {}) => {
-  const lab = new Lab({ newsFanout: 0, partners: 0, ...settings })
+  const lab = new Lab({ rumorFanout: 0, partners: 0, ...settings })
   const [a, b] = [lab.add('a'), lab.add('b')]
   const tell = (at: LabNode, teller: LabNode, names: readonly string[]) => {
     const deltas = names.map((name) => delta({ name, heartbeat: 10 }))

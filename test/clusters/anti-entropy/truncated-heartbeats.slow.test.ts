@@ -42,7 +42,7 @@ const ofMany = () => {
   ] as const) {
     const sender = { name, address: node.own.address, generation: node.own.generation }
     const deltas = [delta(sender), ...many.map((each) => delta({ name: each, heartbeat: 100 }))]
-    lab.say(at === a ? b : a, at, { type: 'news', cluster: 'test', sender, deltas })
+    lab.say(at === a ? b : a, at, { type: 'rumor', cluster: 'test', sender, deltas })
   }
   lab.advance(3000)
   return { lab, a, b, many }
@@ -134,7 +134,7 @@ describe('the heartbeats of a node that lags', () => {
 
 describe('versions', () => {
   it('travel as one fingerprint, except for two rounds after a write', () => {
-    const { lab, nodes, a } = settled({ newsFanout: 3 })
+    const { lab, nodes, a } = settled({ rumorFanout: 3 })
     lab.run(3000)
     expect(roundsIn(lab)).toEqual(new Set(['sum', 'reply']))
     lab.set(a, 'k', 'v')

@@ -1,6 +1,6 @@
 import { filter, map } from 'rxjs'
 import { heartbeatTicks } from '../../../src/runtime/timers.js'
-import { at, delta, digestFrom, epochMs, firstRun, heard, newsFrom, row, runOf } from '../../support/messages.js'
+import { at, delta, digestFrom, epochMs, firstRun, heard, rumorFrom, row, runOf } from '../../support/messages.js'
 import { NodeTime } from '../../../src/testing/node-time.js'
 import { SimulatedCore } from '../../../src/testing/simulated-core.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
@@ -9,7 +9,7 @@ import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 const beat = (heartbeat: number) => heard(digestFrom('b', { complete: false, rows: [row('b', heartbeat)] }))
 
 // n: b is introduced; 2, 3: its heartbeat is heard
-const beats = { n: heard(newsFrom('b', delta('b', 1))), 2: beat(2), 3: beat(3) }
+const beats = { n: heard(rumorFrom('b', delta('b', 1))), 2: beat(2), 3: beat(3) }
 const events = { j: 'joined b', f: 'failed b', r: 'recovered b', s: 'restarted b' }
 
 const evidence = { unanswered: 5, refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] }
@@ -31,7 +31,7 @@ describe('a peer that answers nothing', () => {
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler)
       const sources = { heartbeats, received: time.hot('n', beats), rounds: time.hot('--r') }
-      const played = play(time, nodeA({ ...pace, suspectPhi: 1.4, phiThreshold: 1.5 }), sources)
+      const played = play(time, nodeA({ ...pace, probePhi: 1.4, suspectPhi: 1.5 }), sources)
       time.expectObservable(probes(played), '1100ms !').toBe('--p 249ms p 249ms p 249ms p 249ms p')
       const failed$ = played.membership$.pipe(filter(({ kind }) => kind === 'failed'))
       time.expectObservable(failed$, '6s !').toBe('5002ms f', {
@@ -65,7 +65,7 @@ describe('a failed peer', () => {
 
   test('has restarted when a later run of it is introduced', () =>
     inVirtualTime((time) => {
-      const later = heard(newsFrom('b', delta('b', 1, [], { generation: runOf(2000) })))
+      const later = heard(rumorFrom('b', delta('b', 1, [], { generation: runOf(2000) })))
       const received = time.hot('n 1001ms l', { ...beats, l: later })
       const sources = { received, problems: time.hot('--r', { r: refused }), rounds: time.hot('-r') }
       time.expectObservable(play(time, nodeA(pace), sources).events$, '3s !').toBe('j 601ms f 399ms s', events)

@@ -2,15 +2,15 @@ import { delay, filter, map, merge, Subject, takeUntil, timer } from 'rxjs'
 import type { DigestMessage } from '../../../src/core/protocol/message.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
 import type { Incoming } from '../../../src/runtime/protocol.js'
-import { delta, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 
 const pace = { heartbeatIntervalMs: 1000, roundIntervalMs: 1000, evaluationIntervalMs: 500, probeTimeoutMs: 250 }
 const options = pace
 
-const b = heard(newsFrom('b', delta('b', 1)))
-const bc = heard(newsFrom('c', delta('b', 1), delta('c', 1)))
+const b = heard(rumorFrom('b', delta('b', 1)))
+const bc = heard(rumorFrom('c', delta('b', 1), delta('c', 1)))
 
 /** The times at which b is sent a digest. */
 const asked = (time: VirtualTime, sources: Sources) => {

@@ -5,14 +5,14 @@ const names = Array.from({ length: 16 }, (_, i) => `n${i}`)
 
 /** A cluster with small digests. The last node can dial all others, but cannot be dialled. */
 const behindFirewall = (seed: number) => {
-  const lab = new Lab({ newsFanout: 3, maxDigestPeers: 3 }, seed)
+  const lab = new Lab({ rumorFanout: 3, maxDigestPeers: 3 }, seed)
   const nodes = lab.cluster(...names)
   lab.run(20_000)
   const [last] = nodes.slice(-1) as [LabNode]
   lab.reaches = (_, to, isAnswer) => to !== last || isAnswer
   const before = lab.sent.length
   const suspected = (): number =>
-    lab.sent.slice(before).filter(({ message }) => message.type === 'news' && (message.suspicions?.length ?? 0) > 0)
+    lab.sent.slice(before).filter(({ message }) => message.type === 'rumor' && (message.suspicions?.length ?? 0) > 0)
       .length
   return { lab, nodes, last, suspected }
 }

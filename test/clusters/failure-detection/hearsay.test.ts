@@ -4,7 +4,7 @@ import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { delta } from '../../support/messages.js'
 import { wideBounds } from '../../network/wire/arbitraries.js'
 
-describe.each(['news', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
+describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
   test.each(['stranger', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
     const cluster = new SimulatedCluster()
     const [a] = cluster.startMany(['a', 'b', 'c'])

@@ -85,7 +85,7 @@ describe('a message that waited during a pause', () => {
       phiDistribution: 'exponential',
       phiWindow: 10,
       heartbeatIntervalMs: 100,
-      phiThreshold: 8,
+      suspectPhi: 8,
     } as const
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 }, options })
     const [observer] = cluster.startMany(['n0', 'n1'])

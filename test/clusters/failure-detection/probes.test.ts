@@ -4,8 +4,8 @@ import type { LabNode } from '../../core/support/lab-node.js'
 import { delta, row } from '../../core/support/make.js'
 import { generationAt } from '../../core/support/settings.js'
 
-const cluster = (names: readonly string[], newsFanout = 0, settings: Partial<Settings> = {}) => {
-  const lab = new Lab({ newsFanout, ...settings })
+const cluster = (names: readonly string[], rumorFanout = 0, settings: Partial<Settings> = {}) => {
+  const lab = new Lab({ rumorFanout, ...settings })
   const nodes = lab.cluster(...names)
   lab.run(15_000)
   return { lab, nodes }
@@ -24,7 +24,7 @@ describe('a peer that stops', () => {
     const verdict = a.events.at(-1)!
     expect(verdict).toMatchObject({ kind: 'failed', peer: 'c', generation: c.node.own.generation })
     if (verdict.kind !== 'failed') throw new Error('no verdict')
-    expect(verdict.phi).toBeGreaterThan(lab.settings.phiThreshold)
+    expect(verdict.phi).toBeGreaterThan(lab.settings.suspectPhi)
     expect(verdict.silentForMs).toBeGreaterThan(1000)
     lab.run(20_000)
     c.paused = false
@@ -129,8 +129,8 @@ describe('a newcomer', () => {
 })
 
 describe('a peer that leaves', () => {
-  it.each([0, 3])('is seen as left by all, never as failed: fanout %i', (newsFanout) => {
-    const { lab, nodes } = cluster(['a', 'b', 'c', 'd', 'e', 'f', 'g'], newsFanout, { goodbyeFanout: 4 })
+  it.each([0, 3])('is seen as left by all, never as failed: fanout %i', (rumorFanout) => {
+    const { lab, nodes } = cluster(['a', 'b', 'c', 'd', 'e', 'f', 'g'], rumorFanout, { goodbyeFanout: 4 })
     const leaving = nodes[6]!
     lab.leave(leaving)
     lab.deliverAll()

@@ -16,7 +16,7 @@ const settled = (count: number, { options = {}, seed = 3 }: SimulatedClusterOpti
   log.seen.length = 0
   const told = { suspicions: 0 }
   cluster.network.tap((message) => {
-    if (message.type === 'news' && message.suspicions !== undefined) told.suspicions += 1
+    if (message.type === 'rumor' && message.suspicions !== undefined) told.suspicions += 1
   })
   return { cluster, log, told }
 }

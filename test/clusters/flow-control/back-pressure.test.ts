@@ -8,7 +8,7 @@ const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
 type Options = Partial<AllOptions>
 
 /** Turns rumors off. */
-const byRounds = { newsFanout: 0 }
+const byRounds = { rumorFanout: 0 }
 
 /** Six nodes. The writers have published 100 KB each. All nodes except `a` have the given limits. */
 const filled = (writers: readonly string[], limits: Options, options: Options = {}): SimulatedCluster => {

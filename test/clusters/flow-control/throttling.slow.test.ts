@@ -70,7 +70,7 @@ test('a write that expires while it waits replaces the previous value with a tom
 })
 
 test('limits have recovered an hour after an overload', () => {
-  const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, newsFanout: 0 })
+  const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
   const nodes = loaded.startMany(['a', 'b', 'c', 'd'])
   loaded.advanceBy(10_000)
   // the writes of the first minute count as catch-up
@@ -85,7 +85,7 @@ test('limits have recovered an hour after an overload', () => {
 })
 
 test('congestion halves the limits, and they recover afterwards', () => {
-  const congested: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, newsFanout: 0 })
+  const congested: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
   const names = Array.from({ length: 8 }, (_, i) => `n${i}`)
   const nodes = congested.startMany(names)
   congested.advanceBy(10_000)

@@ -1,11 +1,11 @@
 import { delay, filter, map, Subject, take } from 'rxjs'
 import type { Input } from '../../../src/core/step.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
-import { delta, heard, newsFrom } from '../../support/messages.js'
+import { delta, heard, rumorFrom } from '../../support/messages.js'
 import { nodeA, play } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 
-const detection = { phiDistribution: 'exponential', phiThreshold: 2, suspectPhi: 1, phiMinDeviationMs: 1 } as const
+const detection = { phiDistribution: 'exponential', suspectPhi: 2, probePhi: 1, phiMinDeviationMs: 1 } as const
 const options = { ...detection, roundIntervalMs: 1000, evaluationIntervalMs: 500, probeTimeoutMs: 250 }
 
 /** The evidence against a silent peer if every send has this result. */
@@ -14,7 +14,7 @@ const evidence = (time: VirtualTime, fate: 'lost' | 'unsent') => {
   const played = play(time, nodeA(options), {
     rounds: gossipRounds({ roundIntervalMs: 1000, roundJitterMs: 0 }, () => 0, time.scheduler).pipe(take(30)),
     heartbeats: heartbeatTicks(1000, time.scheduler).pipe(take(30)),
-    received: time.hot('n', { n: heard(newsFrom('b', delta('b', 1))) }),
+    received: time.hot('n', { n: heard(rumorFrom('b', delta('b', 1))) }),
     problems,
   })
   const sent$ = played.sends$.pipe(delay(1, time.scheduler))

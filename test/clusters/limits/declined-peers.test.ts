@@ -41,7 +41,7 @@ describe('a map for which there is no room', () => {
     const tell = (teller: LabNode, at: LabNode, deltas: readonly Delta[]): void => {
       const { name, address, generation } = teller.node.own
       const sender = { name, address, generation }
-      lab.say(teller, at, { type: 'news', cluster: 'test', sender, deltas: [...deltas, delta(sender)] })
+      lab.say(teller, at, { type: 'rumor', cluster: 'test', sender, deltas: [...deltas, delta(sender)] })
     }
     const others = Array.from({ length: 120 }, (_, i) => delta({ name: `p${i}` }))
     tell(a, b, others)

@@ -21,7 +21,7 @@ const afterMany = (settings: Partial<Settings>) => {
 
 describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('an evicted peer: %j', (limit) => {
   it('is not offered repeatedly by other nodes', () => {
-    const { lab, nodes } = afterMany({ newsFanout: 3, ...limit })
+    const { lab, nodes } = afterMany({ rumorFanout: 3, ...limit })
     lab.run(30_000)
     const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
     expect(deltas.map(({ name }) => name)).toEqual([])

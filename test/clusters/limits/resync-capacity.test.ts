@@ -14,7 +14,7 @@ describe('a resync whose first entries are collected meanwhile', () => {
     const { own } = teller.node
     const sender = { name: own.name, address: own.address, generation: own.generation }
     const tell = (...deltas: readonly Delta[]): void =>
-      void lab.say(teller, a, { type: 'news', cluster: 'test', sender, deltas })
+      void lab.say(teller, a, { type: 'rumor', cluster: 'test', sender, deltas })
     tell(delta({ entries: [set(1, 'k0')] }))
     const brief = { remainingMs: 1000 }
     const begun = [

@@ -30,7 +30,7 @@ describe('a cluster above the row limit', () => {
 })
 
 test('with tiny digests, phi stays finite and a crash is detected', () => {
-  const lab = new Lab({ maxDigestBytes: 128, newsFanout: 3 })
+  const lab = new Lab({ maxDigestBytes: 128, rumorFanout: 3 })
   const nodes = lab.cluster(...Array.from({ length: 30 }, (_, i) => `n${i}`))
   lab.run(30_000)
   const writeForMs = (ms: number): void => {

@@ -4,7 +4,7 @@ import type { LabNode } from '../../core/support/lab-node.js'
 
 /** A writer that has deleted one of its keys and collected the tombstone, of which the other has not heard. */
 const collected = (settings: Partial<Settings>, value: string) => {
-  const lab = new Lab({ newsFanout: 3, ...settings })
+  const lab = new Lab({ rumorFanout: 3, ...settings })
   const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
   lab.run(3000)
   const long = 'z'.repeat(400)

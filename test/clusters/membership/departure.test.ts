@@ -1,12 +1,12 @@
 import { take } from 'rxjs'
 import { heartbeatTicks } from '../../../src/runtime/timers.js'
-import { ask, delta, deltasFrom, digestFrom, entry, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { ask, delta, deltasFrom, digestFrom, entry, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { leave, nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 const known = heard(deltasFrom('c', delta('b', 1)))
 const left = { status: 'left' } as const
-const goodbye = heard(newsFrom('b', delta('b', 2, [], left)))
+const goodbye = heard(rumorFrom('b', delta('b', 2, [], left)))
 
 describe('leaving', () => {
   test('pushes one goodbye with a raised heartbeat to the live peers', () =>
@@ -14,8 +14,8 @@ describe('leaving', () => {
       const commands = time.hot('---l---', { l: leave })
       const received = time.hot('n------', { n: known })
       const sends = '            ---g---'
-      const g = { to: 'b:9000', message: newsFrom('a', delta('a', 2, [], left)) }
-      time.expectObservable(play(time, nodeA({ newsFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
+      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [], left)) }
+      time.expectObservable(play(time, nodeA({ rumorFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
   test('does so even if rumors are off', () =>
@@ -23,8 +23,8 @@ describe('leaving', () => {
       const commands = time.hot('---l---', { l: leave })
       const received = time.hot('n------', { n: known })
       const sends = '            ---g---'
-      const g = { to: 'b:9000', message: newsFrom('a', delta('a', 2, [], left)) }
-      time.expectObservable(play(time, nodeA({ newsFanout: 0 }), { commands, received }).sends$).toBe(sends, { g })
+      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [], left)) }
+      time.expectObservable(play(time, nodeA({ rumorFanout: 0 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
   test('tells at most `goodbyeFanout` peers, each once', () =>
@@ -33,8 +33,8 @@ describe('leaving', () => {
       const commands = time.hot('---l-----', { l: leave })
       const received = time.hot('n--------', { n: three })
       const sends = '            ---(gh)--'
-      const message = newsFrom('a', delta('a', 2, [], left))
-      const node = nodeA({ newsFanout: 3, goodbyeFanout: 2, random: () => 0 })
+      const message = rumorFrom('a', delta('a', 2, [], left))
+      const node = nodeA({ rumorFanout: 3, goodbyeFanout: 2, random: () => 0 })
       time
         .expectObservable(play(time, node, { commands, received }).sends$)
         .toBe(sends, { g: { to: 'b:9000', message }, h: { to: 'c:9000', message } })
@@ -45,8 +45,8 @@ describe('leaving', () => {
       const commands = time.hot('--wl---', { w: set('load', 1), l: leave })
       const received = time.hot('n------', { n: known })
       const sends = '            ---g---'
-      const g = { to: 'b:9000', message: newsFrom('a', delta('a', 2, [entry('load', 1, 1)], left)) }
-      time.expectObservable(play(time, nodeA({ newsFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
+      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [entry('load', 1, 1)], left)) }
+      time.expectObservable(play(time, nodeA({ rumorFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
   test('ignores later writes', () =>
@@ -72,7 +72,7 @@ describe('a peer that says goodbye', () => {
   test('stays left in that generation despite old rows', () =>
     inVirtualTime((time) => {
       const old = heard(digestFrom('c', { complete: false, rows: [row('b', 7)] }))
-      const late = heard(newsFrom('c', delta('b', 8)))
+      const late = heard(rumorFrom('c', delta('b', 8)))
       const received = time.hot('n-g-o-l-', { n: known, g: goodbye, o: old, l: late })
       const expected = '         j-l-----'
       time.expectObservable(play(time, nodeA(), { received }).events$).toBe(expected, { j: 'joined b', l: 'left b' })
@@ -82,8 +82,8 @@ describe('a peer that says goodbye', () => {
     inVirtualTime((time) => {
       const options = { evaluationIntervalMs: 500, failedGraceMs: 2000 }
       const heartbeats = heartbeatTicks(1000, time.scheduler)
-      const stale = heard(newsFrom('c', delta('b', 2)))
-      const newer = heard(newsFrom('c', delta('b', 3)))
+      const stale = heard(rumorFrom('c', delta('b', 2)))
+      const newer = heard(rumorFrom('c', delta('b', 3)))
       const received = time.hot('n 999ms g 1999ms - 499ms s 499ms t', { n: known, g: goodbye, s: stale, t: newer })
       const expected = '         j 999ms l 1999ms f 499ms - 499ms j'
       const { events$ } = play(time, nodeA(options), { heartbeats, received })
@@ -92,7 +92,7 @@ describe('a peer that says goodbye', () => {
 
   test('keeps its goodbye when it comes with its last write', () =>
     inVirtualTime((time) => {
-      const last = heard(newsFrom('b', delta('b', 2, [entry('role', 1, 'api')], left)))
+      const last = heard(rumorFrom('b', delta('b', 2, [entry('role', 1, 'api')], left)))
       const received = time.hot('n-g-', { n: known, g: last })
       const events = '           j-l-'
       const updates = '          --u-'

@@ -26,7 +26,7 @@ const forgotten = (wallOffsetMs: { a: number; before: number; far: number }) => 
     const { name, node } = lab.add('slow')
     const sender = { name, address: node.own.address, generation: node.own.generation }
     const deltas = [delta({ name: 'p', generation, heartbeat: heartbeat + newerBy })]
-    lab.say(lab.nodes.at(-1)!, a, { type: 'news', cluster: 'test', sender, deltas })
+    lab.say(lab.nodes.at(-1)!, a, { type: 'rumor', cluster: 'test', sender, deltas })
   }
   return { lab, a, before, tell }
 }

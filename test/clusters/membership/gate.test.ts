@@ -1,4 +1,4 @@
-import { delta, digestFrom, heard, junk, newsFrom, refusalFrom } from '../../support/messages.js'
+import { delta, digestFrom, heard, junk, rumorFrom, refusalFrom } from '../../support/messages.js'
 import { nodeA, play } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
@@ -39,7 +39,7 @@ describe('another cluster', () => {
 
   test('changes no state', () =>
     inVirtualTime((time) => {
-      const foreign = heard({ ...newsFrom('x', delta('x', 1)), ...stranger })
+      const foreign = heard({ ...rumorFrom('x', delta('x', 1)), ...stranger })
       const received = time.hot('-n---', { n: foreign })
       const nothing = '          -----'
       time.expectObservable(play(time, nodeA(), { received }).events$).toBe(nothing)
@@ -95,7 +95,7 @@ describe('invalid data', () => {
   test('does not keep the next message out', () =>
     inVirtualTime((time) => {
       const error = { kind: 'wrong-shape', detail: 'rows: expected a list' } as const
-      const received = time.hot('-j-n-', { j: junk(error), n: heard(newsFrom('b', delta('b', 1))) })
+      const received = time.hot('-j-n-', { j: junk(error), n: heard(rumorFrom('b', delta('b', 1))) })
       const events = '           ---j-'
       time.expectObservable(play(time, nodeA(), { received }).events$).toBe(events, { j: 'joined b' })
     }))

@@ -6,7 +6,7 @@ const failedGraceMs = 60_000
 
 /** How long the cluster takes to see a node that restarts after this time. */
 const lackedForMs = (size: number, how: 'left' | 'crashed', goneMs: number): number => {
-  const lab = new Lab({ newsFanout: 3, failedGraceMs })
+  const lab = new Lab({ rumorFanout: 3, failedGraceMs })
   const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
   lab.run(20_000)
   const gone = nodes.at(-1)!
@@ -48,7 +48,7 @@ describe('a run whose state was rolled back', () => {
     [10, 40_000],
     [10, 90_000],
   ])('is accepted at once, as a later one: of %d, after %d ms', (size, goneMs) => {
-    const lab = new Lab({ newsFanout: 3, failedGraceMs })
+    const lab = new Lab({ rumorFanout: 3, failedGraceMs })
     const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
     lab.run(120_000)
     const gone = nodes.at(-1)!
@@ -63,7 +63,7 @@ describe('a run whose state was rolled back', () => {
 
 // A node that missed a goodbye has an older failure time than the time of the goodbye.
 test('membership lists converge after a long-failed peer is reported as left', () => {
-  const lab = new Lab({ failedGraceMs, newsFanout: 3 })
+  const lab = new Lab({ failedGraceMs, rumorFanout: 3 })
   const nodes = lab.cluster(...Array.from({ length: 10 }, (_, i) => `n${i}`))
   const [first, last] = [nodes[0], nodes[9]] as [LabNode, LabNode]
   lab.run(20_000)

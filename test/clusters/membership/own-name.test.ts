@@ -80,7 +80,7 @@ describe('a node whose clock went back before its restart', () => {
   }
 
   it('outbids its former run, which the others hold alive', () => {
-    const { lab, a, b, c } = cluster({ newsFanout: 3 })
+    const { lab, a, b, c } = cluster({ rumorFanout: 3 })
     const again = restart(lab, c)
     lab.run(8000)
     expectBack(a, b, again)
@@ -139,7 +139,7 @@ describe('the own name at another address', () => {
   })
 
   it('is taken over from a dead run whose last heartbeats arrive late', () => {
-    const { lab, a, b, c } = cluster({ phiThreshold: 100, evaluationIntervalMs: 500 }) // b is slow to declare failures
+    const { lab, a, b, c } = cluster({ suspectPhi: 100, evaluationIntervalMs: 500 }) // b is slow to declare failures
     lab.reaches = (from, to) => from !== a && to !== a
     lab.run(6000) // only b hears of the last of it
     c.stop()

@@ -1,7 +1,7 @@
 import { delay, filter, map, type Observable, Subject, take } from 'rxjs'
 import type { Input } from '../../../src/core/step.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
-import { delta, digestFrom, heard, newsFrom, refusalFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, digestFrom, heard, rumorFrom, refusalFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 
@@ -112,7 +112,7 @@ describe('a node that knows nobody', () => {
   test('asks no seed once it knows a live peer', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler)
-      const received = time.hot('200ms n', { n: heard(newsFrom('b', delta('b', 1))) })
+      const received = time.hot('200ms n', { n: heard(rumorFrom('b', delta('b', 1))) })
       const unsub = '   999ms !'
       const { sends$ } = play(time, nodeA(lonely), { rounds: time.hot('r'), heartbeats, received })
       time.expectObservable(toSeed(sends$), unsub).toBe('s', { s: 's:9000' })

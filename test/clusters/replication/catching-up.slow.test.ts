@@ -103,7 +103,7 @@ test('two nodes that both catch up send each write once', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
-    options: { newsFanout: 0 },
+    options: { rumorFanout: 0 },
   })
   for (const name of ['a', 'b']) cluster.start(name, { seeds: ['hub'] })
   write(cluster, ['a', 'b'], 'x')
@@ -129,7 +129,7 @@ test('catch-up does not bypass flow control', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
-    options: { newsFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
+    options: { rumorFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
   })
   cluster.startMany(names)
   cluster.advanceBy(5000)

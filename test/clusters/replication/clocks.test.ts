@@ -113,7 +113,7 @@ describe('most peers whose clocks were more than a year ahead', () => {
     expect(a.statuses).toEqual({ stays: 'alive', right: 'alive' })
     const sender = { name: 'stays', address: stays.node.own.address, generation: stays.node.own.generation }
     const deltas = [delta({ name, generation, heartbeat })]
-    lab.say(stays, a, { type: 'news', cluster: 'test', sender, deltas })
+    lab.say(stays, a, { type: 'rumor', cluster: 'test', sender, deltas })
     expect(a.statuses).toEqual({ stays: 'alive', right: 'alive' })
   })
 

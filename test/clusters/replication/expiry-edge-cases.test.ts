@@ -73,7 +73,7 @@ describe('a value that expires', () => {
 describe('a value that expires and waited while its reader was paused', () => {
   /** Three that know each other; the last is paused while the first sets a lease, and reads of it then. */
   const readAfter = (pauseMs: number, leaseMs: number) => {
-    const lab = new Lab({ newsFanout: 3 })
+    const lab = new Lab({ rumorFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(10_000)
     c.paused = true
@@ -81,7 +81,7 @@ describe('a value that expires and waited while its reader was paused', () => {
     const setMs = lab.nowMs
     lab.run(pauseMs)
     c.paused = false
-    for (const { from, to, message } of lab.sent) if (to === c && message.type === 'news') lab.say(from, c, message)
+    for (const { from, to, message } of lab.sent) if (to === c && message.type === 'rumor') lab.say(from, c, message)
     return { lab, c, setMs }
   }
 
@@ -92,7 +92,7 @@ describe('a value that expires and waited while its reader was paused', () => {
   })
 
   it.each([300, 500])('arrives at a node that is paused for all but %i ms at a time', (awakeMs) => {
-    const lab = new Lab({ newsFanout: 3 })
+    const lab = new Lab({ rumorFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(10_000)
     lab.set(a, 'lasting', 1)
@@ -107,7 +107,7 @@ describe('a value that expires and waited while its reader was paused', () => {
   })
 
   it('does not hide the goodbye that it came with, nor what was written before it', () => {
-    const lab = new Lab({ newsFanout: 3 })
+    const lab = new Lab({ rumorFanout: 3 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
     b.paused = true

@@ -1,10 +1,10 @@
 import { map } from 'rxjs'
-import { delta, digestFrom, entry, epochMs, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, digestFrom, entry, epochMs, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 const lease = (version: number, value: string, remainingMs?: number) =>
-  heard(newsFrom('b', delta('b', 1, [entry('lease', version, value, remainingMs)], { fromVersion: version - 1 })))
+  heard(rumorFrom('b', delta('b', 1, [entry('lease', version, value, remainingMs)], { fromVersion: version - 1 })))
 
 const about = { peer: 'b', key: 'lease' }
 
@@ -35,7 +35,7 @@ describe('expiry', () => {
   test('several values expire at their own deadlines', () =>
     inVirtualTime((time) => {
       const values = [entry('x', 1, 'x', 8), entry('y', 2, 'y', 6), entry('z', 3, 'z', 7)]
-      const received = time.hot('s---------', { s: heard(newsFrom('b', delta('b', 1, values))) })
+      const received = time.hot('s---------', { s: heard(rumorFrom('b', delta('b', 1, values))) })
       const updates = '          (abc)-YZX-'
       const { updates$ } = play(time, nodeA(), { received })
       time.expectObservable(updates$.pipe(map(({ kind, key }) => `${kind} ${key}`))).toBe(updates, {

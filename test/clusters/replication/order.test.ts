@@ -1,11 +1,11 @@
 import { Subject, VirtualTimeScheduler } from 'rxjs'
 import type { Command, Effect } from '../../../src/core/step.js'
 import { protocol, type Incoming } from '../../../src/runtime/protocol.js'
-import { delta, digestFrom, entry, epochMs, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, digestFrom, entry, epochMs, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { leave, nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
-const role = newsFrom('b', delta('b', 1, [entry('role', 1, 'api')]))
+const role = rumorFrom('b', delta('b', 1, [entry('role', 1, 'api')]))
 
 describe('a subscriber that writes during an emission', () => {
   const noTime = new VirtualTimeScheduler() // never set in motion
@@ -20,7 +20,7 @@ describe('a subscriber that writes during an emission', () => {
       received$: received,
       ...{ rounds$: silent, heartbeats$: silent, problems$: silent },
     }
-    const node = nodeA({ newsFanout: 1 })
+    const node = nodeA({ rumorFanout: 1 })
     const effects$ = protocol(node, sources, () => ({ monotonicMs: 0, wallMs: epochMs }), noTime)
     const told = { first: [] as string[], second: [] as string[], versions: [] as number[] }
     effects$.subscribe((effect) => {
@@ -72,7 +72,7 @@ describe('a subscriber that writes during an emission', () => {
 describe('the protocol as a stream', () => {
   test('completes with its sources, even if values have yet to expire', () =>
     inVirtualTime((time) => {
-      const expiring = heard(newsFrom('b', delta('b', 1, [entry('x', 1, 1, 50)])))
+      const expiring = heard(rumorFrom('b', delta('b', 1, [entry('x', 1, 1, 50)])))
       const received = time.hot('       u--|  ', { u: expiring })
       const commands = time.hot<never>('-|    ')
       const problems = time.hot<never>('--|   ')

@@ -37,7 +37,7 @@ describe('a map with a pending expiry is cleared', () => {
     const own = a.node.own.entries
     const generation = a.node.own.generation + 1
     const sender = { name: 'b', address: b.node.own.address, generation: b.node.own.generation }
-    lab.say(b, a, { type: 'news', cluster: 'test', sender, deltas: [delta({ name: 'a', generation })] })
+    lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: 'a', generation })] })
     lab.run(3000)
     expect(a.node.own.entries.size).toBe(2)
     expect([own.size, map.size]).toEqual([0, 0])

@@ -63,7 +63,7 @@ describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', (
     const [a, b] = [lab.add('a'), lab.add('b')]
     const sender = { name: 'a', address: addressOf('a'), generation: a.node.own.generation }
     const say = (parts: Parameters<typeof delta>[0]) =>
-      lab.say(a, b, { type: 'news', cluster: 'test', sender, deltas: [delta({ name: 'p', ...parts })] })
+      lab.say(a, b, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: 'p', ...parts })] })
     say({ entries: [set(1, 'k'), set(2, 'l')] })
     say({ fromVersion: 2, status, ageMs: 1, heartbeat: 2 })
     const life = b.eventsOf('p')
@@ -79,8 +79,8 @@ describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', (
     const [a, b] = [lab.add('a'), lab.add('b')]
     const sender = { name: 'a', address: addressOf('a'), generation: a.node.own.generation }
     const later = delta({ name: 'p', generation: a.node.own.generation + 1024, status: 'failed', ageMs: 50 })
-    lab.say(a, b, { type: 'news', cluster: 'test', sender, deltas: [delta({ name: 'p' })] })
-    lab.say(a, b, { type: 'news', cluster: 'test', sender, deltas: [later] })
+    lab.say(a, b, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: 'p' })] })
+    lab.say(a, b, { type: 'rumor', cluster: 'test', sender, deltas: [later] })
     expect(b.statuses).toEqual({ p: 'failed' })
     expect(b.eventsOf('p')).toEqual(['joined', 'restarted', 'failed'])
   })
@@ -124,7 +124,7 @@ describe('defect 9 (chitchat 127, 110): resets and the budget', () => {
       entries: [set(2, 'k1')],
     })
     const sender = { name: 'third', address: addressOf('third'), generation: third.node.own.generation }
-    lab.say(third, observer, { type: 'news', cluster: 'test', sender, deltas: [stale] })
+    lab.say(third, observer, { type: 'rumor', cluster: 'test', sender, deltas: [stale] })
     lab.waitForTimeout(observer)
     lab.exchange(observer, owner)
     expect(observer.map('owner')).toEqual(owner.map('owner'))

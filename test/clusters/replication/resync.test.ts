@@ -153,7 +153,7 @@ test('hundreds of unrequested parts cause one request', () => {
   let reached = 0
   const questionsTo = (pieces: number): number => {
     const effects = Array.from({ length: pieces }, () => delta({ ...life, toVersion: (reached += 1) })).flatMap(
-      (piece) => lab.say(owner, behind, { type: 'news', cluster: 'test', sender, deltas: [piece] }),
+      (piece) => lab.say(owner, behind, { type: 'rumor', cluster: 'test', sender, deltas: [piece] }),
     )
     return effects.filter(({ kind }) => kind === 'send').length
   }

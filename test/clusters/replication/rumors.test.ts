@@ -1,5 +1,5 @@
 import type { Delta } from '../../../src/core/protocol/message.js'
-import { delta, deltasFrom, digestFrom, entry, heard, newsFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, deltasFrom, digestFrom, entry, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
@@ -8,12 +8,12 @@ const known = heard(deltasFrom('x', delta('b', 1)))
 const load = entry('load', 1, 0.5)
 const role = entry('role', 2, 'api')
 const writes = { v: set('load', 0.5), w: set('role', 'api') }
-const toB = (...deltas: Delta[]) => ({ to: 'b:9000', message: newsFrom('a', ...deltas) })
+const toB = (...deltas: Delta[]) => ({ to: 'b:9000', message: rumorFrom('a', ...deltas) })
 
 describe('rumors', () => {
   test('a write is pushed after a pause, a few times', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 3 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 3 }
       const received = time.hot('n------------------', { n: known })
       const commands = time.hot('-v-----------------', writes)
       const sends = '            -----p---p---p-----'
@@ -23,7 +23,7 @@ describe('rumors', () => {
 
   test('writes during the pause share one push', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1 }
       const received = time.hot('n----------', { n: known })
       const commands = time.hot('-v-w-------', writes)
       const sends = '            -----p-----'
@@ -34,7 +34,7 @@ describe('rumors', () => {
   // a due push waits until the application returns to the event loop
   test('a value that is overwritten synchronously is never sent, even if a push is due', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1 }
       const received = time.hot('n----------', { n: known })
       const commands = time.hot('-v---(xy)--', { ...writes, x: set('load', 0.9), y: set('load', 1) })
       const sends = '            -----p-----'
@@ -44,7 +44,7 @@ describe('rumors', () => {
 
   test('an equal value is not pushed', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1 }
       const received = time.hot('n------------', { n: known })
       const commands = time.hot('-v------v----', writes)
       const sends = '            -----p-------'
@@ -54,9 +54,9 @@ describe('rumors', () => {
 
   test('what was new here is passed on, what was known is not', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1, random: () => 0 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1, random: () => 0 }
       const ofC = delta('c', 1, [load])
-      const received = time.hot('nc-----c------', { n: known, c: heard(newsFrom('b', ofC)) })
+      const received = time.hot('nc-----c------', { n: known, c: heard(rumorFrom('b', ofC)) })
       const sends = '            -----(pq)-----'
       const { sends$ } = play(time, nodeA(options), { received })
       time.expectObservable(sends$).toBe(sends, { p: { ...toB(ofC), to: 'c:9000' }, q: toB(ofC) })
@@ -66,14 +66,14 @@ describe('rumors', () => {
     inVirtualTime((time) => {
       const received = time.hot('nc-------', { n: known, c: heard(deltasFrom('b', delta('c', 1, [load]))) })
       const sends = '            ---------'
-      const { sends$ } = play(time, nodeA({ newsFanout: 3, newsPauseMs: 4 }), { received })
+      const { sends$ } = play(time, nodeA({ rumorFanout: 3, rumorDelayMs: 4 }), { received })
       time.expectObservable(sends$).toBe(sends)
     }))
 
   test('a gap causes one immediate request to the sender', () =>
     inVirtualTime((time) => {
       const beyond = (name: string, version: number) =>
-        heard(newsFrom(name, delta('c', 2, [entry('load', version, 1)], { fromVersion: version - 1 })))
+        heard(rumorFrom(name, delta('c', 2, [entry('load', version, 1)], { fromVersion: version - 1 })))
       const digest = { exchange: 1, to: 'b:9000', complete: false, rows: [row('a', 1), row('c', 2, { maxVersion: 1 })] }
       const missing = heard(replyFrom('b', { deltas: [delta('c', 2, [entry('load', 8, 1)], { fromVersion: 1 })] }))
       const received = time.hot('nc--x-y---z---w--', {
@@ -94,7 +94,7 @@ describe('rumors', () => {
 
   test('the shortest pause: each push a millisecond after the other', () =>
     inVirtualTime((time) => {
-      const options = { newsFanout: 3, newsPauseMs: 1, newsRepeats: 3 }
+      const options = { rumorFanout: 3, rumorDelayMs: 1, rumorRepeats: 3 }
       const received = time.hot('n-------', { n: known })
       const commands = time.hot('--v-----', writes)
       const sends = '            ---ppp--'
@@ -106,7 +106,7 @@ describe('rumors', () => {
     inVirtualTime((time) => {
       // a monotonic clock that runs a twentieth slower than the timers: due at 4.95, which the timer takes for 5
       const slow = () => 0.95 * time.scheduler.now()
-      const options = { newsFanout: 3, newsPauseMs: 4, newsRepeats: 1 }
+      const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1 }
       const received = time.hot('n---------', { n: known })
       const commands = time.hot('-v--------', writes)
       const sends = '            ------p---'

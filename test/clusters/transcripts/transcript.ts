@@ -14,7 +14,7 @@ export class Transcript extends Lab {
   #showsMessages = false
 
   constructor(title: string, settings: Partial<Settings> = {}) {
-    super({ newsFanout: 3, ...settings })
+    super({ rumorFanout: 3, ...settings })
     this.#lines.push(title)
   }
 
@@ -78,7 +78,7 @@ const messageText = (message: Message): string => {
       return list('reply', [...message.rows.map(rowText), ...message.deltas.map(deltaText)])
     case 'deltas':
       return list('deltas', message.deltas.map(deltaText))
-    case 'news': {
+    case 'rumor': {
       const suspicions = (message.suspicions ?? []).map(({ name }) => `suspects ${name}`)
       const probes = (message.probes ?? []).map(
         ({ name, result = 'request' }) => `indirect probe of ${name}: ${result}`,

@@ -38,7 +38,7 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
 
   it('a failure', () => {
     const lab = new Transcript('A failure: probes, an indirect probe, and a suspicion that is not refuted.', {
-      newsRepeats: 1,
+      rumorRepeats: 1,
     })
     const [, , cleo] = lab.cluster('ada', 'bob', 'cleo')
     lab.note('The nodes find each other')

@@ -1,11 +1,11 @@
 import { Parts } from '../support/context.js'
 import { set } from '../support/make.js'
-import { membershipOf, takeNews } from '../support/membership.js'
+import { membershipOf, takeRumor } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
 describe('a status rumor about an earlier generation', () => {
   it('is dropped when the peer restarts', () => {
-    const parts = new Parts({ newsFanout: 3, newsRepeats: 2 })
+    const parts = new Parts({ rumorFanout: 3, rumorRepeats: 2 })
     const { news } = membershipOf(parts)
     parts.meet('other')
     news.spreadStatus(parts.meet('p', { generation: generationAt(0) }))
@@ -13,7 +13,7 @@ describe('a status rumor about an earlier generation', () => {
     news.spread('p', 0)
     parts.nowMs = news.nextPushMs
     news.push()
-    const [push] = takeNews(parts)
+    const [push] = takeRumor(parts)
     expect(push?.said.deltas.map(({ name }) => name)).toEqual(['p'])
   })
 })

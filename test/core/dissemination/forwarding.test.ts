@@ -3,7 +3,7 @@ import type { LabNode } from '../support/lab-node.js'
 
 /** Three nodes. b has written a value that no other node has yet. */
 const afterWrite = () => {
-  const lab = new Lab({ newsFanout: 3 })
+  const lab = new Lab({ rumorFanout: 3 })
   const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
   lab.run(10_000)
   lab.set(b, 'k', 1)
@@ -15,7 +15,9 @@ const afterWrite = () => {
     for (let i = 0; i < 20; i++) lab.advance(20)
     return lab.sent
       .slice(before)
-      .some(({ from, message: said }) => from === by && said.type === 'news' && said.deltas.some((d) => d.name === 'b'))
+      .some(
+        ({ from, message: said }) => from === by && said.type === 'rumor' && said.deltas.some((d) => d.name === 'b'),
+      )
   }
   return { lab, a, b, c, pushes }
 }

@@ -5,7 +5,7 @@ import { delta } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
 const cluster = (settings: Partial<Settings>, ...names: readonly string[]) => {
-  const lab = new Lab({ newsFanout: 3, ...settings })
+  const lab = new Lab({ rumorFanout: 3, ...settings })
   const nodes = lab.cluster(...names) as [LabNode, LabNode, ...LabNode[]]
   lab.run(10_000)
   return { lab, nodes }
@@ -77,7 +77,7 @@ describe('writes shortly before a goodbye', () => {
   })
 
   it('are in it even if rumors are off', () => {
-    const { lab, nodes } = cluster({ newsFanout: 0 }, 'a', 'b')
+    const { lab, nodes } = cluster({ rumorFanout: 0 }, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'k', 1)
     leave(lab, a)
@@ -86,7 +86,7 @@ describe('writes shortly before a goodbye', () => {
   })
 
   it('are in it from the first unsent write on, as far as they fit', () => {
-    const { lab, nodes } = cluster({ newsFanout: 0, maxMessageBytes: 8192 }, 'a', 'b')
+    const { lab, nodes } = cluster({ rumorFanout: 0, maxMessageBytes: 8192 }, 'a', 'b')
     const [a, b] = nodes
     for (let i = 0; i < 1010; i++) lab.set(a, `k${i % 500}`, `value ${i}`) // 1000 at once, the rest waits
     expect(a.node.writes.pressure.waitingKeys).toBe(10)

@@ -5,7 +5,7 @@ const names = (count: number, from = 0): string[] => Array.from({ length: count 
 
 /** A node that holds so many live peers, and to whom it pushes news. */
 const cluster = (live: number, seed = 1) => {
-  const parts = new Parts({ newsFanout: 3 }, seed)
+  const parts = new Parts({ rumorFanout: 3 }, seed)
   const meet = (some: readonly string[]): void => some.forEach((name) => void parts.meet(name))
   meet(names(live))
   const gossipTargets = new GossipTargets(parts.context, parts.peers)
@@ -38,7 +38,7 @@ describe('gossip targets', () => {
   it('differ between nodes that met their peers in the same order', () => {
     const first = new Set<string>()
     for (let seed = 1; seed <= 100; seed++) {
-      const parts = new Parts({ newsFanout: 3 }, seed * 7919)
+      const parts = new Parts({ rumorFanout: 3 }, seed * 7919)
       for (let i = 0; i < 12; i++) parts.meet(`n${i}`)
       for (const { name } of new GossipTargets(parts.context, parts.peers).next()) first.add(name)
     }

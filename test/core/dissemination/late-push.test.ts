@@ -2,7 +2,7 @@ import { Lab } from '../support/lab.js'
 import type { LabNode } from '../support/lab-node.js'
 
 test('a push that waited for longer than the overlap leaves no gap, though nothing was lost', () => {
-  const lab = new Lab({ newsFanout: 3 })
+  const lab = new Lab({ rumorFanout: 3 })
   const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
   lab.run(10_000)
   lab.set(a, 'k0', 0)
@@ -14,6 +14,6 @@ test('a push that waited for longer than the overlap leaves no gap, though nothi
     lab.set(a, `k${i}`, i)
   }
   for (let i = 0; i < 10; i++) lab.advance(10)
-  const pushed = lab.sent.flatMap(({ from, message }) => (from === a && message.type === 'news' ? message.deltas : []))
+  const pushed = lab.sent.flatMap(({ from, message }) => (from === a && message.type === 'rumor' ? message.deltas : []))
   expect(pushed[0]?.fromVersion).toBeLessThanOrEqual(1)
 })

@@ -4,7 +4,7 @@ import { delta, set } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
 test('a rumor about a new generation starts at version 0', () => {
-  const lab = new Lab({ newsFanout: 3, newsOverlapMs: 5000 })
+  const lab = new Lab({ rumorFanout: 3, rumorOverlapMs: 5000 })
   const [a, b] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode]
   lab.run(10_000)
   const tell = (run: number, version: number, fromVersion: number) => {
@@ -24,7 +24,7 @@ test('a rumor about a new generation starts at version 0', () => {
   lab.sent.length = 0
   tell(later, 1, 0)
   for (let i = 0; i < 30; i++) lab.advance(10)
-  const told = lab.sent.flatMap(({ from, message }) => (from === b && message.type === 'news' ? message.deltas : []))
+  const told = lab.sent.flatMap(({ from, message }) => (from === b && message.type === 'rumor' ? message.deltas : []))
   const ofLater = told.filter((each) => each.generation === later)
   expect(ofLater.length).toBeGreaterThan(0)
   for (const { fromVersion, entries } of ofLater) expect([fromVersion, entries.length]).toEqual([0, 1])

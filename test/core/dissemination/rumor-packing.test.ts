@@ -5,7 +5,7 @@ import { delta, set } from '../support/make.js'
 
 describe('a rumor about a live peer that does not fit', () => {
   it('is left to the next exchange', () => {
-    const lab = new Lab({ newsFanout: 3, maxMessageBytes: 4096 })
+    const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
     const large = 'x'.repeat(2500)
@@ -21,13 +21,13 @@ describe('a rumor about a live peer that does not fit', () => {
 describe('rumors that do not fit into one push', () => {
   /** What `a` pushes when it hears of three peers at once, each with a value of so many characters. */
   const pushed = (length: number, cluster = 'test') => {
-    const lab = new Lab({ newsFanout: 3, maxMessageBytes: 4096, cluster })
+    const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096, cluster })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
     const deltas = ['p', 'q', 'r'].map((name) => delta({ name, entries: [set(1, 'k', 'x'.repeat(length))] }))
     lab.tell(b, a, ...deltas)
     for (let i = 0; i < 50; i++) lab.advance(20)
-    return lab.wire.flatMap(({ to, message }) => (to === b && message.type === 'news' ? [message] : []))
+    return lab.wire.flatMap(({ to, message }) => (to === b && message.type === 'rumor' ? [message] : []))
   }
 
   it('are split into pushes of at most half a message', () => {

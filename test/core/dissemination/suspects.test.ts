@@ -1,11 +1,11 @@
 import { messageBytes } from '../../../src/network/wire/message-bytes.js'
 import { Parts } from '../support/context.js'
 import { set } from '../support/make.js'
-import { membershipOf, takeNews } from '../support/membership.js'
+import { membershipOf, takeRumor } from '../support/membership.js'
 
 /** A node that holds so many peers with names of so many characters, and hears that each is suspected by one other. */
 const suspecting = (count: number, nameLength: number) => {
-  const parts = new Parts({ newsFanout: 3, newsRepeats: 1, maxMessageBytes: 4096 })
+  const parts = new Parts({ rumorFanout: 3, rumorRepeats: 1, maxMessageBytes: 4096 })
   const names = Array.from({ length: count }, (_, i) => `p${i}-`.padEnd(nameLength, 'x'))
   const { news } = membershipOf(parts)
   for (const name of names) news.spreadStatus(parts.meet(name))
@@ -14,7 +14,7 @@ const suspecting = (count: number, nameLength: number) => {
   const pushes = () => {
     parts.nowMs = news.nextPushMs
     news.push()
-    return [...new Set(takeNews(parts).map(({ said }) => said))]
+    return [...new Set(takeRumor(parts).map(({ said }) => said))]
   }
   return { parts, names, news, pushes }
 }
@@ -51,7 +51,7 @@ describe('suspicions that are pushed', () => {
 
   it('are pushed also where writes are not', () => {
     const { parts, news } = suspecting(0, 0)
-    Object.assign(parts.context.settings, { newsFanout: 0 })
+    Object.assign(parts.context.settings, { rumorFanout: 0 })
     news.spreadStatus(parts.meet('p'))
     expect(news.nextPushMs).toBeLessThan(Infinity)
   })

@@ -1,6 +1,6 @@
 import { transmitLimit } from '../../../src/core/dissemination/dissemination.js'
 
-const settings = { newsRepeats: 3, newsFanout: 3 }
+const settings = { rumorRepeats: 3, rumorFanout: 3 }
 
 describe('the transmit limit', () => {
   it.each([
@@ -17,8 +17,8 @@ describe('the transmit limit', () => {
     expect(transmitLimit(settings, nodes, failureRate)).toBe(repeats)
   })
 
-  it('scales with newsRepeats, and is never lower', () => {
-    expect(transmitLimit({ newsRepeats: 1, newsFanout: 8 }, 3, 0.1)).toBe(1)
-    expect(transmitLimit({ newsRepeats: 2, newsFanout: 8 }, 3, 0.75)).toBe(4)
+  it('scales with rumorRepeats, and is never lower', () => {
+    expect(transmitLimit({ rumorRepeats: 1, rumorFanout: 8 }, 3, 0.1)).toBe(1)
+    expect(transmitLimit({ rumorRepeats: 2, rumorFanout: 8 }, 3, 0.75)).toBe(4)
   })
 })

@@ -7,7 +7,7 @@ import { channel, membershipOf, takeSent } from '../support/membership.js'
 
 /** A node that knows the peer `p` and some others, on a network without loss. */
 const among = (others: number, settings: Partial<Settings> = {}) => {
-  const parts = new Parts({ newsFanout: 3, newsRepeats: 1, evaluationIntervalMs: 250, ...settings })
+  const parts = new Parts({ rumorFanout: 3, rumorRepeats: 1, evaluationIntervalMs: 250, ...settings })
   const p = parts.meet('p', { heartbeat: 10 })
   p.announced = true
   for (let i = 0; i < others; i++) parts.meet(`n${i}`)
@@ -22,7 +22,7 @@ const among = (others: number, settings: Partial<Settings> = {}) => {
     news.push()
     return takeSent(parts).flatMap(({ to, said }) => {
       if (said.type === 'digest') return [`probe ${to}`]
-      if (said.type !== 'news') return []
+      if (said.type !== 'rumor') return []
       return [
         ...(said.probes ?? []).map(({ name }) => `ask ${to} to probe ${name}`),
         ...(said.suspicions ?? []).map(
@@ -60,7 +60,7 @@ describe('a peer that does not answer', () => {
   })
 
   it('is suspected also if a heartbeat from before its failure arrives while the others probe it', () => {
-    const { parts, p, detector, after } = among(9, { phiThreshold: 5 })
+    const { parts, p, detector, after } = among(9, { suspectPhi: 5 })
     after(6000)
     detector.probe(p)
     after(250)

@@ -1,11 +1,11 @@
 import type { IndirectProbe } from '../../../src/core/protocol/message.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
-import { membershipOf, takeNews, takeSent } from '../support/membership.js'
+import { membershipOf, takeRumor, takeSent } from '../support/membership.js'
 
 /** A node that knows p and twenty others. The given number of every ten exchanges fails. */
 const node = (failing = 0) => {
-  const parts = new Parts({ newsFanout: 3 })
+  const parts = new Parts({ rumorFanout: 3 })
   const p = parts.meet('p')
   for (let i = 0; i < 20; i++) parts.meet(`n${i}`)
   const { lossRate } = parts.context
@@ -17,7 +17,7 @@ const node = (failing = 0) => {
 }
 
 const results = (parts: Parts) =>
-  takeNews(parts).flatMap(({ to, said }) => (said.probes ?? []).map(({ result }) => [to, result]))
+  takeRumor(parts).flatMap(({ to, said }) => (said.probes ?? []).map(({ result }) => [to, result]))
 
 describe('a node that cannot reach a peer', () => {
   it.each([

@@ -8,7 +8,7 @@ import { generationAt } from '../support/settings.js'
 const envelope = { cluster: 'test', sender: { name: 'p', address: addressOf('p'), generation: generationAt(0) } }
 const lease = delta({ entries: [set(1, 'lasting'), set(3, 'lease', 3, 9000), set(4, 'later')] })
 const reply = (exchange: number): Message => ({ type: 'reply', ...envelope, exchange, rows: [], deltas: [lease] })
-const news: Message = { type: 'news', ...envelope, deltas: [lease] }
+const rumor: Message = { type: 'rumor', ...envelope, deltas: [lease] }
 
 const question = { to: 'p:1', peer: 'p', isProbe: false, sentDigest: undefined }
 
@@ -39,11 +39,11 @@ describe('a node that was paused for longer than a heartbeat interval and an eva
   it('cuts deltas before the first expiring entry, for one evaluation interval', () => {
     const { parts, input, believes } = node()
     input(stoodStillMs)
-    expect(believes(news)).toEqual(cut)
+    expect(believes(rumor)).toEqual(cut)
     parts.nowMs = stoodStillMs + evaluationIntervalMs - 1
-    expect(believes(news)).toEqual(cut)
+    expect(believes(rumor)).toEqual(cut)
     parts.nowMs = stoodStillMs + evaluationIntervalMs
-    expect(believes(news)).toEqual([lease])
+    expect(believes(rumor)).toEqual([lease])
   })
 
   it('accepts expiring entries only in replies to exchanges that began after the pause', () => {
@@ -52,13 +52,13 @@ describe('a node that was paused for longer than a heartbeat interval and an eva
     const since = ask()
     expect(believes(reply(before))).toEqual(cut)
     expect(believes(reply(since))).toEqual([lease])
-    expect(believes({ ...news, type: 'deltas' })).toEqual(cut)
+    expect(believes({ ...rumor, type: 'deltas' })).toEqual(cut)
   })
 
   it('accepts rows and entries that do not expire', () => {
     const { localHealth, input } = node()
     input(stoodStillMs)
-    const lasting: Message = { type: 'news', ...envelope, deltas: [delta({ entries: [set(1, 'lasting')] })] }
+    const lasting: Message = { type: 'rumor', ...envelope, deltas: [delta({ entries: [set(1, 'lasting')] })] }
     expect(localHealth.trusted(lasting)).toEqual(lasting)
     const digest: Message = { type: 'digest', ...envelope, exchange: 1, to: 'me:1', complete: true, rows: [row()] }
     expect(localHealth.trusted(digest)).toBe(digest)
@@ -70,18 +70,18 @@ describe('a node that', () => {
     const { parts, input, believes } = node()
     input(stoodStillMs - 1)
     expect(parts.diagnostics).toEqual([]) // less than a heartbeat was missed
-    expect(believes(news)).toEqual([lease])
+    expect(believes(rumor)).toEqual([lease])
   })
 
   it('is late but keeps handling inputs accepts whole messages', () => {
     const { input, believes } = node()
     input(heartbeatIntervalMs)
     input(heartbeatIntervalMs + 1, 'message')
-    expect(believes(news)).toEqual([lease])
+    expect(believes(rumor)).toEqual([lease])
     input(2 * heartbeatIntervalMs)
     input(2 * heartbeatIntervalMs + 1, 'message')
     input(3 * heartbeatIntervalMs + evaluationIntervalMs, 'message') // late, but not paused
-    expect(believes(news)).toEqual([lease])
+    expect(believes(rumor)).toEqual([lease])
   })
 })
 

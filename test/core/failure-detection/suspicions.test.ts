@@ -1,6 +1,6 @@
 import type { RumorMessage, SuspicionReport } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
-import { channel, membershipOf, takeNews } from '../support/membership.js'
+import { channel, membershipOf, takeRumor } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
 const generation = generationAt(0)
@@ -11,14 +11,14 @@ const ofP = (parts: Partial<SuspicionReport> = {}): SuspicionReport => ({
 
 /** A node that knows p and three others. */
 const node = () => {
-  const parts = new Parts({ newsFanout: 3, newsRepeats: 1 })
+  const parts = new Parts({ rumorFanout: 3, rumorRepeats: 1 })
   const [p] = ['p', 'q', 'r', 's'].map((name) => parts.meet(name, { heartbeat: 10 })) as [ReturnType<Parts['meet']>]
   const { news, suspicions, learning } = membershipOf(parts)
   /** The suspicions in the next push. */
   const pushed = (): readonly SuspicionReport[] => {
     parts.nowMs = Math.max(parts.nowMs, Math.min(news.nextPushMs, parts.nowMs + 1000))
     news.push()
-    return takeNews(parts)[0]?.said.suspicions ?? []
+    return takeRumor(parts)[0]?.said.suspicions ?? []
   }
   /** The messages of the `reply` effects. */
   const replies = (): RumorMessage[] =>
@@ -76,7 +76,7 @@ describe('a refutation', () => {
     expect(refuted).toBe(22)
     parts.nowMs = news.nextPushMs
     news.push()
-    expect(takeNews(parts)[0]?.said.deltas).toMatchObject([{ name: 'me', heartbeat: refuted }])
+    expect(takeRumor(parts)[0]?.said.deltas).toMatchObject([{ name: 'me', heartbeat: refuted }])
   })
 
   it.each([

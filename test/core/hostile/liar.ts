@@ -68,7 +68,7 @@ export class Liar {
       case 2:
         return { type: 'deltas', ...envelope, deltas: this.#deltas() }
       default:
-        return { type: 'news', ...envelope, deltas: this.#deltas(), suspicions: this.#suspicions() }
+        return { type: 'rumor', ...envelope, deltas: this.#deltas(), suspicions: this.#suspicions() }
     }
   }
 

@@ -26,21 +26,21 @@ describe('the silence of a peer', () => {
     const parts = met()
     const { settings, coverage } = parts.context
     coverage.record(0.1, 0)
-    expect(silentFor(parts, 20_000)).toBeLessThan(settings.suspectPhi)
+    expect(silentFor(parts, 20_000)).toBeLessThan(settings.probePhi)
     coverage.record(1, 20_000)
-    expect(silentFor(parts, 20_500)).toBeLessThan(settings.suspectPhi)
-    expect(silentFor(parts, 60_000)).toBeGreaterThan(settings.phiThreshold)
+    expect(silentFor(parts, 20_500)).toBeLessThan(settings.probePhi)
+    expect(silentFor(parts, 60_000)).toBeGreaterThan(settings.suspectPhi)
   })
 
   it('says as much in the same time where digests hold all', () => {
     const parts = met()
-    expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.phiThreshold)
+    expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.suspectPhi)
   })
 
   it('that began while digests held all says what it did when they hold fewer now', () => {
     const parts = met()
     parts.context.coverage.record(0.1, 20_000)
-    expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.phiThreshold)
+    expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.suspectPhi)
   })
 })
 
@@ -111,5 +111,5 @@ test('phi counts the silence, the failed probes, and what other nodes found out'
   peer.suspect({ heartbeat: 100, unansweredBy: ['me'], unreachableFrom: [] }, 0)
   expect(phiOf(context, peer) - before).toBeCloseTo(3)
   peer.suspect({ heartbeat: 100, unansweredBy: ['q'], unreachableFrom: [] }, 0)
-  expect(phiOf(context, peer) - before).toBeCloseTo(3 + context.settings.phiThreshold)
+  expect(phiOf(context, peer) - before).toBeCloseTo(3 + context.settings.suspectPhi)
 })

@@ -7,7 +7,7 @@ const faults = fc.record({
   seed: fc.nat(1_000_000),
   size: fc.integer({ min: 2, max: 6 }),
   loss: fc.constantFrom(0, 0.1, 0.4),
-  newsFanout: fc.constantFrom(0, 2),
+  rumorFanout: fc.constantFrom(0, 2),
   maxMessageBytes: fc.constantFrom(1400, 3000, 65_536),
 })
 
@@ -16,10 +16,10 @@ const busyCluster = ({
   seed,
   size,
   loss,
-  newsFanout,
+  rumorFanout,
   maxMessageBytes,
 }: typeof faults extends fc.Arbitrary<infer F> ? F : never) => {
-  const lab = new Lab({ maxMessageBytes, newsFanout, tombstoneGraceMs: 5000 }, seed)
+  const lab = new Lab({ maxMessageBytes, rumorFanout, tombstoneGraceMs: 5000 }, seed)
   const random = seededRandom(Math.imul(seed + 1, 0x9e3779b1))
   lab.reaches = () => random() >= loss
   const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))

@@ -47,7 +47,7 @@ export class Story {
 
   constructor(seed: number) {
     // little grace, and room for two or three entries in a message
-    this.lab = new Lab({ maxMessageBytes: 1150, tombstoneGraceMs: 300, failedGraceMs: 1e9, phiThreshold: 1e9 }, seed)
+    this.lab = new Lab({ maxMessageBytes: 1150, tombstoneGraceMs: 300, failedGraceMs: 1e9, suspectPhi: 1e9 }, seed)
     this.owner = this.lab.add('owner')
     this.copies = ['p', 'q', 'r'].map((name) => this.lab.add(name))
   }

@@ -111,7 +111,7 @@ export class Lab {
   /** Delivers deltas as a rumor. */
   tell(from: LabNode, to: LabNode, ...deltas: readonly Delta[]): readonly Effect[] {
     const { cluster } = this.settings
-    return this.say(from, to, { type: 'news', cluster, sender: from.sender, deltas })
+    return this.say(from, to, { type: 'rumor', cluster, sender: from.sender, deltas })
   }
 
   /** Puts the complete digest of one node onto the wire to another. */

@@ -30,8 +30,8 @@ export const takeSent = ({ effects }: Parts) =>
   effects.splice(0).flatMap((effect) => (effect.kind === 'send' ? [{ to: effect.to.host, said: effect.message }] : []))
 
 /** The same of news alone. */
-export const takeNews = (parts: Parts): { to: string; said: RumorMessage }[] =>
-  takeSent(parts).flatMap(({ to, said }) => (said.type === 'news' ? [{ to, said }] : []))
+export const takeRumor = (parts: Parts): { to: string; said: RumorMessage }[] =>
+  takeSent(parts).flatMap(({ to, said }) => (said.type === 'rumor' ? [{ to, said }] : []))
 
 /** The connection over which a message arrives. Replies show up as effects. */
 export const channel = { from: 'p:1', reply: (): void => undefined }

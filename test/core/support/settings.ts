@@ -15,4 +15,4 @@ const parsed = parseOptions({ cluster: 'test', failedGraceMs: 60_000, tombstoneG
 if (isLeft(parsed)) throw new Error(parsed.left)
 
 /** The defaults, with shorter grace times, an evaluation at each tick of the lab, and no rumors. */
-export const testSettings: Settings = { ...parsed.right.settings, evaluationIntervalMs: 500, newsFanout: 0 }
+export const testSettings: Settings = { ...parsed.right.settings, evaluationIntervalMs: 500, rumorFanout: 0 }

@@ -30,7 +30,7 @@ describe('somebody who records messages and repeats them', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     const rumors: Encoded[] = []
-    cluster.network.tap(({ type }, _from, to, encoded) => type === 'news' && to.host === 'c' && rumors.push(encoded!))
+    cluster.network.tap(({ type }, _from, to, encoded) => type === 'rumor' && to.host === 'c' && rumors.push(encoded!))
     cluster.network.partition(['b', 'c'])
     cluster.gossip('b').set('for', 'c')
     cluster.advanceBy(100)

@@ -83,7 +83,7 @@ export class Scene {
       entries: [],
     }
     const deltas = [{ ...this.sender(host), ...state, ...map, ...changes }]
-    this.say({ type: 'news', cluster: 'simulation', sender, deltas })
+    this.say({ type: 'rumor', cluster: 'simulation', sender, deltas })
   }
 
   say(message: Message): void {

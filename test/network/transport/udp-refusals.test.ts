@@ -64,11 +64,11 @@ describe('refusals', () => {
     const silent = await listeningUdp({ refusalWaitMs: 0 })
     const [first, second, third] = [await rawUdp(), await rawUdp(), await rawUdp()]
     const { cluster, sender } = message(1) as DigestMessage
-    const news: Message = { type: 'news', cluster, sender, deltas: [] }
+    const rumor: Message = { type: 'rumor', cluster, sender, deltas: [] }
     const checks = [portChecksAt(first.socket), portChecksAt(second.socket)]
     const check = portCheckAt(third.socket)
     silent.transport.send(first.address, message(1))
-    asking.transport.send(second.address, news)
+    asking.transport.send(second.address, rumor)
     asking.transport.send(third.address, message(1))
     await check
     expect(checks.map((count) => count())).toEqual([0, 0])

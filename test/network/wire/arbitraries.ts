@@ -279,7 +279,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
   fc.record({ type: fc.constant('deltas' as const), ...envelope, deltas }),
   fc.record(
     {
-      type: fc.constant('news' as const),
+      type: fc.constant('rumor' as const),
       ...envelope,
       deltas,
       suspicions: fc.array(suspicion, { maxLength: 4 }),

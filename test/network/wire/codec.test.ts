@@ -96,12 +96,12 @@ describe('jsonCodec', () => {
 
 describe('bounds', () => {
   const tight = (maxMessageBytes: number) => jsonCodec({ ...wideBounds, maxMessageBytes })
-  const news = (deltas: readonly Delta[], cluster = 'demo'): Message => ({ type: 'news', cluster, sender, deltas })
+  const rumor = (deltas: readonly Delta[], cluster = 'demo'): Message => ({ type: 'rumor', cluster, sender, deltas })
   const bytesOf = (m: Message): number => Buffer.byteLength(codec.encode(m))
 
   it.each([
-    ['ASCII', news([])],
-    ['three bytes a character', news([], '漢'.repeat(50))],
+    ['ASCII', rumor([])],
+    ['three bytes a character', rumor([], '漢'.repeat(50))],
   ])('counts a message in bytes: %s', (_, m) => {
     const bytes = bytesOf(m)
     expect(E.isRight(tight(bytes).decode(codec.encode(m)))).toBe(true)
@@ -115,14 +115,14 @@ describe('bounds', () => {
       ...{ fromVersion: 0, gcVersion: 0, toVersion: 1, senderMaxVersion: 1 },
       entries: [{ key: 'k', version: 1, kind: 'set' as const, value: 'v', remainingMs: 5, bytes: 0 }],
     }
-    const text = codec.encode(news([delta]))
+    const text = codec.encode(rumor([delta]))
     const bytes = jsonSizes.entry('k', 'v')
     const atMost = (maxEntryBytes: number) => jsonCodec({ ...wideBounds, maxEntryBytes }).decode(text)
     expect(E.isRight(atMost(bytes))).toBe(true)
     expect(atMost(bytes - 1)).toMatchObject(E.left({ kind: 'out-of-bounds' }))
   })
 
-  const envelope = '{"v":1,"c":"demo","t":"news","s":["a","a:1",1],"deltas":'
+  const envelope = '{"v":1,"c":"demo","t":"rumor","s":["a","a:1",1],"deltas":'
   const open = 100_000
   it.each([
     ['in place of a message', '['.repeat(open) + ']'.repeat(open)],
@@ -267,6 +267,6 @@ describe('encoding', () => {
       ...{ name: 'b', address: sender.address, generation: 1, heartbeat: 1, status: 'alive', ageMs: 0 },
       ...{ fromVersion: 0, gcVersion: 0, toVersion: 1, senderMaxVersion: 1, entries },
     }
-    expect(codec.encode({ type: 'news', cluster: 'demo', sender, deltas: [delta] })).toContain('[[1,"k",1,1]]')
+    expect(codec.encode({ type: 'rumor', cluster: 'demo', sender, deltas: [delta] })).toContain('[[1,"k",1,1]]')
   })
 })

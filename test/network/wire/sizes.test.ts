@@ -39,11 +39,11 @@ const declinedBytes = (message: Message): number => {
   return declined === undefined ? 0 : jsonSizes.names + sum(declined.map(jsonSizes.name))
 }
 const suspicionBytes = (message: Message): number => {
-  const { suspicions } = message.type === 'news' ? message : {}
+  const { suspicions } = message.type === 'rumor' ? message : {}
   return suspicions === undefined ? 0 : jsonSizes.suspicions + sum(suspicions.map(jsonSizes.suspicion))
 }
 const probeBytes = (message: Message): number =>
-  message.type === 'news' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
+  message.type === 'rumor' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
 describe('bytes of JSON', () => {
@@ -159,17 +159,17 @@ describe('jsonSizes', () => {
   })
 
   it('counts a suspicion and its comma exactly, however many report it', () => {
-    const news = (...suspicions: SuspicionReport[]): Message => {
-      return { type: 'news', cluster: 'c', sender, deltas: [], suspicions }
+    const rumor = (...suspicions: SuspicionReport[]): Message => {
+      return { type: 'rumor', cluster: 'c', sender, deltas: [], suspicions }
     }
     const first = { name: 'a', generation: 1, heartbeat: 0, unansweredBy: [], unreachableFrom: [] }
     fc.assert(
       fc.property(suspicion, (s) => {
-        expect(jsonSizes.suspicion(s)).toBe(wireBytes(news(first, s)) - wireBytes(news(first)))
+        expect(jsonSizes.suspicion(s)).toBe(wireBytes(rumor(first, s)) - wireBytes(rumor(first)))
       }),
     )
-    const none: Message = { type: 'news', cluster: 'c', sender, deltas: [] }
-    expect(jsonSizes.suspicions).toBe(wireBytes(news()) - wireBytes(none))
+    const none: Message = { type: 'rumor', cluster: 'c', sender, deltas: [] }
+    expect(jsonSizes.suspicions).toBe(wireBytes(rumor()) - wireBytes(none))
   })
 
   it('holds for a delta and its entries at their longest numbers', () => {

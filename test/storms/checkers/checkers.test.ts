@@ -14,7 +14,19 @@ import { noFalseNameConflicts } from './name-conflicts.js'
 import { nothingComesBack } from './resurrection.js'
 import { updatesInOrder } from './update-order.js'
 import { onlyWhatWasWritten } from './written-values.js'
-import { codec, delta, entry, forged, generation, news, newsMessage, nodeNamed, set, settings, stepOf } from './stub.js'
+import {
+  codec,
+  delta,
+  entry,
+  forged,
+  generation,
+  news,
+  rumorMessage,
+  nodeNamed,
+  set,
+  settings,
+  stepOf,
+} from './stub.js'
 
 // Each test makes one checker fail, with a forged step or a manipulated node.
 
@@ -88,7 +100,7 @@ describe('only what was written', () => {
     ledger.record(owner)
     const node = nodeNamed('a')
     expect(check(stepOf(node, news(forgery)))).toMatch(words)
-    const sent = { kind: 'send', to: { host: 'b', port: 1 }, message: newsMessage(forgery) } as const
+    const sent = { kind: 'send', to: { host: 'b', port: 1 }, message: rumorMessage(forgery) } as const
     expect(onlyWhatWasWritten(ledger)(forged(nodeNamed('c'), [sent]))).toMatch(words)
   })
 })
@@ -349,14 +361,14 @@ describe('memory is bounded', () => {
 
 describe('messages fit', () => {
   const sends = (bytes: number): Effect => {
-    const message = newsMessage(delta([entry(1, 'k', 'x'.repeat(bytes))]))
+    const message = rumorMessage(delta([entry(1, 'k', 'x'.repeat(bytes))]))
     return { kind: 'send', to: { host: 'b', port: 1 }, message }
   }
 
   test('one that is too long', () => {
     expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(100)]))).toBeUndefined()
     expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(70_000)]))).toMatch(
-      /a news takes 7\d{4} bytes, more than 65536/,
+      /a rumor takes 7\d{4} bytes, more than 65536/,
     )
   })
 

@@ -59,12 +59,12 @@ export const delta = (entries: readonly DeltaEntry[], more: Partial<Delta> = {})
 
 export const news = (...deltas: Delta[]): Input => ({
   kind: 'message',
-  message: newsMessage(...deltas),
+  message: rumorMessage(...deltas),
   channel: { from: 'b', reply: () => undefined },
 })
 
-export const newsMessage = (...deltas: Delta[]): Message => ({
-  type: 'news',
+export const rumorMessage = (...deltas: Delta[]): Message => ({
+  type: 'rumor',
   cluster: 'c',
   sender: { name: 'b', address: { host: 'b', port: 1 }, generation },
   deltas,

@@ -32,7 +32,7 @@ export const identityMs = (settings: Settings, nodes: number): number =>
  * - **Tombstones.** Values expire within `longestTtlMs`. Their tombstones are collected `tombstoneGraceMs` and a heartbeat later.
  * - **Name conflicts.** See `identityMs`. The process that stops must then be detected and forgotten.
  * - **Detection.** An allowance for the silence after which phi is high: 3.8 x `maxIntervalMs` with the normal distribution, and
- *   `phiThreshold` x ln 10 x `maxIntervalMs` with the exponential one. Probes and the suspicion timeout have no term of their own.
+ *   `suspectPhi` x ln 10 x `maxIntervalMs` with the exponential one. Probes and the suspicion timeout have no term of their own.
  * - **Forgetting.** A failed peer is forgotten after `failedGraceMs` and a heartbeat. This frees its place among `maxPeers`.
  * - **Finding each other.** At worst every node is alone. After the seed backoff, each round reaches the running seed with a
  *   probability of about 1 / nodes.
@@ -46,9 +46,9 @@ export const convergenceBoundMs = (
   settings: Settings,
   { nodes, longestTtlMs, longestMap }: { nodes: number; longestTtlMs: number; longestMap: number },
 ): number => {
-  const { maxIntervalMs, phi, phiThreshold, evaluationIntervalMs, failedGraceMs, seedBackoffCapMs } = settings
+  const { maxIntervalMs, phi, suspectPhi, evaluationIntervalMs, failedGraceMs, seedBackoffCapMs } = settings
   const { roundIntervalMs, tombstoneGraceMs, heartbeatIntervalMs, minWritesPerSecond } = settings
-  const tail = phi.distribution === 'normal' ? 3.8 : phiThreshold * Math.LN10
+  const tail = phi.distribution === 'normal' ? 3.8 : suspectPhi * Math.LN10
   const detection = tail * maxIntervalMs + phi.acceptablePauseMs + evaluationIntervalMs
   const finding = seedBackoffCapMs + triesUntilSure(1 / nodes) * roundIntervalMs
   const tombstones = longestTtlMs + tombstoneGraceMs + heartbeatIntervalMs

@@ -110,7 +110,7 @@ export class Counter {
         if (message.type === 'digest') this.#digest(message)
         if (message.type === 'reply') this.#answer(message, node, input)
         if (message.type === 'reply' && message.writeRateChange !== undefined) this.#count('limit levelled')
-        if (message.type === 'news') {
+        if (message.type === 'rumor') {
           if (message.suspicions !== undefined) this.#count('suspicion')
           if (message.probes !== undefined) this.#count('indirect probe')
         }

@@ -85,7 +85,7 @@ const pressure: Family = {
   options: (dice) => ({
     ...smallMessages(dice.one([1024, 1280, 1536])),
     minWritesPerSecond: dice.one([1, 2, 10]),
-    newsFanout: dice.one([0, 3]),
+    rumorFanout: dice.one([0, 3]),
   }),
   busy: (dice, nodes) => dice.between(2, nodes),
   writeEveryMs: [50, 100],

@@ -12,9 +12,9 @@ const draws = {
   heartbeatIntervalMs: (dice) => dice.one([100, 500, 1000, 3000]),
   failedGraceMs: (dice) => dice.between(4000, 20_000),
   tombstoneGraceMs: (dice) => dice.between(200, 5000),
-  newsFanout: (dice) => dice.one([0, 1, 3]),
-  newsRepeats: (dice) => dice.between(1, 4),
-  phiThreshold: (dice) => dice.one([4, 8, 11, 14]),
+  rumorFanout: (dice) => dice.one([0, 1, 3]),
+  rumorRepeats: (dice) => dice.between(1, 4),
+  suspectPhi: (dice) => dice.one([4, 8, 11, 14]),
   maxDigestBytes: (dice) => dice.one([200, 400, 800]),
   maxDigestPeers: () => 16,
   maxPeers: (dice, nodes) => dice.between(1, Math.max(1, nodes - 2)),
@@ -74,6 +74,6 @@ export const slowestOf = (all: readonly Settings[]): Settings => {
     heartbeatIntervalMs: greatest('heartbeatIntervalMs'),
     failedGraceMs: greatest('failedGraceMs'),
     tombstoneGraceMs: greatest('tombstoneGraceMs'),
-    phiThreshold: greatest('phiThreshold'),
+    suspectPhi: greatest('suspectPhi'),
   }
 }

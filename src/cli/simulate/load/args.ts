@@ -21,8 +21,8 @@ export const loadFlags = {
     says: 'Maximum size of a message. Small messages cause congestion.',
     range: count(4096, 1_048_576),
   },
-  'news-fanout': {
-    of: 'newsFanout',
+  'rumor-fanout': {
+    of: 'rumorFanout',
     takes: 'N',
     says: 'Live peers that receive each push; 0 for anti-entropy alone.',
     range: count(0, 64),

@@ -43,10 +43,10 @@ export const plotLoad = (setup: LoadSetup, runs: readonly LoadRun[]): Svg => {
 }
 
 /** The setup in a sentence. */
-export const describeLoad = ({ nodes, keys, writesPerSecond, maxMessageBytes, newsFanout }: LoadSetup): string =>
+export const describeLoad = ({ nodes, keys, writesPerSecond, maxMessageBytes, rumorFanout }: LoadSetup): string =>
   `${nodes} nodes with ${keys} keys each, ${writesPerSecond} ${writesPerSecond === 1 ? 'write' : 'writes'} a second on each (twice that from ` +
   `${phases.doubledFromS} s to ${phases.doubledUntilS} s, none from ${phases.stopS} s), messages of ` +
-  `${maxMessageBytes.toLocaleString('en')} bytes, ${newsFanout === 0 ? 'no news' : `news to ${newsFanout}`}`
+  `${maxMessageBytes.toLocaleString('en')} bytes, ${rumorFanout === 0 ? 'no news' : `news to ${rumorFanout}`}`
 
 const boxOf = (i: number): Box => ({ left, right, top: 140 + i * 290, bottom: 320 + i * 290 })
 

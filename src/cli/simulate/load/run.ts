@@ -26,13 +26,13 @@ export const runLoad = async (
   progress: Progress,
   signal?: AbortSignal,
 ): Promise<LoadRun> => {
-  const { nodes, keys, writesPerSecond, maxMessageBytes, seed, newsFanout } = setup
+  const { nodes, keys, writesPerSecond, maxMessageBytes, seed, rumorFanout } = setup
   const minWritesPerSecond = throttled ? {} : { minWritesPerSecond: unthrottled }
   const maxEntryBytes = Math.min(1024, maxMessageBytes / 4)
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed,
     link: { latencyMs: 2, jitterMs: 2 },
-    options: { maxMessageBytes, maxEntryBytes, newsFanout, ...minWritesPerSecond },
+    options: { maxMessageBytes, maxEntryBytes, rumorFanout, ...minWritesPerSecond },
     settings: { packing },
   })
   const { scheduler, random } = cluster

@@ -8,7 +8,7 @@ export interface LoadSetup {
   readonly maxMessageBytes: number
   readonly seed: number
   /** With 0, only anti-entropy spreads writes. */
-  readonly newsFanout: number
+  readonly rumorFanout: number
 }
 
 export const defaultLoad: LoadSetup = {
@@ -17,7 +17,7 @@ export const defaultLoad: LoadSetup = {
   writesPerSecond: 1,
   maxMessageBytes: 8192,
   seed: 1,
-  newsFanout: 0,
+  rumorFanout: 0,
 }
 
 /** The start and end of the doubled rate, the end of writing, and the end of the run, in seconds. */

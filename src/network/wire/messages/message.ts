@@ -20,7 +20,7 @@ export const messageCodec = (bounds: WireBounds): t.Type<Message, string> => {
   const digest = digestCodec(bounds)
   const reply = replyCodec(bounds)
   const deltas = deltasMessageCodec(bounds)
-  const news = rumorCodec(bounds)
+  const rumor = rumorCodec(bounds)
   const refusal = refusalCodec(bounds)
 
   const read = (input: unknown): Read<Message> => {
@@ -33,8 +33,8 @@ export const messageCodec = (bounds: WireBounds): t.Type<Message, string> => {
         return reply.read(parsed)
       case 'deltas':
         return deltas.read(parsed)
-      case 'news':
-        return news.read(parsed)
+      case 'rumor':
+        return rumor.read(parsed)
       case 'refusal':
         return refusal.read(parsed)
       default:
@@ -50,8 +50,8 @@ export const messageCodec = (bounds: WireBounds): t.Type<Message, string> => {
         return reply.write(message)
       case 'deltas':
         return deltas.write(message)
-      case 'news':
-        return news.write(message)
+      case 'rumor':
+        return rumor.write(message)
       case 'refusal':
         return refusal.write(message)
     }

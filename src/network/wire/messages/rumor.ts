@@ -19,7 +19,7 @@ export const rumorCodec = (bounds: WireBounds): MessageCodec<RumorMessage> => {
       const suspicions = properties.take('suspects', input.suspects, suspects)
       const probes = properties.take('probes', input.probes, indirect)
       const deltas = properties.take('deltas', input.deltas, deltasPart)
-      return properties.make<RumorMessage>({ type: 'news', cluster, sender, deltas, suspicions, probes })
+      return properties.make<RumorMessage>({ type: 'rumor', cluster, sender, deltas, suspicions, probes })
     },
     write: (message) => {
       const optionalText = propertyText('suspects', suspects.encode(message.suspicions))
