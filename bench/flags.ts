@@ -6,11 +6,7 @@ const descriptions = {
   detection: 'time to detect a crash and a vanished machine, by cluster size (simulated)',
   'false-failures': 'false failures under packet loss, pauses and cut links (simulated)',
   idle: 'idle processes with one node each, beside Serf agents (Linux; apt-get install serf)',
-  rest: 'the cost of one idle node among thousands',
   'busy-writer': 'a node that writes 5,000 values per second',
-  core: 'micro-benchmarks of one exchange',
-  where: 'profiles of CPU and heap',
-  gossiper: 'the README example of grapevine 1.0.6, on both libraries',
   ownership: 'how long nodes disagree about the owners of keys (simulated)',
   messages: 'messages between Socket.IO servers beside Redis (apt-get install redis-server)',
 } as const
@@ -28,8 +24,8 @@ ${benchmarks.map((name) => `  --${name.padEnd(16)}${descriptions[name]}`).join('
   --at-once <n>     start this many nodes, and the next ones when all know each other (all at once)
   --runs <n>        runs of each system (3)
   --crashes <n>     killed nodes in each run of --cluster (15; 3 for grapevine 1.0.6)
-  --only <system>   ours, udp (ours over UDP) or ancestor (grapevine 1.0.6); may be repeated
-  --quick           one short run; without a name: --cluster --busy-writer --core
+  --only <system>   ours, udp (ours over UDP) or grapevine1 (grapevine 1.0.6); may be repeated
+  --quick           one short run; without a name: --cluster --busy-writer
   --age <seconds>   measure the idle cost again after this time (0)
   --write           replace the tables of these benchmarks in docs/benchmarks.md
   --profile <dir>   write CPU profiles (node --cpu-prof) of all runs there
@@ -74,7 +70,7 @@ export const parseFlags = (parameters: readonly string[]): Flags => {
   })
   const { quick, only } = values
   const named = benchmarks.filter((name) => name in values)
-  const usual = quick ? (['cluster', 'busy-writer', 'core'] as const) : benchmarks
+  const usual = quick ? (['cluster', 'busy-writer'] as const) : benchmarks
   const nodes = whole('nodes', values.nodes ?? '100', 2)
   return {
     help: values.help,

@@ -1,8 +1,5 @@
-import { runBusyWriters, runClusters, runReadmeExample, runWhere } from './all-runs.js'
+import { runBusyWriters, runClusters } from './all-runs.js'
 import { busyWriterTable } from './busy-writer-table.js'
-import { coreProfiles } from './core/profile.js'
-import { coreFigures } from './core/run.js'
-import { coreTable, profileTable } from './core/table.js'
 import { detectionTable, falseFailuresTable } from './detection/tables.js'
 import { writeTable } from './document.js'
 import { type Benchmark, type Flags, help, parseFlags } from './flags.js'
@@ -10,15 +7,9 @@ import { documentPath } from './folders.js'
 import { idleFigures } from './idle/measure.js'
 import { idleTable } from './idle/table.js'
 import { ownershipTable } from './ownership.js'
-import { readmeTable } from './readme-table.js'
 import { messagingTables, stopMessaging } from './messages/main.js'
-import { restFigures } from './rest/run.js'
-import { restTable } from './rest/table.js'
 import { stopAll } from './runs.js'
 import { clusterTable } from './table.js'
-import { heapTable, whereTable } from './where/table.js'
-
-const coreSizes = [100, 1_000]
 
 /** Each function runs one benchmark and returns its tables in Markdown. */
 const run: Readonly<Record<Benchmark, (flags: Flags) => string | Promise<string>>> = {
@@ -26,14 +17,7 @@ const run: Readonly<Record<Benchmark, (flags: Flags) => string | Promise<string>
   detection: ({ sizes }) => detectionTable(sizes),
   'false-failures': ({ sizes }) => falseFailuresTable(sizes),
   idle: async () => idleTable(await idleFigures()),
-  rest: ({ runs }) => restTable(restFigures([1_000, 3_000, 10_000], runs)),
   'busy-writer': async (flags) => busyWriterTable(await runBusyWriters(flags)),
-  core: ({ quick }) => coreTable(coreFigures(coreSizes, quick ? 5 : 25)),
-  where: async (flags) => {
-    const results = await runWhere(flags)
-    return [whereTable(results), heapTable(results), profileTable(await coreProfiles(coreSizes))].join('\n\n')
-  },
-  gossiper: async (flags) => readmeTable(await runReadmeExample(flags)),
   ownership: ({ runs }) => ownershipTable([3, 10, 30], 5 * runs),
   messages: ({ runs }) => messagingTables(runs),
 }

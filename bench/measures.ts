@@ -1,10 +1,6 @@
-import type { BareMeasures, BarePlan } from './bare.js'
 import type { BusyWriterMeasures, BusyWriterPlan } from './busy-writer.js'
 import type { HeapPerNode } from './memory.js'
 import type { SystemName } from './systems/system.js'
-import type { ReadmeMeasures, ReadmePlan } from './readme-example.js'
-import type { SocketlessPlan } from './where/socketless.js'
-import type { WhereMeasures, WherePlan } from './where/where.js'
 
 /** One cluster of one system. */
 export interface Plan {
@@ -58,10 +54,6 @@ export interface Measures {
 /** The measurements that run in a child process, with their parameters and results. */
 export interface Scenes {
   readonly cluster: { readonly plan: Plan; readonly measures: Measures }
-  readonly bare: { readonly plan: BarePlan; readonly measures: BareMeasures }
-  readonly where: { readonly plan: WherePlan; readonly measures: WhereMeasures }
-  readonly socketless: { readonly plan: SocketlessPlan; readonly measures: HeapPerNode }
-  readonly readmeExample: { readonly plan: ReadmePlan; readonly measures: ReadmeMeasures }
   readonly busyWriter: { readonly plan: BusyWriterPlan; readonly measures: BusyWriterMeasures }
 }
 

@@ -12,7 +12,7 @@ export const ratio = (value: number): string =>
   Number.isFinite(value) && value > 0 ? `${value.toPrecision(value < 10 ? 2 : 3)} x` : ''
 
 /** The column title of each system. */
-export const titles = { ours: 'ours', udp: 'ours, UDP', ancestor: 'grapevine 1.0.6' } as const
+export const titles = { ours: 'ours', udp: 'ours, UDP', grapevine1: 'grapevine 1.0.6' } as const
 
 /** A table in Markdown, its columns aligned. */
 export const markdown = (header: readonly string[], rows: readonly (readonly string[])[]): string => {

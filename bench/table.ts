@@ -1,4 +1,3 @@
-import type { BareMeasures } from './bare.js'
 import { withoutCode } from './memory.js'
 import type { Measures } from './measures.js'
 import { digits, kilobytes, markdown, milliseconds, ratio, seconds, titles } from './show.js'
@@ -9,8 +8,6 @@ import type { SystemName } from './systems/system.js'
 export interface Results {
   readonly system: SystemName
   readonly runs: readonly Measures[]
-  /** For each run, bare sockets with the same traffic. Empty for grapevine 1.0.6. */
-  readonly bare: readonly BareMeasures[]
 }
 
 interface Line {
@@ -51,12 +48,6 @@ export const clusterTable = (results: readonly Results[]): string => {
   const failures = results.map(({ runs }) => runs.map((run) => run.falseFailures).join(', '))
   const noRatios = compared ? results.slice(1).map(() => '') : []
   const sockets = results.map(({ runs }) => median(runs.map((run) => run.young.sockets)).toFixed(0))
-  const floors = (of: (bare: BareMeasures) => number, show: (value: number) => string): string[] =>
-    results.map(({ bare }) => (bare.length === 0 ? '' : show(median(bare.map(of)))))
-  const cpuFloors = floors((bare) => bare.cpuMsPerNodeSecond, milliseconds)
-  rows.push(['CPU of bare sockets, same traffic', ...cpuFloors, ...noRatios])
-  const heapFloors = floors(({ heap }) => withoutCode(heap), kilobytes)
-  rows.push(['heap of bare sockets without code', ...heapFloors, ...noRatios])
   rows.push(['sockets open in the process', ...sockets, ...noRatios])
   rows.push(['false failures, each run', ...failures, ...noRatios])
   const atRest = results.map(({ runs }) => runs.map(({ young }) => young.falseFailures).join(', '))

@@ -21,5 +21,5 @@ export interface System {
 }
 
 /** The systems that can be measured. */
-export const systemNames = ['ours', 'udp', 'ancestor'] as const
+export const systemNames = ['ours', 'udp', 'grapevine1'] as const
 export type SystemName = (typeof systemNames)[number]

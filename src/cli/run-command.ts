@@ -8,7 +8,7 @@ import { top } from './inspect/top.js'
 import { watch } from './inspect/watch.js'
 import { why } from './inspect/why.js'
 import { keyCommand } from './key.js'
-import { loadCommand, simulateCommand } from './simulate/index.js'
+import { simulateCommand } from './simulate/index.js'
 import { Interrupted } from './simulate/time-driver.js'
 import { progressBar } from './simulate/progress-bar.js'
 import { UsageError } from './simulate/usage-error.js'
@@ -24,7 +24,6 @@ const commands: ReadonlyMap<string, Command> = new Map([
   ['agent', agent],
   ['key', keyCommand],
   ['simulate', simulateCommand],
-  ['load', loadCommand],
 ])
 
 const overview = `grapevine-rx: gossip between Node processes, as RxJS streams
@@ -44,7 +43,6 @@ Change a cluster
 Prepare a cluster
   grapevine-rx key         print a new key that encrypts the messages of a cluster
   grapevine-rx simulate    try a configuration on a simulated cluster
-  grapevine-rx load        write to a simulated cluster faster than it can gossip
 
   grapevine-rx <command> --help    all flags
   grapevine-rx --version           the version of the package

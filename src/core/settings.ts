@@ -30,8 +30,6 @@ export interface Settings {
   readonly maxIntervalMs: number
   readonly failedGraceMs: number
   readonly tombstoneGraceMs: number
-  /** The order in which deltas are packed. Simulations compare the default `depth` with `breadth`. */
-  readonly packing?: 'depth' | 'breadth'
   /** Clusters of at least this size use positional digests. */
   readonly positionalDigestMinPeers: number
   readonly maxMessageBytes: number

@@ -1,13 +1,11 @@
 import { parseFlags } from '../../bench/flags.js'
 import { parseCommand } from '../../src/cli/simulate/args.js'
-import { parseLoad } from '../../src/cli/simulate/load/args.js'
 import { campaignMain } from '../storms/campaign/index.js'
 import { pages, read } from './support.js'
 
 /** Reads flags as the command would, without running it; throws when they are wrong. */
 const parsers: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
   simulate: parseCommand,
-  load: parseLoad,
   bench: parseFlags,
   campaign: (args) => {
     const said: string[] = []

@@ -35,7 +35,7 @@ const said: Record<string, readonly RegExp[]> = {
     /^reader: the stream is over, .*: 1$/m,
     /^(?![^]*load 0\.9)/, // overwritten before it could leave
   ],
-  ancestor: [
+  grapevine1: [
     /^peer-1: updater set somekey to "somevalue"$/m,
     /^peer-20: updater expired lease$/m,
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,

@@ -3,8 +3,7 @@ import { dirname, sep } from 'node:path'
 import type { Command } from '../command.js'
 import { parseCommand } from './args.js'
 import { CpuCost } from './cpu-cost.js'
-import { help, loadHelp } from './help.js'
-import { loadTable, parseLoad, plotLoad, runLoads } from './load/index.js'
+import { help } from './help.js'
 import { checkMemory } from './memory.js'
 import { plot } from './plot.js'
 import { simulate } from './simulate.js'
@@ -30,20 +29,6 @@ export const simulateCommand: Command = async (argv, { stdout, stderr, signal, p
   if (!json) return void stdout.write(table(setup, measures, cpuAtRest))
   const summary = summaryOf(setup, measures)
   stdout.write(`${JSON.stringify(curves === undefined ? summary : { ...summary, curves }, null, 2)}\n`)
-}
-
-/** `grapevine-rx load` */
-export const loadCommand: Command = async (argv, { stdout, stderr, signal, progress: { show, clear } }) => {
-  const { setup, json, plot: file, help: wantsHelp } = parseLoad(argv)
-  if (wantsHelp) return void stdout.write(loadHelp())
-  if (file !== undefined) await checkFile(file)
-  const runs = await runLoads(setup, show, signal)
-  clear()
-  if (file !== undefined) {
-    await writeFile(file, plotLoad(setup, runs))
-    stderr.write(`drew ${file}\n`)
-  }
-  stdout.write(json ? `${JSON.stringify({ setup, runs }, null, 2)}\n` : loadTable(setup, runs))
 }
 
 /** Checks that the file is writable before the simulation starts. */

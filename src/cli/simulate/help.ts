@@ -1,5 +1,3 @@
-import { loadFlags, loadOutputFlags } from './load/args.js'
-import { defaultLoad, phases } from './load/setup.js'
 import { type Flag, linkFlags, optionFlags, outputFlags, simulationFlags } from './flags.js'
 
 /** The text of `simulate --help`. */
@@ -26,27 +24,6 @@ export const help = (): string =>
     ...section('Network', Object.entries(linkFlags)),
     ...section('Output', Object.entries(outputFlags)),
     ...section('Configuration of every node (the options of createGossip)', [...optionFlags]),
-    'Exit status: 0 success, 1 error, 2 invalid flags, 130 interrupted.',
-    '',
-  ].join('\n')
-
-/** The text of `load --help`. */
-export const loadHelp = (): string =>
-  [
-    'Usage: grapevine-rx load [flags]',
-    '',
-    `Writes to a simulated cluster for ${phases.stopS} s, from ${phases.doubledFromS} s to ${phases.doubledUntilS} s twice as fast, with messages too small for that, and`,
-    'measures each second how stale the copies are: with and without throttling, and in two orders of packing.',
-    'It takes a few minutes. The same flags give the same result.',
-    '',
-    'Example',
-    '  grapevine-rx load --plot load.svg',
-    '',
-    ...section(
-      'Load',
-      Object.entries(loadFlags).map(([name, flag]) => [name, { ...flag, standard: defaultLoad[flag.of] }] as const),
-    ),
-    ...section('Output', Object.entries(loadOutputFlags)),
     'Exit status: 0 success, 1 error, 2 invalid flags, 130 interrupted.',
     '',
   ].join('\n')

@@ -1,2 +1,2 @@
-export { loadCommand, simulateCommand } from './command.js'
+export { simulateCommand } from './command.js'
 export { missingFlags, respawn } from './respawn.js'

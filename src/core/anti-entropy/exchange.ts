@@ -22,7 +22,6 @@ import type { MissingDelta } from './missing-delta.js'
 import { Receiver } from './receiver.js'
 import { rememberedRun } from './remembered-run.js'
 import { RowList } from './row-list.js'
-import { packBreadthFirst } from './scuttle-breadth.js'
 import { packDepthFirst } from './scuttle-depth.js'
 
 /**
@@ -213,12 +212,11 @@ export class Exchange {
   /** Packs deltas into the rest of a message. */
   #pack(missing: readonly MissingDelta[], usedBytes: number): Delta[] {
     // this node may have taken a later generation since the comparison, which restarts its own map
-    const { settings, writeRates, own } = this.context
+    const { writeRates, own } = this.context
     const isSecret = (peer: PeerState): boolean => peer === own && this.identity.claim.isContested
     const current = missing.filter(({ peer, fromVersion }) => fromVersion <= peer.maxVersion && !isSecret(peer))
     if (current.length === 0) return []
-    const pack = settings.packing === 'breadth' ? packBreadthFirst : packDepthFirst
-    const { deltas, isCut } = pack(current, this.#budget.bytes - usedBytes, this.context)
+    const { deltas, isCut } = packDepthFirst(current, this.#budget.bytes - usedBytes, this.context)
     if (isCut) writeRates.congested()
     return deltas
   }

@@ -114,7 +114,7 @@ test('so is one that is written as a folder, and one without a name', async () =
     out: '',
     err: 'grapevine-rx: --plot nowhere/: that is a folder; name a file in it\n',
   })
-  for (const command of [quick, 'load --nodes 2']) {
+  for (const command of [quick]) {
     expect(await run(`${command} --plot=`)).toEqual({
       status: 2,
       out: '',

@@ -39,7 +39,6 @@ const settingsOf = (dice: Dice): Settings => ({
   fanout: dice.one([1, 3]),
   probePhi: dice.one([0.01, 0.3, 1.5]),
   evaluationIntervalMs: dice.one([10, 250, 4000]),
-  packing: dice.one(['depth', 'breadth']),
 })
 
 /** A node that receives false messages while its clock jumps and its application writes. */

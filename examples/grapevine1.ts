@@ -7,7 +7,7 @@ import { filter, take, takeWhile } from 'rxjs'
 
 type Node = Gossip<ValuesOf<Schema>>
 
-const create = (name: string, seeds: string[]): Node => createGossip({ cluster: 'ancestor', name, seeds })
+const create = (name: string, seeds: string[]): Node => createGossip({ cluster: 'grapevine1', name, seeds })
 
 // Create a seed peer.
 await using seed = create('seed', [])

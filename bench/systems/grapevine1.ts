@@ -17,7 +17,7 @@ interface GrapevineModule {
 }
 
 /** Nodes of grapevine 1.0.6 with default options. */
-export const ancestor = (): System => {
+export const grapevine1 = (): System => {
   const { Gossiper } = createRequire(import.meta.url)('grapevine') as GrapevineModule
   return {
     start: async (seed, { met, updated, failed }) => {
