@@ -1,7 +1,9 @@
+import type { Observer } from 'rxjs'
 import type { Clock, Instant } from '../core/lib/clock.js'
 import type { Json } from '../core/lib/json.js'
-import { ValueError } from '../lib/errors.js'
-import { show } from '../lib/show.js'
+import { GossipError, ValueError } from '../lib/errors.js'
+import { messageOf, show } from '../lib/show.js'
+import type { Diagnostic } from '../core/events.js'
 import type { Running } from './running.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
@@ -93,3 +95,24 @@ const remainingMs = (expiry: Expiry, wallMs: number): unknown => {
   if (Object.prototype.toString.call(expiry) === '[object Date]') return (expiry as Date).getTime() - wallMs
   return Object.hasOwn(Object(expiry) as object, 'ttlMs') ? (expiry as { ttlMs?: number }).ttlMs : NaN
 }
+
+/** An observer that writes each value of a stream under a key. It reports values that cannot be written, and does not throw. */
+export const sinkInto = <T>(
+  key: string,
+  write: (value: T) => void,
+  report: (diagnostic: Diagnostic) => void,
+): Observer<T> => ({
+  next: (value) => {
+    try {
+      write(value)
+    } catch (cause) {
+      if (!(cause instanceof GossipError)) throw cause
+      report({ kind: 'sink', message: cause.message, key })
+    }
+  },
+  error: (cause: unknown) => {
+    const message = `the stream that writes "${key}" ended with an error (the last value stays): ${messageOf(cause)}`
+    report({ kind: 'sink', message, key })
+  },
+  complete: () => undefined,
+})

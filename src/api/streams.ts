@@ -1,6 +1,23 @@
-import { filter, Subject } from 'rxjs'
+import {
+  defer,
+  endWith,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  type Observable,
+  of,
+  type OperatorFunction,
+  type SchedulerLike,
+  share,
+  Subject,
+  takeUntil,
+  tap,
+} from 'rxjs'
 import type { Diagnostic as Reported, Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
 import type { Effect } from '../core/step.js'
+import { inOrder } from '../runtime/in-order.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
 import { isReserved, type TypedValues } from './typed-values.js'
 import type { PhiSample, Update } from './types.js'
@@ -83,4 +100,32 @@ export class Streams<V extends object> {
     this.#pressure.complete()
     this.#phi.complete()
   }
+}
+
+/**
+ * Emits the current state at once, then the new state after each change. `read` reads the state; it gets the change, or `undefined`
+ * for the first emission.
+ *
+ * Changes that a new subscriber causes while it receives the current state wait until it has received it.
+ */
+export const currentState =
+  <C, T>(read: (change: C | undefined) => T): OperatorFunction<C, T> =>
+  (changes$: Observable<C>) =>
+    defer(() => merge(changes$, of(undefined)).pipe(map(read), inOrder()))
+
+/**
+ * Samples of phi, one each `intervalMs` from the first subscription on. A node computes phi only when asked, so this calls `ask`
+ * while somebody is subscribed; the sample then arrives on `samples$`.
+ *
+ * Shared; completes with `samples$`.
+ */
+export function phiSamples(
+  samples$: Observable<PhiSample>,
+  ask: () => void,
+  intervalMs: number,
+  scheduler: SchedulerLike,
+): Observable<PhiSample> {
+  const end$ = samples$.pipe(ignoreElements(), endWith('end'))
+  const asking$ = interval(intervalMs, scheduler).pipe(tap(ask), ignoreElements(), takeUntil(end$))
+  return merge(samples$, asking$).pipe(share())
 }

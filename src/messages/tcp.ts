@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { isNamed } from '../api/security/certificate-names.js'
+import { isNamed } from '../api/security/admission.js'
 import { type Address, BindError, type PeerName } from '../index.js'
 import { withoutMapping } from '../network/transport/ip.js'
 import { readCertificate } from '../network/transport/tcp/tls/certificate.js'

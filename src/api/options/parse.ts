@@ -1,14 +1,14 @@
 import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import { isObservable } from 'rxjs'
-import { didYouMean } from '../../lib/nearest.js'
+import { didYouMean } from '../../lib/options.js'
 import { show } from '../../lib/show.js'
 import { type Completed, type Config, configOf } from './config.js'
 import { isOption, optionCodecs } from './option-codecs.js'
 import { defaults } from './defaults.js'
 import type { AllOptions } from './options.js'
 import { addressFault } from './addresses.js'
-import { readKeys } from '../../network/security/key-list.js'
+import { readKeys } from '../../network/security/keyring.js'
 import { isStandardSchema, type Schema } from './schema.js'
 
 /** Checks the options. A `Left` says which option is wrong, what it may be, and what was given. */

@@ -1,10 +1,12 @@
 import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { map, type Observable } from 'rxjs'
+import { isIP } from 'node:net'
 import { parseAddress } from '../../core/lib/address.js'
 import type { WireError } from '../../core/protocol/codec.js'
 import type { Received } from '../../network/transport/transport.js'
 import type { Admit, Applicant } from '../options/admit.js'
-import { isNamed } from './certificate-names.js'
+import type { PeerName } from '../../core/protocol/message.js'
+import { canonicalIp } from '../../network/transport/ip.js'
 
 /** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
 export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
@@ -54,4 +56,16 @@ const admits = (admit: Admit, sender: Applicant): boolean => {
   } catch {
     return false
   }
+}
+
+/**
+ * Whether a certificate contains the name of a peer. If that is a `host:port`, the host counts. As in any certificate,
+ * `*.example.org` stands for one more label.
+ */
+export const isNamed = (peer: PeerName, names: readonly string[]): boolean => {
+  if (names.includes(peer)) return true
+  const host = (parseAddress(peer)?.host ?? peer).toLowerCase()
+  if (isIP(host) !== 0) return names.map(canonicalIp).includes(canonicalIp(host))
+  const wildcard = host.replace(/^[\w-]+\./, '*.')
+  return names.some((issued) => [host, wildcard].includes(issued.toLowerCase()))
 }

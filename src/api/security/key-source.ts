@@ -2,8 +2,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import { type Observable, Subscription } from 'rxjs'
 import type { Diagnostic } from '../../core/events.js'
 import { ConfigError } from '../../lib/errors.js'
-import { type KeyList, readKeys } from '../../network/security/key-list.js'
-import { Keyring } from '../../network/security/keyring.js'
+import { type KeyList, Keyring, readKeys } from '../../network/security/keyring.js'
 
 /**
  * Follows the lists of keys that the application supplies.

@@ -5,11 +5,10 @@ import type { PeerName } from '../../core/protocol/message.js'
 import type { Effect } from '../../core/step.js'
 import type { Config } from '../options/config.js'
 import type { KeyId } from '../../network/security/key.js'
-import { idOf, plain } from '../../network/security/key-list.js'
-import type { Keyring } from '../../network/security/keyring.js'
+import { idOf, type Keyring, plain } from '../../network/security/keyring.js'
 import { KeySource } from './key-source.js'
 import { areSamePeers, keyIdsEntry, peersWithOtherKeys } from './peer-keys.js'
-import { currentState } from '../current-state.js'
+import { currentState } from '../streams.js'
 import type { Running } from '../running.js'
 
 /** The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers. */

@@ -1,7 +1,7 @@
 import type { PeerTable } from '../../core/membership/peer-table.js'
 import type { PeerName } from '../../core/protocol/message.js'
 import type { KeyId } from '../../network/security/key.js'
-import { plain } from '../../network/security/key-list.js'
+import { plain } from '../../network/security/keyring.js'
 
 /**
  * The entry under which a node with keys publishes their ids, in order. Applications neither see nor write it. One byte, as every

@@ -1,7 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseArgs } from 'node:util'
 import { parseOptions } from '../../api/options/parse.js'
-import { nearest } from '../../lib/nearest.js'
+import { nearest } from '../../lib/options.js'
 import { type Flag, flagOf, linkFlags, optionFlags, outputFlags, simulationFlags } from './flags.js'
 import { defaultSetup, type SimulationSetup } from './setup.js'
 import { UsageError } from './usage-error.js'

@@ -3,11 +3,10 @@ import { callbackify } from 'node:util'
 import type { Subscription } from 'rxjs'
 import { createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
 import type { ClusterEvents, Emit } from './events.js'
-import { follow } from './follow.js'
+import { follow, Peers } from './peers.js'
 import { Legacy } from './legacy/legacy.js'
 import { asExpiry, asJson, asKey, LocalState } from './local-state.js'
 import { type GossiperOptions, gossiperTransport, gossipOptionsOf, nameOf, readOptions, seedsOf } from './options.js'
-import { Peers } from './peers.js'
 
 type AnyGossip = Gossip<Record<string, Json>>
 

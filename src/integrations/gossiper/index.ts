@@ -1,5 +1,4 @@
 /** grapevine-rx/gossiper: the API of npm `grapevine` 1.x on this library. */
 export { Gossiper, type GossiperEvents } from './gossiper.js'
-export type { ClusterEvents } from './events.js'
+export type { ClusterEvents, PeerState } from './events.js'
 export type { GossiperOptions } from './options.js'
-export type { PeerState } from './peer-state.js'

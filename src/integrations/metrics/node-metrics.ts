@@ -1,6 +1,5 @@
 import { merge, tap } from 'rxjs'
 import type { Gossip, MembershipEvent, Pressure, Status } from '../../index.js'
-import { Counts } from './counts.js'
 import type { Metric, Sample } from './metric.js'
 
 const statuses: readonly Status[] = ['alive', 'failed', 'left']
@@ -159,4 +158,21 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
   ]
   return { metrics, close: () => subscription.unsubscribe() }
+}
+
+/** A number for each of a few names. All of them exist from the start. */
+class Counts<N extends string> {
+  readonly #counts: Map<N, number>
+
+  constructor(names: readonly N[]) {
+    this.#counts = new Map(names.map((name) => [name, 0]))
+  }
+
+  get samples(): readonly Sample[] {
+    return [...this.#counts].map(([of, value]) => ({ of, value }))
+  }
+
+  add(name: N): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  }
 }

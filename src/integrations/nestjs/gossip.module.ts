@@ -49,7 +49,7 @@ export class GossipModule {
 }
 
 /** The providers around a node, whichever factory creates it. */
-export const moduleWithNode = (
+const moduleWithNode = (
   module: Type,
   node: Omit<FactoryProvider, 'provide'>,
   imports: ModuleMetadata['imports'] = [],
@@ -60,3 +60,17 @@ export const moduleWithNode = (
   providers: [{ provide: GossipService, ...node }, GossipHandlers, GossipLifecycle, GossipHealthIndicator],
   exports: [GossipService, GossipHealthIndicator],
 })
+
+/**
+ * Takes the place of `GossipModule` in tests. The node belongs to a `SimulatedCluster`: it opens no port, and its time moves only when
+ * the test says so.
+ *
+ * @example Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)], providers: [LoadService] })
+ */
+@Module({})
+export class GossipTestingModule {
+  /** @param cluster A `SimulatedCluster` of `grapevine-rx/testing`. The module starts the node `name` in it. */
+  static forRoot(cluster: { start(name: string): object }, name = 'app'): DynamicModule {
+    return moduleWithNode(GossipTestingModule, { useFactory: () => cluster.start(name) })
+  }
+}

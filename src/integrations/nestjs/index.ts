@@ -4,8 +4,12 @@
  * @module
  */
 
-export { GossipModule, type GossipModuleAsyncOptions, type GossipModuleOptions } from './gossip.module.js'
-export { GossipTestingModule } from './gossip-testing.module.js'
+export {
+  GossipModule,
+  type GossipModuleAsyncOptions,
+  type GossipModuleOptions,
+  GossipTestingModule,
+} from './gossip.module.js'
 export { GossipService } from './gossip.service.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate } from './handlers.js'

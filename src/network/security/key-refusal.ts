@@ -1,5 +1,5 @@
 import { type KeyId, keyIdBytes } from './key.js'
-import { plain } from './key-list.js'
+import { plain } from './keyring.js'
 
 /**
  * Tells a sender that its key is not accepted. It is the only message that a node with keys sends unencrypted. It has 9

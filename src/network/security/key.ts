@@ -28,9 +28,9 @@ export class ClusterKey {
    * Derives the secret that encrypts the messages of one run of one node (HKDF, RFC 5869). As no two runs share a secret, a
    * counter is a safe nonce: random nonces under one key would repeat in a large cluster within days.
    */
-  secretOf(runId: string): KeyObject {
+  secretOf(salt: string): KeyObject {
     return createSecretKey(
-      Buffer.from(hkdfSync('sha256', this.#secret, Buffer.from(runId, 'hex'), 'grapevine-rx messages', keyBytes)),
+      Buffer.from(hkdfSync('sha256', this.#secret, Buffer.from(salt, 'hex'), 'grapevine-rx messages', keyBytes)),
     )
   }
 }

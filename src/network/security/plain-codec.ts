@@ -1,7 +1,7 @@
 import { left } from 'fp-ts/lib/Either.js'
 import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
 import { keyIdBytes } from './key.js'
-import { plain } from './key-list.js'
+import { plain } from './keyring.js'
 import { readKeyRefusal, refusalMark, writeKeyRefusal } from './key-refusal.js'
 import { sealedMark } from './sealed-frame.js'
 

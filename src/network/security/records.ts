@@ -1,9 +1,7 @@
 import type { KeyObject } from 'node:crypto'
 import type { ClusterKey } from './key.js'
-import { idOf, plain } from './key-list.js'
-import type { Keyring } from './keyring.js'
-import { noReceiver } from './receiver-id.js'
-import { newRunId, open, readFrame, seal, sealedMark } from './sealed-frame.js'
+import { idOf, type Keyring, plain } from './keyring.js'
+import { newSalt, noReceiver, open, readFrame, seal, sealedMark } from './sealed-frame.js'
 
 /**
  * Encrypts one direction of one connection as a sequence of records.
@@ -12,7 +10,7 @@ import { newRunId, open, readFrame, seal, sealedMark } from './sealed-frame.js'
  * another connection.
  */
 export class RecordSealer {
-  readonly #id = newRunId()
+  readonly #id = newSalt()
   #counter = 0
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
 
@@ -26,7 +24,7 @@ export class RecordSealer {
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#id) }
     return seal(
       this.#own.secret,
-      { keyId: key.id, runId: this.#id, receiverId: noReceiver, counter: this.#counter },
+      { keyId: key.id, salt: this.#id, receiverId: noReceiver, counter: this.#counter },
       bytes,
     )
   }
@@ -55,10 +53,10 @@ export class RecordOpener {
         `it is encrypted with the key ${frame?.keyId ?? 'of nobody'}, and the key ${expected} is required`,
       )
     }
-    if (this.#known?.key !== key) this.#known = { key, secret: key.secretOf(frame.runId) }
-    this.#id ??= frame.runId
+    if (this.#known?.key !== key) this.#known = { key, secret: key.secretOf(frame.salt) }
+    this.#id ??= frame.salt
     const bytes = open(this.#known.secret, record)
-    if (bytes === undefined || frame.runId !== this.#id || frame.counter !== this.#counter) {
+    if (bytes === undefined || frame.salt !== this.#id || frame.counter !== this.#counter) {
       throw new Error('it was changed or recorded on the way')
     }
     return bytes

@@ -1,6 +1,7 @@
-import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { PeerName, Sender } from '../../core/protocol/message.js'
 import { type KeyId, keyIdBytes } from './key.js'
-import { receiverIdBytes } from './receiver-id.js'
 
 /**
  * An encrypted message as it travels:
@@ -21,7 +22,7 @@ import { receiverIdBytes } from './receiver-id.js'
 export interface SealedFrame {
   readonly keyId: KeyId
   /** In hexadecimal digits. */
-  readonly runId: string
+  readonly salt: string
   /** See `receiverIdOf`. */
   readonly receiverId: string
   readonly counter: number
@@ -30,11 +31,13 @@ export interface SealedFrame {
 /** The first byte of an encrypted message. */
 export const sealedMark = 0xe1
 
-const runIdBytes = 8
+const saltBytes = 8
+/** Only key holders choose names, so the id has to be long enough for accidental collisions only. */
+const receiverIdBytes = 5
 const counterBytes = 7
 const tagBytes = 16
-const runIdStart = 1 + keyIdBytes
-const receiverIdStart = runIdStart + runIdBytes
+const saltStart = 1 + keyIdBytes
+const receiverIdStart = saltStart + saltBytes
 const counterStart = receiverIdStart + receiverIdBytes
 const headerBytes = counterStart + counterBytes
 
@@ -45,17 +48,17 @@ const algorithm = 'aes-256-gcm'
 const lowBytes = 6
 const lowRange = 2 ** (8 * lowBytes)
 
-export const newRunId = (): string => randomBytes(runIdBytes).toString('hex')
+export const newSalt = (): string => randomBytes(saltBytes).toString('hex')
 
 /** Encrypts text or bytes under the secret of a run. The same secret and counter must never be used again. */
 export const seal = (
   secret: KeyObject,
-  { keyId, runId, receiverId, counter }: SealedFrame,
+  { keyId, salt, receiverId, counter }: SealedFrame,
   content: string | Buffer,
 ): Buffer => {
   const frame = Buffer.allocUnsafe(sealBytes + Buffer.byteLength(content))
   frame[0] = sealedMark
-  frame.write(keyId + runId + receiverId, 1, 'hex')
+  frame.write(keyId + salt + receiverId, 1, 'hex')
   frame[counterStart] = Math.floor(counter / lowRange)
   frame.writeUIntBE(counter % lowRange, counterStart + 1, lowBytes)
   const cipher = createCipheriv(algorithm, secret, nonceIn(frame))
@@ -70,8 +73,8 @@ export const readFrame = (frame: Buffer): SealedFrame | undefined =>
   frame.length < sealBytes
     ? undefined
     : {
-        keyId: frame.toString('hex', 1, runIdStart),
-        runId: frame.toString('hex', runIdStart, receiverIdStart),
+        keyId: frame.toString('hex', 1, saltStart),
+        salt: frame.toString('hex', saltStart, receiverIdStart),
         receiverId: frame.toString('hex', receiverIdStart, counterStart),
         counter: (frame[counterStart] as number) * lowRange + frame.readUIntBE(counterStart + 1, lowBytes),
       }
@@ -91,3 +94,46 @@ export const open = (secret: KeyObject, frame: Buffer): Buffer | undefined => {
 }
 
 const nonceIn = (frame: Buffer): Buffer => frame.subarray(receiverIdStart, headerBytes)
+
+/** The id in a message whose sender does not know the receiver. */
+export const noReceiver = '0'.repeat(2 * receiverIdBytes)
+
+const maxCached = 4096
+const cache = new BoundedMap<PeerName, { readonly generation: number; readonly id: string }>(maxCached)
+
+/** Identifies one run of one node: the first bytes of SHA-256 of `<generation> <name>`, in hexadecimal digits. */
+export const receiverIdOf = ({ name, generation }: Sender): string => {
+  const cached = cache.get(name)
+  if (cached?.generation === generation) return cached.id
+  const id = createHash('sha256').update(`${generation} ${name}`).digest().toString('hex', 0, receiverIdBytes)
+  cache.set(name, { generation, id })
+  return id
+}
+
+/** Counter values for each millisecond. */
+const perMs = 1024
+
+/** The latest time that fits into a counter: the year 2248. */
+const latestMs = Number.MAX_SAFE_INTEGER / perMs - 1
+
+/**
+ * Numbers the messages of one run. AES-GCM must never encrypt two messages with the same secret and the same nonce, so a number
+ * never repeats.
+ *
+ * The numbers follow the wall clock. A process that is restored from a snapshot of its memory therefore continues with numbers
+ * that it has not used. When the clock steps back, counting continues.
+ */
+export class MessageCounter {
+  #last = 0
+
+  next(wallMs: number): number {
+    this.#last = Math.max(this.#last + 1, counterAt(wallMs))
+    return this.#last
+  }
+}
+
+/** The least number of a message that is sent at that time. */
+export const counterAt = (wallMs: number): number => Math.floor(Math.max(0, Math.min(wallMs, latestMs))) * perMs
+
+/** When the message with that number was sent. */
+export const wallMsOf = (counter: number): number => Math.floor(counter / perMs)

@@ -3,14 +3,21 @@ import type { KeyObject } from 'node:crypto'
 import type { Codec, Encoded, TextCodec, WireError } from '../../core/protocol/codec.js'
 import type { Message, Sender } from '../../core/protocol/message.js'
 import type { ClusterKey } from './key.js'
-import { idOf, plain } from './key-list.js'
+import { idOf, type Keyring, plain } from './keyring.js'
 import { refusalMark, writeKeyRefusal } from './key-refusal.js'
-import type { Keyring } from './keyring.js'
-import { KnownRuns } from './known-runs.js'
-import { MessageCounter, wallMsOf } from './message-counter.js'
+import { ReplayFilter } from './replay-filter.js'
+import {
+  MessageCounter,
+  newSalt,
+  noReceiver,
+  open,
+  readFrame,
+  receiverIdOf,
+  seal,
+  type SealedFrame,
+  wallMsOf,
+} from './sealed-frame.js'
 import { binary, otherKey, refusedKey } from './plain-codec.js'
-import { noReceiver, receiverIdOf } from './receiver-id.js'
-import { newRunId, open, readFrame, seal, type SealedFrame } from './sealed-frame.js'
 import { restore, shorten } from './short-text.js'
 
 type Decoded = Either<WireError, Message>
@@ -26,11 +33,11 @@ type Decoded = Either<WireError, Message>
  */
 export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
-  readonly #runId = newRunId()
+  readonly #salt = newSalt()
   readonly #counter = new MessageCounter()
-  readonly #forThisRun = new KnownRuns()
+  readonly #forThisRun = new ReplayFilter()
   /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this run. */
-  readonly #forOtherRuns = new KnownRuns()
+  readonly #forOtherRuns = new ReplayFilter()
   /** This node with the latest generation that it has sent. No peer can address it before its first message. */
   #self: Sender | undefined
   /** The key that this run used last, and the secret derived from it. */
@@ -52,9 +59,9 @@ export class SealingCodec implements Codec {
     const text = this.json.encode(message)
     const key = this.keyring.sending
     if (key === plain) return text
-    if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#runId) }
+    if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#salt) }
     const receiverId = message.receiver === undefined ? noReceiver : receiverIdOf(message.receiver)
-    const header = { keyId: key.id, runId: this.#runId, receiverId, counter: this.#counter.next(this.wallMs()) }
+    const header = { keyId: key.id, salt: this.#salt, receiverId, counter: this.#counter.next(this.wallMs()) }
     return seal(this.#own.secret, header, shorten(text))
   }
 
@@ -89,7 +96,7 @@ export class SealingCodec implements Codec {
   #decrypt(bytes: Buffer, frame: SealedFrame, key: ClusterKey): Decoded {
     const isForThisRun = this.#self !== undefined && frame.receiverId === receiverIdOf(this.#self)
     const runs = isForThisRun ? this.#forThisRun : this.#forOtherRuns
-    const secret = runs.secretOf(frame.runId, key)
+    const secret = runs.secretOf(frame.salt, key)
     const text = open(secret, bytes)?.toString()
     if (text === undefined) return left(forged)
     if (!runs.tryAccept(frame, key, secret)) return left(repeated)

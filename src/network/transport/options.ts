@@ -1,6 +1,5 @@
 import { ConfigError } from '../../lib/errors.js'
-import type { Overrides } from '../../lib/overrides.js'
-import { didYouMean } from '../../lib/nearest.js'
+import { didYouMean, type Overrides } from '../../lib/options.js'
 import { show } from '../../lib/show.js'
 
 /** The valid values of a numeric option. */

@@ -11,7 +11,7 @@ import {
 import { ConfigError } from '../../../src/lib/errors.js'
 import { transportConformance } from '../../../src/testing/index.js'
 import { readCertificate } from '../../../src/network/transport/tcp/tls/certificate.js'
-import { isNamed } from '../../../src/api/security/certificate-names.js'
+import { isNamed } from '../../../src/api/security/admission.js'
 import { jsonCodec } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'

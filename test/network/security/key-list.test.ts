@@ -6,7 +6,7 @@ import type { Diagnostic } from '../../../src/core/events.js'
 import { ConfigError, LifecycleError } from '../../../src/lib/errors.js'
 import type { KeyTexts } from '../../../src/api/options/options.js'
 import { generateKey } from '../../../src/network/security/key.js'
-import { readKeys } from '../../../src/network/security/key-list.js'
+import { readKeys } from '../../../src/network/security/keyring.js'
 import { VirtualCluster } from '../../support/virtual-cluster.js'
 
 const key = generateKey()

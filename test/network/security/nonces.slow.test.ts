@@ -29,8 +29,8 @@ test('no nonce repeats under one secret in a million messages with key changes, 
         keyring.keys = [key]
         wallMs += clockStepMs
         for (let i = 0; i < messagesPerPhase; i++) {
-          const { keyId, runId, counter } = readFrame(codec.encode(message) as Buffer)!
-          used.add([keyId, runId, counter].join())
+          const { keyId, salt, counter } = readFrame(codec.encode(message) as Buffer)!
+          used.add([keyId, salt, counter].join())
         }
       }
       expect(used.size - usedBefore).toBe(phasesPerRun * messagesPerPhase)

@@ -5,8 +5,7 @@ import { clusterFeed, type Gossip } from '../../../index.js'
 import { type Access, accessOf } from './access.js'
 import { deleteValue, RequestError, setValue } from './commands.js'
 import { sendDashboard } from './dashboard.js'
-import { sendEvents } from './event-stream.js'
-import { measure } from './measure.js'
+import { measure, sendEvents } from './event-stream.js'
 
 /** What the routes work with. */
 export interface Inspected {

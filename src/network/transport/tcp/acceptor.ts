@@ -2,7 +2,7 @@ import { createServer, type AddressInfo, type Server, type Socket } from 'node:n
 import { type Address, formatAddress, hostOf } from '../../../core/lib/address.js'
 import { BindError } from '../../../lib/errors.js'
 import type { TransportProblem } from '../transport.js'
-import { bindError } from '../../../lib/bind-error.js'
+import { bindError } from '../../../lib/ports.js'
 import type { Context } from './context.js'
 import { Inbound } from './inbound.js'
 import { remoteOf } from './remote.js'

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { Random } from '../../../core/lib/random.js'
-import type { Overrides } from '../../../lib/overrides.js'
+import type { Overrides } from '../../../lib/options.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 

@@ -1,4 +1,4 @@
-import { toSlot } from '../../../lib/timer-slots.js'
+import { toSlot } from '../../../lib/process-scheduler.js'
 import { setIoTimeout } from '../io-timeout.js'
 
 /** A connection with a deadline. */

@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { isIP, isIPv6 } from 'node:net'
 import type { Address } from '../../../core/lib/address.js'
-import { bindError } from '../../../lib/bind-error.js'
+import { bindError } from '../../../lib/ports.js'
 import type { HostNames } from '../host-names.js'
 
 /**

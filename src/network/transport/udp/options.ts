@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto'
 import type { Random } from '../../../core/lib/random.js'
 import { ConfigError } from '../../../lib/errors.js'
-import type { Overrides } from '../../../lib/overrides.js'
+import type { Overrides } from '../../../lib/options.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 import type { Codec } from '../transport.js'

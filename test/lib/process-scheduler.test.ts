@@ -1,5 +1,4 @@
-import { processScheduler } from '../../src/api/process-scheduler.js'
-import { slotMs, toSlot } from '../../src/lib/timer-slots.js'
+import { processScheduler, slotMs, toSlot } from '../../src/lib/process-scheduler.js'
 
 beforeEach(() => jest.useFakeTimers({ now: 0 }))
 afterEach(() => jest.useRealTimers())

@@ -1,3 +1,6 @@
+/** Values that replace defaults. `undefined` keeps the default. */
+export type Overrides<T> = { readonly [K in keyof T]?: T[K] | undefined }
+
 /** The known word that is closest to a mistyped one, if any is close. */
 export const nearest = (typed: string, words: readonly string[]): string | undefined => {
   const closest = words
