@@ -4,11 +4,10 @@ import { availableParallelism } from 'node:os'
 export default {
   testEnvironment: 'node',
   testMatch: ['<rootDir>/test/**/*.test.ts'],
-  testTimeout: 15_000,
   // One more than there are cores, because several tests mostly wait for real timers or downloads.
   maxWorkers: availableParallelism() + 1,
-  testSequencer: '<rootDir>/test/support/slow-first.js',
-  setupFilesAfterEnv: ['<rootDir>/test/support/retry-in-ci.js'],
+  // A test that waits for a condition ends as soon as it holds. This limit only ends a test that hangs.
+  testTimeout: 60_000,
   // Reading a global in Jest's sandbox calls into C++ and through a Proxy. These become parameters of each module instead.
   sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object String Symbol'.split(' '),
   modulePathIgnorePatterns: ['<rootDir>/dist/'],

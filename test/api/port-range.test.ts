@@ -1,5 +1,6 @@
 import { createGossip, type Gossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
+import { reservePorts } from '../support/ports.js'
 
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
@@ -12,7 +13,7 @@ const start = async (port: number | string): Promise<Gossip> => {
 }
 
 test('each process takes the first free port of the range, and the last one is told that all are in use', async () => {
-  const first = await start(0)
+  const first = await start(await reservePorts())
   const { port } = first.address
   const range = `${port}-${port + 1}`
   const second = await start(range)
@@ -23,7 +24,7 @@ test('each process takes the first free port of the range, and the last one is t
 })
 
 test('so do messages', async () => {
-  const [first, second] = [await createMessages(await start(0)), await start(0)]
+  const [first, second] = [await createMessages(await start(0), { port: await reservePorts() }), await start(0)]
   const { port } = await createMessages(second, { port: `${first.port}-${first.port + 1}` })
   expect(port).toBe(first.port + 1)
   await expect(createMessages(await start(0), { port: '9' })).rejects.toThrow('or a range like "9000-9015", not "9"')

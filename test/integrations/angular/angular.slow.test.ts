@@ -36,11 +36,11 @@ interface Site {
   readonly script: string
 }
 
-/** Renders and bundles the page with one major version of Angular. The bundler fails if the page contains Node code. */
-const buildSite = (major: number, hasZone: boolean): Site => {
-  const cwd = join(temp, String(major))
+/** Renders and bundles the page with one version of Angular. The bundler fails if the page contains Node code. */
+const buildSite = (version: string, hasZone: boolean): Site => {
+  const cwd = join(temp, version)
   const angular = ['core', 'common', 'compiler', 'platform-browser', 'platform-server']
-  install(cwd, [...angular.map((name) => `@angular/${name}@${major}`), 'rxjs@7', 'zone.js@0.15'])
+  install(cwd, [...angular.map((name) => `@angular/${name}@${version}`), 'rxjs@7.8.2', 'zone.js@0.15.1'])
   const options = { bundle: true, format: 'esm' } as const
   const external = ['@angular/*', 'rxjs']
   buildSync({ ...options, external, entryPoints: [join(__dirname, 'page.ts')], outfile: join(cwd, 'page.mjs') })
@@ -74,15 +74,15 @@ const serve = async ({ html, script }: Site, gossip: Gossip<{ load: number }>, p
 
 // The dashboard runs Angular 20 without zone.js, and the example Angular 21.
 it.each([
-  { major: 20, hasZone: true },
-  { major: 21, hasZone: true },
-  { major: 22, hasZone: false },
+  { version: '20.3.35', hasZone: true },
+  { version: '21.2.28', hasZone: true },
+  { version: '22.3.4', hasZone: false },
 ])(
-  'Angular $major, zone.js $hasZone: a page from the server shows the cluster, also after the server was away',
-  async ({ major, hasZone }) => {
-    const site = buildSite(major, hasZone)
-    expect(site.html).toMatch(new RegExp(`ng-version="${major}.* ngh=.*connecting`))
-    const options = { cluster: `angular-${major}`, name: 'ada' } as const
+  'Angular $version, zone.js $hasZone: a page from the server shows the cluster, also after the server was away',
+  async ({ version, hasZone }) => {
+    const site = buildSite(version, hasZone)
+    expect(site.html).toMatch(new RegExp(`ng-version="${version}.* ngh=.*connecting`))
+    const options = { cluster: `angular-${version}`, name: 'ada' } as const
     const ada = createGossip<{ load: number }>(options)
     await ada.start()
     const seeds = [`127.0.0.1:${ada.address.port}`]

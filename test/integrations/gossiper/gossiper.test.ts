@@ -1,22 +1,12 @@
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
 import { BindError, ConfigError, ValueError } from 'grapevine-rx'
 import { Gossiper, type GossiperOptions, type PeerState } from 'grapevine-rx/gossiper'
+import { reservePorts } from '../../support/ports.js'
 
 const running: Gossiper[] = []
 
-/** A port that was free a moment ago: the old API has no port 0. */
-const freePort = async (): Promise<number> => {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
-}
-
 const create = async (options: Partial<GossiperOptions> = {}): Promise<Gossiper> => {
-  const gossiper = new Gossiper({ port: await freePort(), ...options })
+  const gossiper = new Gossiper({ port: await reservePorts(), ...options })
   running.push(gossiper)
   return gossiper
 }
@@ -128,12 +118,17 @@ test('a value of a megabyte arrives; one that is too large is refused at once', 
 
 test('a key expires on every node, also at its owner', async () => {
   const [seed, other] = await pair()
-  const expiresAt = Date.now() + 300
+  const expiresAt = Date.now() + 2000
   const expired = Promise.all([once(seed, 'expire'), once(other, 'expire')])
+  const [sentAt, roundingMs] = [Date.now(), 50]
+  const transitMs = once(seed, 'update').then(() => Date.now() - sentAt)
   other.setLocalState('lease', 'mine', expiresAt)
   const [there, here] = await expired
   expect(here).toEqual([other.peer_name, 'lease', 'mine', expiresAt])
-  expect(there).toEqual([other.peer_name, 'lease', 'mine', expect.closeTo(expiresAt, -2)])
+  expect(there).toEqual([other.peer_name, 'lease', 'mine', expect.any(Number)])
+  // The remaining time travels with the value, so the peer's expiry is later by the time in transit.
+  expect(there[3]).toBeGreaterThanOrEqual(expiresAt - roundingMs)
+  expect(there[3]).toBeLessThanOrEqual(expiresAt + (await transitMs) + roundingMs)
   expect(seed.peerKeys(other.peer_name)).toEqual([])
   expect(other.peerKeys(other.peer_name)).toEqual([])
   expect(other.getLocalState('lease')).toBeUndefined()

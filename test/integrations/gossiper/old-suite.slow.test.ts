@@ -4,8 +4,7 @@ import { oldPackage, runOld } from './old-script.js'
 test('the real-network suite of the old package passes unchanged', async () => {
   const mocha = join(oldPackage, '../mocha/bin/_mocha')
   const suite = join(oldPackage, 'test/gossiper.real.test.js')
-  // The suite waits for fixed times, and one test expects that random choices meet both peers within 8 rounds.
-  const { code, output } = await runOld([mocha, '--retries', '2', suite], 400_000)
+  const { code, output } = await runOld([mocha, suite], 400_000)
   expect(output).toMatch(/^ {2}6 passing/m)
   expect(code).toBe(0)
 }, 420_000)

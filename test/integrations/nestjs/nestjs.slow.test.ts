@@ -50,9 +50,9 @@ describe.each([11, 12])('NestJS %i', (major) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
   afterAll(() => rmSync(folder, { recursive: true }))
   beforeAll(() => {
-    const nest = ['common', 'core', 'platform-express', 'terminus', 'testing'].map((name) => `@nestjs/${name}@${major}`)
+    const nest = ['common', 'core', 'platform-express', 'testing'].map((name) => `@nestjs/${name}@11.2.14`)
     if (major === 12) symlinkSync(join(__dirname, '../../../node_modules'), join(folder, 'node_modules'))
-    else install(folder, [...nest, 'nssocket@0.6.0'])
+    else install(folder, [...nest, '@nestjs/terminus@11.1.1', 'nssocket@0.6.0'])
     buildSync({
       entryPoints: [join(__dirname, 'app.ts'), join(__dirname, 'simulated.ts')],
       outdir: folder,

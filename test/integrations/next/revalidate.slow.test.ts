@@ -1,9 +1,9 @@
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { reservePorts } from '../../support/ports.js'
 
 const root = join(__dirname, '../../..')
 /** Next.js is installed here and not by `npm ci`, which it would make much slower. It builds no application inside of `node_modules`. */
@@ -14,14 +14,6 @@ const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'productio
 const run = (command: string, ...parameters: readonly string[]): void => {
   execFileSync(command, parameters, { cwd: folder, env, stdio: 'pipe' })
 }
-
-const freePort = (): Promise<number> =>
-  new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number }
-      server.close(() => resolve(port))
-    })
-  })
 
 const children: ChildProcess[] = []
 
@@ -42,7 +34,7 @@ afterAll(() => {
 
 /** Starts the standalone server of the build. Resolves to its URL. */
 const startInstance = async (gossipPort: number, seed?: number): Promise<string> => {
-  const port = await freePort()
+  const port = await reservePorts()
   const gossip = { GOSSIP_PORT: String(gossipPort), ...(seed && { GOSSIP_SEED: `127.0.0.1:${seed}` }) }
   // A copy for each, as on separate machines: Next.js also caches on disk.
   const cwd = join(folder, `.next/instance-${children.length}`)
@@ -72,7 +64,7 @@ describe('two instances of a production build', () => {
   let other: string
 
   beforeAll(async () => {
-    const seed = await freePort()
+    const seed = await reservePorts()
     one = await startInstance(seed)
     other = await startInstance(0, seed)
   }, 180_000)
