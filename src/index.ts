@@ -76,3 +76,4 @@ export {
 export { udpTransport, type UdpTransportOptions } from './network/transport/udp/index.js'
 export type { Lookup } from './network/transport/lookup.js'
 export type { Codec, Received, Transport, TransportProblem, WireError } from './network/transport/transport.js'
+export type { Namespace } from './api/namespace.js'

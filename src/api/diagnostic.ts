@@ -37,6 +37,9 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'write-pressure': 'warning',
   'value-refused': 'warning',
   'unknown-key': 'info',
+  'messages-delayed': 'warning',
+  'messages-lost': 'warning',
+  'messages-missed': 'warning',
   stopped: 'info',
   sink: 'warning',
 }

@@ -15,12 +15,13 @@ import type { GossipEnvironment } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
 import type { GossipNode } from '../core/node.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
+import { createNamespace, type Namespace } from './namespace.js'
 import { OwnValues, sinkInto } from './own-values.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
 import { currentState, phiSamples, Streams } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
-import type { Expiry, Gossip, NodeStatus, Peer, PhiSample, Update, Writable } from './types.js'
+import type { AnyValues, Expiry, Gossip, NodeStatus, Peer, PhiSample, Update, Writable } from './types.js'
 
 /** Before the start. */
 const noPressure: Pressure = { limitPerSecond: initialWritesPerSecond, wantedPerSecond: 0, waitingKeys: 0 }
@@ -147,6 +148,16 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   entries(peer: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
     return this.#views.entries(peer)
+  }
+
+  namespace(name: string): Namespace {
+    const gossip = this as unknown as GossipInstance<AnyValues> // `V` does not apply to reserved keys
+    return createNamespace(name, {
+      gossip,
+      updates$: gossip.#streams.allUpdates$,
+      entries: (member, isWanted) => gossip.#views.entries(member, isWanted),
+      report: (diagnostic) => this.#lifecycle.report(diagnostic),
+    })
   }
 
   get peers(): ReadonlyMap<PeerName, Peer> {

@@ -3,7 +3,8 @@ import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import type { GossipNode } from '../core/node.js'
 import type { PeerState } from '../core/state/peer-state.js'
-import { isReserved, type TypedValues } from './typed-values.js'
+import { isReserved } from './namespace.js'
+import type { TypedValues } from './typed-values.js'
 import type { Peer } from './types.js'
 
 /** A decoded value and the JSON that it came from. */
@@ -53,13 +54,16 @@ export class PeerViews<V extends object> {
     return state === undefined ? undefined : this.#valueIn(state, key)?.value
   }
 
-  /** All values of a member. */
-  entries(member: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
+  /** The values of a member; by default those of the application. */
+  entries(
+    member: PeerName,
+    isWanted = (key: string) => !isReserved(key),
+  ): ReadonlyMap<keyof V & string, V[keyof V & string]> {
     const { monotonicMs } = this.clock()
     const values = new Map<keyof V & string, V[keyof V & string]>()
     const entries = this.#stateOf(member)?.entries
     for (const { key } of entries ?? []) {
-      if (isReserved(key)) continue
+      if (!isWanted(key)) continue
       const live = entries?.live(key, monotonicMs)
       const read = live === undefined ? undefined : this.values.read(member, key, live.value)
       if (read !== undefined && 'value' in read) values.set(key as keyof V & string, read.value as V[keyof V & string])

@@ -19,7 +19,8 @@ import type { Diagnostic as Reported, Failure, Heartbeat, MembershipEvent, Press
 import type { Effect } from '../core/step.js'
 import { inOrder } from '../runtime/in-order.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
-import { isReserved, type TypedValues } from './typed-values.js'
+import { isReserved } from './namespace.js'
+import type { TypedValues } from './typed-values.js'
 import type { PhiSample, Update } from './types.js'
 
 /** Turns the effects of a node into the streams of the application. All are hot and replay nothing. */

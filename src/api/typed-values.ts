@@ -5,7 +5,7 @@ import type { PeerName } from '../core/protocol/message.js'
 import type { Sizes } from '../core/protocol/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
-import { keyIdsEntry } from './security/peer-keys.js'
+import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
 
@@ -17,12 +17,6 @@ export interface TypedUpdate<V extends object> {
   readonly update?: Update<V>
   readonly refused?: Diagnostic
 }
-
-/**
- * Whether a key belongs to an integration of this package, such as `grapevine-rx/messages`. Schemas do not apply to these keys, and
- * the application does not see them among its own.
- */
-export const isReserved = (key: string): boolean => key === keyIdsEntry || key.startsWith('grapevine-rx/')
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
 export class TypedValues<V extends object> {

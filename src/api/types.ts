@@ -5,6 +5,7 @@ import type { Json } from '../core/lib/json.js'
 import type { PeerName, Status } from '../core/protocol/message.js'
 import type { Stats } from '../core/stats.js'
 import type { Diagnostic } from './diagnostic.js'
+import type { Namespace } from './namespace.js'
 import type { Traffic } from './traffic.js'
 
 /** A node of the cluster, as this node sees it. */
@@ -156,6 +157,13 @@ export interface Gossip<V extends object = AnyValues> {
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined
   /** All values of a member that fit the schema. Empty for an unknown name. */
   entries(member: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]>
+  /**
+   * Separate keys for a library that builds on this node. They do not appear in `updates$` or `entries`, and work beside any schema.
+   *
+   * @throws `ValueError` if the name is empty or contains a slash.
+   * @example gossip.namespace('rate-limiter').set('tenant-7', { used: 12 })
+   */
+  namespace(name: string): Namespace
   /** The other nodes, by name. */
   readonly peers: ReadonlyMap<PeerName, Peer>
   /** All nodes including this one, by name and in the order of their names: the same list on every node. Empty before `start`. */

@@ -79,6 +79,9 @@ export interface Diagnostic {
     | 'state-full' // the state of all peers exceeds `maxStateBytes`
     | 'write-pressure' // writes exceed the limit and wait
     | 'value-refused' // a peer's value does not fit the schema
+    | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`
+    | 'messages-lost' // this node gave up messages for a peer
+    | 'messages-missed' // this node did not get messages of a peer, or could not use them
     | 'stopped' // the application writes to a node that has stopped
     | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses
     | 'unknown-key' // a peer's key is not in the schema
@@ -90,6 +93,8 @@ export interface Diagnostic {
   readonly address?: string
   /** The key, for `value-refused`, `unknown-key` and `sink`. */
   readonly key?: string
+  /** The number of messages, for `messages-lost` and `messages-missed`. */
+  readonly count?: number
 }
 
 /** How much this node writes, compared with its write limit. */

@@ -3,7 +3,7 @@ import { isDialable } from '../core/lib/address.js'
 import type { Address, Gossip, PeerName } from '../index.js'
 
 /** The key under which each node publishes its port and run. */
-export const endpointKey = 'grapevine-rx/messages'
+export const endpointKey = '\0messages/endpoint'
 
 /** Where a process takes messages. */
 export interface Endpoint extends Address {

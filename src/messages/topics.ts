@@ -1,4 +1,3 @@
-import { isReserved } from '../api/typed-values.js'
 import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
 import { show } from '../lib/show.js'
 import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
@@ -63,7 +62,7 @@ export class Topics {
 
   #codec(topic: string, role: Role): ValueCodec {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
-    if (this.#codecs === undefined || isReserved(topic)) return anything
+    if (this.#codecs === undefined || topic.startsWith('grapevine-rx/')) return anything
     const codec = this.#codecs.get(topic)
     if (codec !== undefined) return codec[role]
     const known = [...this.#codecs.keys()].map(show).join(', ')

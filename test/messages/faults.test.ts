@@ -9,7 +9,7 @@ describe('a node that has just started', () => {
     a.of$('hello').subscribe(({ peer }) => a.send(peer, 'x', 'welcome'))
     const host = how === 'start' ? 'd' : 'c'
     const gossip = cluster[how](host)
-    cluster.runUntil(() => gossip.value(a.name, 'grapevine-rx/messages') !== undefined, 5000, 1)
+    cluster.runUntil(() => gossip.value(a.name, '\0messages/endpoint') !== undefined, 5000, 1)
     jest.spyOn(gossip, 'set').mockReturnValue() // the port stays unpublished
     const newcomer = await attach(cluster, host)
     const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
@@ -106,7 +106,7 @@ test('a live peer that takes no messages is gone', async () => {
 
 test('a peer that publishes an invalid port is ignored', async () => {
   const { cluster, a, b, c } = await startThree()
-  cluster.start('d').set('grapevine-rx/messages', { port: 100_000, run: 'run' })
+  cluster.start('d').set('\0messages/endpoint', { port: 100_000, run: 'run' })
   cluster.advanceBy(3000)
   expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
 })

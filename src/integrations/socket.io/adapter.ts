@@ -35,15 +35,20 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
     const received$ = messages.of$<ClusterMessage | ShortEvent>(this.#topic)
     const unreachable$ = messages.lost$.pipe(filter(({ topic, reason }) => topic === this.#topic && reason !== 'full'))
     this.#subscriptions.add(received$.subscribe(({ peer, value }) => this.#take(peer, value)))
-    this.#subscriptions.add(gossip.values$(this.#topic).subscribe((ids) => this.#follow(ids)))
+    this.#subscriptions.add(
+      gossip
+        .namespace('socket.io')
+        .values$(this.#topic)
+        .subscribe((ids) => this.#follow(ids)),
+    )
     this.#subscriptions.add(unreachable$.subscribe(({ peer }) => this.#waitNoLongerFor(peer)))
-    gossip.set(this.#topic, this.uid)
+    gossip.namespace('socket.io').set(this.#topic, this.uid)
   }
 
   override close(): void {
     super.close()
     this.#subscriptions.unsubscribe()
-    this.gossip.delete(this.#topic)
+    this.gossip.namespace('socket.io').delete(this.#topic)
   }
 
   protected override doPublish(message: ClusterMessage): Promise<string> {

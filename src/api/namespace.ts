@@ -1,0 +1,55 @@
+import { filter, map, type Observable } from 'rxjs'
+import type { Json } from '../core/lib/json.js'
+import type { PeerName } from '../core/protocol/message.js'
+import { ValueError } from '../lib/errors.js'
+import { show } from '../lib/show.js'
+import type { Diagnostic } from './diagnostic.js'
+import type { AnyValues, Gossip, Update } from './types.js'
+
+/**
+ * A separate set of keys for a library that builds on a node. The members work like those of {@link Gossip}, with any JSON as values.
+ *
+ * The application does not see these keys, and its schema does not apply to them. They count towards the limits of the node.
+ */
+export interface Namespace extends Pick<
+  Gossip,
+  'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
+> {
+  /** Emits a problem of the library on the node's `diagnostics$`. */
+  report(diagnostic: Omit<Diagnostic, 'severity'>): void
+}
+
+/** Access to all keys of a node by their full names. */
+interface AllKeys extends Pick<Namespace, 'report'> {
+  readonly gossip: Pick<Gossip, 'set' | 'delete' | 'get' | 'value' | 'values$'>
+  readonly updates$: Observable<Update<AnyValues>>
+  readonly entries: (member: PeerName, isWanted: (key: string) => boolean) => ReadonlyMap<string, Json>
+}
+
+const reservedMark = '\0'
+
+/** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. */
+export const isReserved = (key: string): boolean => key.startsWith(reservedMark)
+
+/** The keys that begin with a NUL character, the name and a slash. */
+export const createNamespace = (name: string, { gossip, updates$, entries, report }: AllKeys): Namespace => {
+  if (typeof name !== 'string' || name === '' || name.includes('/')) {
+    throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
+  }
+  const prefix = `${reservedMark}${name}/`
+  const isInside = (key: string): boolean => key.startsWith(prefix)
+  return {
+    set: (key, value, expiry) => gossip.set(prefix + key, value, expiry),
+    delete: (key) => gossip.delete(prefix + key),
+    get: (key) => gossip.get(prefix + key),
+    value: (member, key) => gossip.value(member, prefix + key),
+    values$: (key) => gossip.values$(prefix + key),
+    entries: (member) =>
+      new Map([...entries(member, isInside)].map(([key, value]) => [key.slice(prefix.length), value])),
+    updates$: updates$.pipe(
+      filter(({ key }) => isInside(key)),
+      map((update) => ({ ...update, key: update.key.slice(prefix.length) })),
+    ),
+    report,
+  }
+}

@@ -1,0 +1,43 @@
+import { ValueError } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { merge, type Observable } from 'rxjs'
+
+const record = <T>(stream$: Observable<T>): T[] => {
+  const values: T[] = []
+  stream$.subscribe((value) => values.push(value))
+  return values
+}
+
+const startTwo = () => {
+  const cluster = new SimulatedCluster({ options: { schema: { load: t.number } } })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  cluster.advanceBy(5000)
+  return { cluster, a, b }
+}
+
+test('writes, deletions and expiry in a namespace reach the same namespace of a peer', () => {
+  const { cluster, a, b } = startTwo()
+  const [writer, reader] = [a.namespace('rooms'), b.namespace('rooms')]
+  const updates = record(reader.updates$)
+  writer.set('x/y', 1)
+  writer.set('z', 2, { ttlMs: 3000 })
+  cluster.advanceBy(1000)
+  expect(Object.fromEntries(reader.entries(a.name))).toEqual({ 'x/y': 1, z: 2 })
+  expect([writer.get('z'), reader.value(a.name, 'z'), record(reader.values$('z'))[0]?.get(a.name)]).toEqual([2, 2, 2])
+  writer.delete('x/y')
+  cluster.advanceBy(3000)
+  expect(updates.map(({ kind, key }) => `${kind} ${key}`)).toEqual(['set x/y', 'set z', 'deleted x/y', 'expired z'])
+})
+
+test('a key in a namespace is hidden from the application, its schema and other namespaces', () => {
+  const { cluster, a, b } = startTwo()
+  const events = record(merge(b.updates$, b.diagnostics$, b.namespace('room').updates$))
+  a.namespace('rooms').set('load', 'not a number')
+  cluster.advanceBy(1000)
+  expect([events, b.entries(a.name).size, a.get('load')]).toEqual([[], 0, undefined])
+})
+
+test.each(['', 'a/b', 7])('namespace refuses the name %p', (name) => {
+  expect(() => startTwo().a.namespace(name as string)).toThrow(ValueError)
+})
