@@ -1,6 +1,6 @@
 import { Component, computed } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
-import { explainFailure } from '../src/core/explain-failure.js'
+import { explainFailure } from '../src/core/observer/answer.js'
 
 /** What happened to members, latest first. */
 @Component({

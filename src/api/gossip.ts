@@ -2,7 +2,7 @@ import { distinctUntilChanged, filter, map, merge, type Observable, type Observe
 import type { Config } from './options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
-import { initialWritesPerSecond } from '../core/flow-control/tuning.js'
+import { initialWritesPerSecond } from '../core/tuning.js'
 import type { Codec } from '../core/protocol/codec.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { LifecycleError, ValueError } from '../lib/errors.js'

@@ -1,5 +1,5 @@
-import type { Address } from './lib/address.js'
 import type { Generation } from './generation.js'
+import type { Address } from './lib/address.js'
 import type { Json } from './lib/json.js'
 import type { PeerName } from './protocol/message.js'
 
@@ -134,3 +134,8 @@ export interface Heartbeat {
   /** A counter that starts at 1 in each run. */
   readonly heartbeat: number
 }
+
+/** What to report when two nodes advertise the same address (`host:port`). */
+export const sharedAddressMessage = (address: string): string =>
+  `two nodes advertise the address ${address}, perhaps containers on two machines with the same inner address: ` +
+  'set the option "advertise" of each to an address at which the others reach it'

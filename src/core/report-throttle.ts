@@ -1,6 +1,6 @@
 import type { Diagnostic } from './events.js'
 import { hostOf } from './lib/address.js'
-import { RateLimiter } from './lib/rate-limiter.js'
+import { RateLimiter } from './lib/pacing.js'
 
 /** The text without the address and without numbers, which differ each time. */
 const patternOf = ({ message, address = '' }: Diagnostic): string => message.replace(address, '').replace(/\d+/g, '')

@@ -2,7 +2,7 @@ import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/core/protocol/message.js'
 import { VersionsChecksum } from '../../src/core/anti-entropy/positional/checksums.js'
-import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/truncated-heartbeats.js'
+import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { hashOf, addHash } from '../../src/core/state/fingerprint.js'
 import { unframe } from '../../src/network/transport/tcp/frame.js'
 import type { WireBounds } from '../../src/network/wire/bounds.js'
@@ -102,15 +102,15 @@ describe('the wire format in docs/protocol.md', () => {
 describe('numbers in docs/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
     ['src/core/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
-    ['src/core/evidence/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
-    ['src/core/failure-detection/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
-    ['src/core/failure-detection/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
-    ['src/core/evidence/loss-rate.ts', 'memory', /rests on, up to (\d+)/],
+    ['src/core/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
+    ['src/core/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
+    ['src/core/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
+    ['src/core/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
     ['src/core/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
     ['src/core/membership/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
     ['src/core/membership/identity.ts', 'maxOutbidsPerMinute', /More than (\d+) later generations in a minute/],
-    ['src/core/membership/tuning.ts', 'maxRequested', /At most (\d+) such names/],
-    ['src/core/anti-entropy/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
+    ['src/core/tuning.ts', 'maxRequested', /At most (\d+) such names/],
+    ['src/core/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
     ['src/core/gate.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
   ]
 

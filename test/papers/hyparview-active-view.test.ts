@@ -1,5 +1,5 @@
 import { ActiveView } from '../../src/core/membership/active-view.js'
-import { contactsPerReplacement } from '../../src/core/membership/tuning.js'
+import { contactsPerReplacement } from '../../src/core/tuning.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { Parts } from '../core/support/context.js'
 

@@ -1,4 +1,4 @@
-import { initialWritesPerSecond } from '../../src/core/flow-control/tuning.js'
+import { initialWritesPerSecond } from '../../src/core/tuning.js'
 import fc from 'fast-check'
 import { toWriteRate, balancedLimit, WriteLimit } from '../../src/core/flow-control/write-limit.js'
 

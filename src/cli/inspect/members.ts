@@ -1,6 +1,6 @@
 import { generationStartMs } from '../../core/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
-import { formatDuration } from '../../core/lib/duration.js'
+import { formatDuration } from '../../core/lib/clock.js'
 import type { Gossip, Peer } from '../../index.js'
 import type { Command } from '../command.js'
 import { clusterFlags, clusterFlagsHelp, readFlags } from './flags.js'

@@ -1,4 +1,4 @@
-import { formatDuration } from '../../core/lib/duration.js'
+import { formatDuration } from '../../core/lib/clock.js'
 import type { MembershipEvent } from '../../index.js'
 import { type Member, memberTable } from './members.js'
 import { replyTimeoutMs } from './observe.js'

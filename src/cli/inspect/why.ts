@@ -1,4 +1,4 @@
-import { formatDuration } from '../../core/lib/duration.js'
+import { formatDuration } from '../../core/lib/clock.js'
 import type { Command } from '../command.js'
 import { UsageError } from '../simulate/usage-error.js'
 import { clusterFlags, clusterFlagsHelp, readFlags } from './flags.js'

@@ -1,8 +1,11 @@
+import { pickSome } from '../lib/random.js'
 import type { PeerTable } from '../membership/peer-table.js'
-import type { DigestRow } from '../protocol/message.js'
+import type { DigestRow, PeerName } from '../protocol/message.js'
 import { digestRowOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
+import { requestRow, type Digest, fullDigest, partialDigest } from './digest.js'
+import { type MessageBudget, RowList } from './message-budget.js'
 import {
   type PositionalForm,
   inSections,
@@ -10,12 +13,40 @@ import {
   withVersionsFingerprint,
   withVersions,
 } from './positional/positional-digest.js'
-import { LikelyAgreement } from './positional/likely-agreement.js'
-import { requestRow, type Digest, fullDigest, partialDigest } from './digest.js'
-import type { VersionsFingerprint } from './positional/versions-fingerprint.js'
-import type { MessageBudget } from './message-budget.js'
-import { RowList } from './row-list.js'
-import { declinedNames } from './declined-names.js'
+import { LikelyAgreement, type VersionsFingerprint } from './positional/versions-fingerprint.js'
+
+/** The declined peers as a message names them. */
+export interface DeclinedNames {
+  readonly names: readonly PeerName[] | undefined
+  /** An upper bound of the encoded bytes. */
+  readonly bytes: number
+}
+
+const none: DeclinedNames = { names: undefined, bytes: 0 }
+
+/**
+ * The peers for whose state this node has no capacity. If not all names fit into `budget` bytes, the choice is random.
+ *
+ * @param rows If given, only peers in these rows are named.
+ */
+export const declinedNames = (
+  { sizes, random, now }: Context,
+  peers: PeerTable,
+  budget: number,
+  rows?: readonly DigestRow[],
+): DeclinedNames => {
+  const declined = peers.backPressure
+    .declinedPeers(now.monotonicMs)
+    .filter((name) => rows === undefined || rows.some((row) => row.name === name))
+  const names: PeerName[] = []
+  let bytes = sizes.names
+  for (const name of pickSome(random, declined, declined.length)) {
+    if (bytes + sizes.name(name) > budget) break
+    names.push(name)
+    bytes += sizes.name(name)
+  }
+  return names.length === 0 ? none : { names, bytes }
+}
 
 /**
  * The average number of peers in a section. A reply lists all peers of a section that differs, so their rows must fit

@@ -5,8 +5,8 @@ import { digestRowOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import type { SentPositionalDigest } from './positional/encode-peers.js'
-import { RowList } from './row-list.js'
-import { recentRounds } from './tuning.js'
+import { RowList } from './message-budget.js'
+import { recentRounds } from '../tuning.js'
 
 /** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
 export interface Digest {

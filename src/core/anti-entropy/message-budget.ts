@@ -1,3 +1,5 @@
+import type { DigestRow } from '../protocol/message.js'
+import type { Sizes } from '../protocol/sizes.js'
 import type { OwnPeer } from '../state/own-peer.js'
 import type { Environment } from '../step.js'
 
@@ -21,5 +23,42 @@ export class MessageBudget {
     this.bytes = maxMessageBytes - envelopeBytes
     this.digestBytes = Math.min(maxDigestBytes, maxMessageBytes / 2 - envelopeBytes)
     this.declinedBytes = this.digestBytes / 8
+  }
+}
+
+/** The rows of a message, up to a number of bytes. */
+export class RowList {
+  readonly rows: DigestRow[] = []
+  #bytes = 0
+
+  constructor(private readonly sizes: Sizes) {}
+
+  /** An upper bound of the encoded bytes. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Adds a row if the list then takes at most `budget` bytes. Returns whether it did. */
+  add(row: DigestRow, budget: number): boolean {
+    const bytes = this.#bytes + this.sizes.row(row)
+    if (bytes > budget) return false
+    this.#bytes = bytes
+    this.rows.push(row)
+    return true
+  }
+
+  /** Adds the rows in their order up to the first that does not fit. Returns whether all did. */
+  addAll(rows: readonly DigestRow[], budget: number): boolean {
+    return rows.every((row) => this.add(row, budget))
+  }
+
+  /** Adds either all rows or none. */
+  addWhole(rows: readonly DigestRow[], budget: number): boolean {
+    if (this.#bytes > budget) return false
+    const [bytes, count] = [this.#bytes, this.rows.length]
+    if (this.addAll(rows, budget)) return true
+    this.#bytes = bytes
+    this.rows.length = count
+    return false
   }
 }

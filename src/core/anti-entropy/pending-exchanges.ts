@@ -1,7 +1,7 @@
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { PeerName } from '../protocol/message.js'
 import type { SentPositionalDigest } from './positional/encode-peers.js'
-import { maxPendingExchanges } from './tuning.js'
+import { maxPendingExchanges } from '../tuning.js'
 
 /** An exchange that this node started, and that has no reply yet. */
 export interface PendingExchange {

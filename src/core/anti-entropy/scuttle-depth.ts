@@ -6,7 +6,7 @@ import { ageMs, type PeerState } from '../state/peer-state.js'
 import { deltaEntryOf } from '../state/entry.js'
 import type { Context } from '../step.js'
 import type { MissingDelta } from './missing-delta.js'
-import { randomOrderOneIn } from './tuning.js'
+import { randomOrderOneIn } from '../tuning.js'
 
 /** The deltas of a message. */
 export interface Packed {

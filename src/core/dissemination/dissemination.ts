@@ -8,7 +8,7 @@ import type { Context } from '../step.js'
 import { GossipTargets, fanoutOf } from './gossip-targets.js'
 import { RumorPacking } from './rumor-packing.js'
 import { type DueRumor, RumorQueue } from './rumor-queue.js'
-import { maxStatusPauses, ordinaryNodes } from './tuning.js'
+import { maxStatusPauses, ordinaryNodes } from '../tuning.js'
 import type { Settings } from '../settings.js'
 
 /**

@@ -1,7 +1,7 @@
 import type { Generation } from '../generation.js'
 import type { PeerName } from '../protocol/message.js'
 import type { Run } from '../state/fingerprint.js'
-import { pausePerDelay, pausesPerRumor } from './tuning.js'
+import { pausePerDelay, pausesPerRumor } from '../tuning.js'
 
 /** A change of one peer's state. Changes within one pause count as one. */
 interface Change {

@@ -1,5 +1,5 @@
 import type { PeerName, SuspicionReport } from '../protocol/message.js'
-import { maxReporters, unreachableQuorum } from './tuning.js'
+import { maxReporters, unreachableQuorum } from '../tuning.js'
 
 /**
  * The suspicion that a peer has failed, as in SWIM: nodes that cannot reach the peer report it to everybody. The peer refutes it by a

@@ -5,9 +5,9 @@ import type { IndirectProbe, RumorMessage, PeerName, Sender } from '../protocol/
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { FailedProbes } from '../evidence/failed-probes.js'
-import type { SuspicionBackoff } from './suspicion-backoff.js'
-import { indirectFailureRate, indirectTimeouts, minHelpers, maxHelpers, maxRequests } from './tuning.js'
+import type { FailedProbes } from '../evidence/probe-loss.js'
+import type { SuspicionBackoff } from './suspicions.js'
+import { indirectFailureRate, indirectTimeouts, minHelpers, maxHelpers, maxRequests } from '../tuning.js'
 
 /** Other nodes asked this one to probe a peer. */
 interface Request {

@@ -1,14 +1,28 @@
 import { deltaOf } from '../anti-entropy/scuttle-depth.js'
 import type { Dissemination } from '../dissemination/dissemination.js'
+import type { Suspicion } from '../evidence/suspicion.js'
 import { BoundedMap } from '../lib/bounded-map.js'
-import type { PeerTable } from '../membership/peer-table.js'
-import type { RumorMessage, PeerName, Sender, SuspicionReport } from '../protocol/message.js'
+import { Backoff } from '../lib/pacing.js'
+import type { PeerGroup, PeerTable } from '../membership/peer-table.js'
+import { unreachedHeartbeat } from '../membership/phi-of-peer.js'
+import type { PeerName, RumorMessage, Sender, SuspicionReport } from '../protocol/message.js'
 import { type PeerState, senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Channel, Context } from '../step.js'
-import { unreachedHeartbeat } from '../membership/phi-of-peer.js'
-import type { SuspicionBackoff } from './suspicion-backoff.js'
-import { maxChannels, maxHeartbeatsAhead, refutationPushes, repeatRoundTrips } from './tuning.js'
+import {
+  maxBackoffRounds,
+  maxBackoffs,
+  maxChannels,
+  maxHeartbeatsAhead,
+  maxReporters,
+  minBackoffRounds,
+  recentRefutationRounds,
+  refutationPushes,
+  repeatRoundTrips,
+  timeToRefute,
+  unconfirmedFactor,
+  unreachableQuorum,
+} from '../tuning.js'
 
 /**
  * Spreads suspicions and refutations (SWIM, section 4.2).
@@ -129,5 +143,80 @@ export class Suspicions {
     const sender = senderOf(own)
     if (sizes.envelope(cluster, sender, '') + bytes > maxMessageBytes) return
     emit({ kind: 'reply', channel, message: { type: 'rumor', cluster, sender, ...content } })
+  }
+}
+
+// `live` contains the suspect and not this node. So its size is the number of nodes that could report the suspect.
+
+/** Whether enough nodes cannot connect to the suspect to rule out a pause. */
+const isCrash = (live: PeerGroup, { unreachableFrom }: Suspicion): boolean =>
+  unreachableFrom.length >= Math.min(unreachableQuorum, live.size)
+
+const expectedReporters = (live: PeerGroup): number => Math.min(maxReporters, live.size)
+
+/** Whether the suspicion needs no further confirmations. */
+export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
+  isCrash(live, suspicion) || suspicion.reporters >= expectedReporters(live)
+
+/** Whether a second node reports the suspicion. True if there is no second node. */
+export const isShared = (live: PeerGroup, { reporters }: Suspicion): boolean => reporters >= Math.min(2, live.size)
+
+/**
+ * When a suspicion expires, on the monotonic clock. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ *
+ * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
+ * suspicions. When there are many, refutations spread more slowly.
+ */
+export const suspicionExpiresMs = (
+  context: Context,
+  live: PeerGroup,
+  suspicion: Suspicion,
+  lastRefutationMs: number,
+): number => {
+  if (isCrash(live, suspicion)) {
+    const isRecent = suspicion.sinceMs - lastRefutationMs < recentRefutationRounds * context.settings.roundIntervalMs
+    return suspicion.unreachableSinceMs + timeoutMs(context, isRecent ? 'pause' : 'crash')
+  }
+  const confirmed = isConfirmed(live, suspicion) ? 1 : Math.log(suspicion.reporters) / Math.log(expectedReporters(live))
+  const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
+  return suspicion.sinceMs + factor * timeoutMs(context, 'pause')
+}
+
+const timeoutMs = ({ settings, roundTrips }: Context, cause: keyof typeof timeToRefute): number => {
+  const time = timeToRefute[cause]
+  return Math.max(
+    time.rounds * settings.roundIntervalMs,
+    time.roundTrips * roundTrips.medianMs,
+    time.pushes * settings.rumorDelayMs,
+  )
+}
+
+/**
+ * Tracks peers that failed a probe but proved to be alive, as happens when a link is cut. For a while their failed probes
+ * do not count, unless their heartbeats stop too. Each false alarm costs several nodes a probe, so the backoff doubles
+ * until the peer answers this node again.
+ */
+export class SuspicionBackoff {
+  readonly #backoffs = new BoundedMap<PeerName, Backoff>(maxBackoffs)
+
+  constructor(private readonly roundIntervalMs: number) {}
+
+  isActive(name: PeerName, nowMs: number): boolean {
+    return this.#backoffs.get(name)?.isActive(nowMs) === true
+  }
+
+  /** The peer is alive, though it did not answer this node or others. */
+  begin(name: PeerName, nowMs: number): void {
+    if (this.isActive(name, nowMs)) return
+    const { roundIntervalMs } = this
+    const backoff =
+      this.#backoffs.get(name) ?? new Backoff(minBackoffRounds * roundIntervalMs, maxBackoffRounds * roundIntervalMs)
+    backoff.failed(nowMs)
+    this.#backoffs.set(name, backoff)
+  }
+
+  /** The peer answered this node. */
+  end(name: PeerName): void {
+    this.#backoffs.delete(name)
   }
 }

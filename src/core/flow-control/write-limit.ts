@@ -7,7 +7,7 @@ import {
   maxBalanceFactor,
   maxWritesPerSecond,
   recoveryRounds,
-} from './tuning.js'
+} from '../tuning.js'
 
 /** On the wire, rates are whole numbers of writes in this many seconds. */
 const writeRateSeconds = 1000

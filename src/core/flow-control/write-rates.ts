@@ -1,5 +1,5 @@
 import type { WriteRate } from '../protocol/message.js'
-import { averageRounds } from './tuning.js'
+import { averageRounds } from '../tuning.js'
 import { toWriteRate, WriteLimit } from './write-limit.js'
 
 /** How fast this node may publish writes, and how fast its application writes. Exchanges balance the two between nodes. */

@@ -5,7 +5,7 @@ import type { PendingWrite } from '../state/own-peer.js'
 import type { VersionedMap } from '../state/versioned-map.js'
 import type { Context } from '../step.js'
 import { WriteQueue } from './write-queue.js'
-import { burstSeconds } from './tuning.js'
+import { burstSeconds } from '../tuning.js'
 
 /**
  * Publishes the application's writes: at once while they are below the write limit, and otherwise later.

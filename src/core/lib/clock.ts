@@ -20,3 +20,51 @@ const latestDateMs = 8.64e15
 /** Converts a monotonic deadline to wall time, in whole milliseconds. The result always fits into a `Date`. */
 export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant): number =>
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
+
+/** Clock corrections are smaller. */
+const leastMs = 1000
+
+/**
+ * Notices that the machine was suspended. Its monotonic clock stands still meanwhile, and its wall clock jumps forward.
+ *
+ * A wall clock that somebody sets forward looks the same.
+ */
+export class SuspendedTime {
+  #offsetMs: number
+
+  constructor(now: Instant) {
+    this.#offsetMs = now.wallMs - now.monotonicMs
+  }
+
+  /** For how long the machine was suspended since the last `take`, in milliseconds. */
+  since({ wallMs, monotonicMs }: Instant): number {
+    const jumpMs = wallMs - monotonicMs - this.#offsetMs
+    return jumpMs < leastMs ? 0 : jumpMs
+  }
+
+  /** Like `since`, and resets the measurement. */
+  take(now: Instant): number {
+    const suspendedMs = this.since(now)
+    this.#offsetMs = now.wallMs - now.monotonicMs
+    return suspendedMs
+  }
+}
+
+const units = [
+  ['d', 86_400],
+  ['h', 3600],
+  ['min', 60],
+  ['s', 1],
+] as const
+
+/** A duration in its two largest units, such as `3 d 4 h`. */
+export const formatDuration = (ms: number): string => {
+  let seconds = Math.max(0, Math.floor(ms / 1000))
+  const parts: string[] = []
+  for (const [unit, size] of units) {
+    const count = Math.floor(seconds / size)
+    seconds -= count * size
+    if (count > 0 || parts.length > 0 || unit === 's') parts.push(`${count} ${unit}`)
+  }
+  return parts.slice(0, 2).join(' ')
+}

@@ -1,10 +1,9 @@
 import type { PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import { PeerSample } from './peer-sample.js'
+import { PeerSample, RoundRobin } from './peer-sample.js'
 import type { PeerTable } from './peer-table.js'
-import { RoundRobin } from './round-robin.js'
-import { contactsPerReplacement, newPeerRounds, roundsUntilRest } from './tuning.js'
+import { contactsPerReplacement, newPeerRounds, roundsUntilRest } from '../tuning.js'
 
 /**
  * The active view: the few live peers with which this node gossips in turn (HyParView, Leitão et al. 2007).

@@ -1,6 +1,6 @@
-import { Backoff } from '../lib/backoff.js'
+import { Backoff } from '../lib/pacing.js'
 import type { PeerName } from '../protocol/message.js'
-import { maxDeclinedRounds } from './tuning.js'
+import { maxDeclinedRounds } from '../tuning.js'
 
 /**
  * Back-pressure: the peers for whose state this node has no capacity (`maxStateBytes`, `maxKeysPerPeer`).

@@ -4,7 +4,7 @@ import { outbid } from '../generation.js'
 import type { Delta, DigestRow, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 import type { NameClaim } from './name-claim.js'
-import { sharedAddressMessage } from './shared-address.js'
+import { sharedAddressMessage } from '../events.js'
 
 /** If the node must outbid later runs more often, another process with its name outbids it in turn. */
 const maxOutbidsPerMinute = 3

@@ -1,14 +1,21 @@
+import type { Delta, DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
 import { isBacklog } from '../state/backlog.js'
-import type { Delta, PeerName, DigestRow, Sender, Status } from '../protocol/message.js'
-import type { RumorSink } from './rumor-sink.js'
 import type { Deadlines } from '../state/deadlines.js'
 import { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { Admission } from './admission.js'
-import { applyDelta } from './apply-delta.js'
 import { emitMembership, heartbeatArrived, declareLeft, evictOneGone, introduceGone, isStale } from './lifecycle.js'
 import type { PeerTable } from './peer-table.js'
 import { unreachedHeartbeat } from './phi-of-peer.js'
+import { applyDelta } from './replica-updates.js'
+
+/** Takes the changes that other nodes should hear of soon: the dissemination. */
+export interface RumorSink {
+  /** The state of a peer changed. `versionBefore`: its max version before the change. */
+  readonly spread: (name: PeerName, versionBefore: number) => void
+  /** Only the status of a peer changed. */
+  readonly spreadStatus: (replica: Replica) => void
+}
 
 /** Is told when a heartbeat refutes the suspicion of a peer. */
 interface RefutationSink {

@@ -1,17 +1,49 @@
-import { type Address, formatAddress, isSameAddress, parseAddress } from '../lib/address.js'
-import { HeartbeatIntervals, type IntervalSettings } from './heartbeat-intervals.js'
 import type { DigestCoverage } from '../evidence/digest-coverage.js'
-import type { FailedProbes } from '../evidence/failed-probes.js'
+import type { FailedProbes } from '../evidence/probe-loss.js'
 import type { Suspicion } from '../evidence/suspicion.js'
+import { type Address, formatAddress, isSameAddress, parseAddress } from '../lib/address.js'
 import type { Delta, PeerName, Status } from '../protocol/message.js'
 import type { Sizes } from '../protocol/sizes.js'
-import { field, PeerRecords, SlotGroup } from './peer-records.js'
-import type { Run } from './fingerprint.js'
 import type { Checkpoints } from './checkpoints.js'
+import type { Run } from './fingerprint.js'
+import { HeartbeatIntervals, type IntervalSettings } from './heartbeat-intervals.js'
+import { MembershipList, ownSlot } from './membership-list.js'
+import type { OwnPeer } from './own-peer.js'
+import { field, PeerRecords, SlotGroup } from './peer-records.js'
 import { RecentChanges } from './recent-changes.js'
 import type { Resync } from './resync.js'
-import { MembershipList } from './membership-list.js'
 import { VersionedMap } from './versioned-map.js'
+
+/** What digests say about the nodes on the membership list, by slot. This node is one of them. */
+export class DigestView {
+  constructor(
+    private readonly own: OwnPeer,
+    private readonly store: PeerStore,
+  ) {}
+
+  isAlive(slot: number): boolean {
+    return slot === ownSlot || this.store.isAlive(slot)
+  }
+
+  heartbeat(slot: number): number {
+    return slot === ownSlot ? this.own.heartbeat : this.store.heartbeat(slot)
+  }
+
+  /** The heartbeats of all these slots, in their order. */
+  heartbeats(slots: readonly number[]): number[] {
+    return this.store.records.heartbeats(slots, this.own.heartbeat)
+  }
+
+  /** During a resync, how far the new copy is. */
+  maxVersion(slot: number): number {
+    return slot === ownSlot ? this.own.maxVersion : this.store.digestMaxVersion(slot)
+  }
+
+  /** During a resync, its goal. */
+  gcVersion(slot: number): number {
+    return slot === ownSlot ? this.own.gcVersion : this.store.digestGcVersion(slot)
+  }
+}
 
 /** The flags of a record: two bits for the index of the status, and one for each of the others. */
 export const flag = {

@@ -1,6 +1,6 @@
 import type { Address } from '../lib/address.js'
 import type { IntervalEstimate } from '../evidence/phi.js'
-import type { FailedProbes } from '../evidence/failed-probes.js'
+import type { FailedProbes } from '../evidence/probe-loss.js'
 import type { Suspicion } from '../evidence/suspicion.js'
 import type { Generation } from '../generation.js'
 import type { PeerName, Status } from '../protocol/message.js'

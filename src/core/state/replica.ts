@@ -1,4 +1,4 @@
-import { FailedProbes } from '../evidence/failed-probes.js'
+import { FailedProbes } from '../evidence/probe-loss.js'
 import { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../protocol/message.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'

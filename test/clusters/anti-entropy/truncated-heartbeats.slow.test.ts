@@ -1,5 +1,5 @@
 import type { DigestMessage, Message, ReplyMessage } from '../../../src/core/protocol/message.js'
-import { truncationWindow } from '../../../src/core/anti-entropy/positional/truncated-heartbeats.js'
+import { truncationWindow } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { Lab, type Parcel } from '../../core/support/lab.js'
 import type { LabNode } from '../../core/support/lab-node.js'
 import { delta } from '../../core/support/make.js'

@@ -1,4 +1,4 @@
-import { declinedNames } from '../../../src/core/anti-entropy/declined-names.js'
+import { declinedNames } from '../../../src/core/anti-entropy/digest-builder.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { Parts } from '../support/context.js'
 

@@ -1,4 +1,4 @@
-import { GapRequests } from '../../../src/core/anti-entropy/gap-requests.js'
+import { GapRequests } from '../../../src/core/anti-entropy/receiver.js'
 
 const patienceMs = 250
 

@@ -1,4 +1,4 @@
-import { rememberedRun } from '../../../src/core/anti-entropy/remembered-run.js'
+import { rememberedRun } from '../../../src/core/anti-entropy/comparison.js'
 import type { DigestMessage } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf, row } from '../support/make.js'

@@ -1,4 +1,4 @@
-import { RowList } from '../../../src/core/anti-entropy/row-list.js'
+import { RowList } from '../../../src/core/anti-entropy/message-budget.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { row } from '../support/make.js'
 

@@ -1,4 +1,4 @@
-import { PauseDetector } from '../../../src/core/failure-detection/pause-detector.js'
+import { PauseDetector } from '../../../src/core/failure-detection/local-health.js'
 
 /** A pause detector with one heartbeat per second, the last at the given time. By default no evaluation is due. */
 const guardFrom = (nowMs: number) => {

@@ -1,4 +1,4 @@
-import { SuspicionBackoff } from '../../../src/core/failure-detection/suspicion-backoff.js'
+import { SuspicionBackoff } from '../../../src/core/failure-detection/suspicions.js'
 
 /** The length in rounds of a backoff that begins at the given time. */
 const roundsOf = (backoff: SuspicionBackoff, fromMs: number): number => {

@@ -1,5 +1,5 @@
 import { WriteRates } from '../../../src/core/flow-control/write-rates.js'
-import { initialWritesPerSecond } from '../../../src/core/flow-control/tuning.js'
+import { initialWritesPerSecond } from '../../../src/core/tuning.js'
 
 describe('the wanted write rate', () => {
   it('reaches 0 although the average never does', () => {

@@ -13,7 +13,7 @@ import type {
   SuspicionReport,
 } from '../../../src/core/protocol/message.js'
 import type { GossipNode } from '../../../src/core/node.js'
-import { base, codeOf, textOf } from '../../../src/core/anti-entropy/positional/base91.js'
+import { base, codeOf, textOf } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { Dice } from '../../storms/storm/dice.js'
 import type { Random } from '../../../src/core/lib/random.js'
 import { deleted, expired, set } from '../support/make.js'

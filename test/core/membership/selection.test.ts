@@ -1,7 +1,7 @@
 import { formatAddress } from '../../../src/core/lib/address.js'
 import { ActiveView } from '../../../src/core/membership/active-view.js'
 import { Seeds } from '../../../src/core/membership/seeds.js'
-import { selectContacts } from '../../../src/core/membership/selection.js'
+import { selectContacts } from '../../../src/core/periodic.js'
 import { addressOf } from '../support/make.js'
 import { Parts } from '../support/context.js'
 

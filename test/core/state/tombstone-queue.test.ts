@@ -1,5 +1,5 @@
 import type { Entry } from '../../../src/core/state/entry.js'
-import { TombstoneQueue } from '../../../src/core/state/tombstone-queue.js'
+import { TombstoneQueue } from '../../../src/core/state/own-peer.js'
 import { VersionedMap } from '../../../src/core/state/versioned-map.js'
 
 const tombstone = (version: number, key: string): Entry => ({

@@ -1,6 +1,6 @@
 import type { Instant } from '../../../src/core/lib/clock.js'
 import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
-import { LossRate } from '../../../src/core/evidence/loss-rate.js'
+import { LossRate } from '../../../src/core/evidence/probe-loss.js'
 import { RoundTripTimes } from '../../../src/core/evidence/round-trip-times.js'
 import type { Diagnostic } from '../../../src/core/events.js'
 import { WriteRates } from '../../../src/core/flow-control/write-rates.js'

@@ -1,16 +1,14 @@
-import { makeIdentity } from './context.js'
+import { makeIdentity, type Parts } from './context.js'
 import { FailureDetector } from '../../../src/core/failure-detection/failure-detector.js'
 import { IndirectProbes } from '../../../src/core/failure-detection/indirect-probes.js'
 import { StateMerger } from '../../../src/core/membership/state-merger.js'
 import { ActiveView } from '../../../src/core/membership/active-view.js'
 import { Seeds } from '../../../src/core/membership/seeds.js'
-import { SuspicionBackoff } from '../../../src/core/failure-detection/suspicion-backoff.js'
-import { Suspicions } from '../../../src/core/failure-detection/suspicions.js'
+import { SuspicionBackoff, Suspicions } from '../../../src/core/failure-detection/suspicions.js'
 import type { RumorMessage } from '../../../src/core/protocol/message.js'
 import { Dissemination } from '../../../src/core/dissemination/dissemination.js'
 import { Exchange } from '../../../src/core/anti-entropy/exchange.js'
 import { Deadlines } from '../../../src/core/state/deadlines.js'
-import type { Parts } from './context.js'
 
 /** What a node makes its verdicts with, and what it learns by. */
 export const membershipOf = ({ context, peers }: Parts) => {

@@ -17,7 +17,7 @@ import type {
   SuspicionReport,
   Versions,
 } from '../../../src/core/protocol/message.js'
-import { base, codeOf } from '../../../src/core/anti-entropy/positional/base91.js'
+import { base, codeOf } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import type { WireBounds } from '../../../src/network/wire/bounds.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 

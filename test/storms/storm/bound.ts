@@ -1,5 +1,5 @@
 import { watchedBeats } from '../../../src/core/membership/identity.js'
-import { contactsPerReplacement } from '../../../src/core/membership/tuning.js'
+import { contactsPerReplacement } from '../../../src/core/tuning.js'
 import type { Settings } from '../../../src/core/settings.js'
 
 /** The bound may be exceeded by chance in one of this many runs. */

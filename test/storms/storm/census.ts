@@ -1,6 +1,6 @@
 import type { Diagnostic } from '../../../src/core/events.js'
 import { farFutureMs, type Generation } from '../../../src/core/generation.js'
-import { initialWritesPerSecond } from '../../../src/core/flow-control/tuning.js'
+import { initialWritesPerSecond } from '../../../src/core/tuning.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import type { DigestMessage, ReplyMessage } from '../../../src/core/protocol/message.js'
 import type { Resync } from '../../../src/core/state/resync.js'

@@ -1,6 +1,6 @@
 import type { Versions } from '../../protocol/message.js'
 import type { Sizes } from '../../protocol/sizes.js'
-import type { DigestView } from '../../state/digest-view.js'
+import type { DigestView } from '../../state/peer-store.js'
 import type { Section } from '../../state/membership-list.js'
 
 /** A column of heartbeats, whole or truncated. */

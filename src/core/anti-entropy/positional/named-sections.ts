@@ -5,7 +5,7 @@ import { ownSlot } from '../../state/membership-list.js'
 import { digestRowOf, type PeerState } from '../../state/peer-state.js'
 import { Replica } from '../../state/replica.js'
 import type { Context } from '../../step.js'
-import type { RowList } from '../row-list.js'
+import type { RowList } from '../message-budget.js'
 import type { PositionalAnswer } from './positional-digest-reader.js'
 
 /** The peers in one of `count` sections of the membership list that are gossiped. */

@@ -2,11 +2,10 @@ import type { PeerTable } from '../../membership/peer-table.js'
 import { pickSome, randomBelow } from '../../lib/random.js'
 import { digestRowOf } from '../../state/peer-state.js'
 import type { Context } from '../../step.js'
-import { encodeHeartbeats, encodePeers, type EncodedPeers, encodeSections } from './encode-peers.js'
+import { type EncodedPeers, encodeHeartbeats, encodePeers, encodeSections, positionalCapacity } from './encode-peers.js'
 import { type Digest, goneOf, requestRow } from '../digest.js'
-import { recentRounds } from '../tuning.js'
-import { positionalCapacity } from './positional-capacity.js'
-import { RowList } from '../row-list.js'
+import { recentRounds } from '../../tuning.js'
+import { RowList } from '../message-budget.js'
 
 /** Encodes peers. `isAll`: from the first position on, and `undefined` if not all fit. Otherwise from a random position on. */
 type Encode = (context: Context, peers: PeerTable, isAll: boolean, budget: number) => EncodedPeers | undefined

@@ -1,6 +1,6 @@
 import { type Either, isLeft, isRight, left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
-import { isHandshakeRefusal } from '../../../core/protocol/handshake-refusal.js'
+import { isHandshakeRefusal } from '../../../core/protocol/codec.js'
 import type { Message } from '../../../core/protocol/message.js'
 import { withoutMapping } from '../ip.js'
 import type { Route, TransportProblem, WireError } from '../transport.js'

@@ -1,4 +1,10 @@
-import { base, codeOf, digitAt, gapCode, textOf } from '../../../../src/core/anti-entropy/positional/base91.js'
+import {
+  base,
+  codeOf,
+  digitAt,
+  gapCode,
+  textOf,
+} from '../../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 
 const digits = Array.from({ length: base }, (_, digit) => digit)
 

@@ -4,7 +4,7 @@ import {
   maxWideIncrement,
   incrementAt,
   HeartbeatIncrements,
-} from '../../../../src/core/anti-entropy/positional/heartbeat-increments.js'
+} from '../../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 
 const lengthOf = ({ heartbeatIncrements, upperDigits }: HeartbeatIncrements['texts']): number =>
   heartbeatIncrements.length + (upperDigits === undefined ? 0 : 1 + upperDigits.length)

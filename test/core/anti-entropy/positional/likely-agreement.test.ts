@@ -1,4 +1,4 @@
-import { LikelyAgreement } from '../../../../src/core/anti-entropy/positional/likely-agreement.js'
+import { LikelyAgreement } from '../../../../src/core/anti-entropy/positional/versions-fingerprint.js'
 
 describe('agreement with other nodes', () => {
   it('is likely after one round without changes', () => {

@@ -1,7 +1,7 @@
 import type { PositionalAnswer } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
 import { inSections, makePositionalDigest } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
 import { membersOf, nameSections } from '../../../../src/core/anti-entropy/positional/named-sections.js'
-import { RowList } from '../../../../src/core/anti-entropy/row-list.js'
+import { RowList } from '../../../../src/core/anti-entropy/message-budget.js'
 import { digestRowOf } from '../../../../src/core/state/peer-state.js'
 import { jsonSizes } from '../../../../src/network/wire/sizes.js'
 import { Parts } from '../../support/context.js'

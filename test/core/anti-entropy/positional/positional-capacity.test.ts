@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { positionalCapacity } from '../../../../src/core/anti-entropy/positional/positional-capacity.js'
+import { positionalCapacity } from '../../../../src/core/anti-entropy/positional/encode-peers.js'
 import { jsonSizes } from '../../../../src/network/wire/sizes.js'
 import { Parts } from '../../support/context.js'
 

@@ -1,7 +1,6 @@
 import { StateMerger } from '../../../../src/core/membership/state-merger.js'
 import type { PositionalDigest } from '../../../../src/core/protocol/message.js'
-import { SuspicionBackoff } from '../../../../src/core/failure-detection/suspicion-backoff.js'
-import { Suspicions } from '../../../../src/core/failure-detection/suspicions.js'
+import { SuspicionBackoff, Suspicions } from '../../../../src/core/failure-detection/suspicions.js'
 import { Dissemination } from '../../../../src/core/dissemination/dissemination.js'
 import {
   type PositionalForm,
@@ -11,7 +10,7 @@ import {
 } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
 import { PositionalDigestReader } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
 import { Comparison } from '../../../../src/core/anti-entropy/comparison.js'
-import { incrementAt } from '../../../../src/core/anti-entropy/positional/heartbeat-increments.js'
+import { incrementAt } from '../../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { VersionsFingerprint } from '../../../../src/core/anti-entropy/positional/versions-fingerprint.js'
 import { Deadlines } from '../../../../src/core/state/deadlines.js'
 import { Parts } from '../../support/context.js'

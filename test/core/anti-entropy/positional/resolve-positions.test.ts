@@ -1,4 +1,4 @@
-import { resolvePositions, unknownSlot } from '../../../../src/core/anti-entropy/positional/resolve-positions.js'
+import { resolvePositions, unknownSlot } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
 import { Parts } from '../../support/context.js'
 
 /** What a node with so many peers reads of columns in two sections, whose sizes and fingerprints are its own but for these. */

@@ -1,17 +1,19 @@
 import fc from 'fast-check'
 import type { WholeListDigest } from '../../../../src/core/protocol/message.js'
 import { withVersions } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
-import { resolvePositions } from '../../../../src/core/anti-entropy/positional/resolve-positions.js'
+import { resolvePositions } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
 import { HeartbeatChecksum } from '../../../../src/core/anti-entropy/positional/checksums.js'
-import { base, codeOf, textOf } from '../../../../src/core/anti-entropy/positional/base91.js'
 import {
-  restoreHeartbeats,
+  base,
+  codeOf,
   restore,
+  restoreHeartbeats,
+  textOf,
   truncate,
   truncateHeartbeats,
   truncationWindow,
   wideWindow,
-} from '../../../../src/core/anti-entropy/positional/truncated-heartbeats.js'
+} from '../../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { Parts } from '../../support/context.js'
 
 const heartbeat = fc.oneof(fc.integer({ min: 1, max: 1000 }), fc.integer({ min: 1, max: 2 ** 52 }))

@@ -1,3 +1,5 @@
+import { BoundedMap } from './bounded-map.js'
+
 /** Exponential backoff: each failure in a row doubles the wait, from `firstMs` up to `maxMs`. */
 export class Backoff {
   #waitMs = 0
@@ -23,5 +25,22 @@ export class Backoff {
   succeeded(): void {
     this.#waitMs = 0
     this.#endsMs = -Infinity
+  }
+}
+
+/** How many keys are remembered. */
+const maxRemembered = 1024
+
+/** Allows one event per interval for each key. */
+export class RateLimiter {
+  readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
+
+  constructor(private readonly options: { readonly intervalMs: number }) {}
+
+  /** Records an event and returns true, unless the key had one in the last interval. */
+  tryAcquire(key: string, nowMs: number): boolean {
+    if (nowMs - (this.#lastMs.get(key) ?? -Infinity) < this.options.intervalMs) return false
+    this.#lastMs.set(key, nowMs)
+    return true
   }
 }

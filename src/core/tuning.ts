@@ -1,0 +1,180 @@
+/**
+ * The constants of the protocol that are not options. Most times count rounds or round trips, so that they suit slow networks too.
+ */
+
+// Evidence
+
+/** Phi of a refused or timed-out connection. It assumes that 1 in 1,000 attempts to connect to a live process fails. */
+export const unreachablePhi = 3
+
+/** A suspicion lists at most this many reporters of each kind. More would not shorten its timeout. */
+export const maxReporters = 3
+
+/** Two nodes that cannot connect to a peer rule out a mere pause. */
+export const unreachableQuorum = 2
+
+// Flow control
+
+/** The write limit of a node that never met congestion, in writes per second. Ordinary applications stay far below it. */
+export const initialWritesPerSecond = 1000
+
+/** No limit grows beyond this, whatever another node advertises. */
+export const maxWritesPerSecond = 1e6
+
+/** How much the limit grows after a round without congestion, in writes per second (the additive increase). */
+export const growthPerRound = 1
+
+/**
+ * After this many rounds without congestion a limit returns to the initial one, even if the application does not need it. TCP does
+ * the same after an idle time (RFC 5681, section 4.1). Otherwise each short congestion would leave all nodes slower.
+ */
+export const recoveryRounds = 64
+
+/** A node that takes this share of another's limit has met congestion itself. The other node then counts its recovery rounds anew. */
+export const congestionEchoShare = 1 / 8
+
+/** Nodes that write less than this share of the initial limit have no need to balance it. */
+export const idleShare = 0.5
+
+/** One exchange changes a limit at most by this factor, so that a single faulty node can neither take nor give everything. */
+export const maxBalanceFactor = 2
+
+/** The wanted rate is an average over this many rounds. */
+export const averageRounds = 3
+
+/** An unused limit accumulates for this long, in seconds, and may then be used at once. */
+export const burstSeconds = 1
+
+// Membership
+
+/**
+ * One in this many contacts goes to a random peer, which replaces a member of the active view. A lower number opens more connections.
+ * A higher one saves little, because then most new connections are those of probes.
+ */
+export const contactsPerReplacement = 32
+
+/** For this many rounds a peer is new, and joins the active view when it starts an exchange. */
+export const newPeerRounds = 8
+
+/** How many names that are known from digests only are kept, to request their state. */
+export const maxRequested = 1024
+
+/** A peer whose state found no capacity is declined for one round, then for two, and so on up to this many. */
+export const maxDeclinedRounds = 16
+
+/** A node that gossips peers which were forgotten here is expected to have forgotten them after this many rounds. */
+export const outdatedRounds = 16
+
+/** A cluster is at rest after this many rounds without a change. By then the rounds have repaired the losses of the last push. */
+export const roundsUntilRest = 16
+
+// Anti-entropy
+
+/** Dissemination delivers changes within this many rounds. A partial digest lists peers that changed since then first. */
+export const recentRounds = 8
+
+/** If one message introduces this many peers, this node is new, or the cluster is. There may be more peers than fit into a message. */
+export const manyNewPeers = 4
+
+/** If not everything fits into a message, one message in this many is packed in random order. */
+export const randomOrderOneIn = 16
+
+/** How many exchanges without a reply a node remembers. */
+export const maxPendingExchanges = 1024
+
+/** How many gaps a node remembers, so as not to request the same missing writes again and again. */
+export const maxGaps = 1024
+
+/** A node requests the missing writes of one gap at first after one timeout, and later only once in this many. */
+export const maxGapTimeouts = 32
+
+// Dissemination
+
+/** Status changes are collected for up to this many pauses: a suspicion and its refutation have seconds to spread. */
+export const maxStatusPauses = 10
+
+/** Each waiting rumor extends the collection time by this many pauses. */
+export const pausesPerRumor = 4
+
+/**
+ * If a push is late, the next pause is this many times the delay. A process that is late has too much to do, and many small pushes
+ * would make it later still.
+ */
+export const pausePerDelay = 16
+
+/** `rumorRepeats` applies unchanged to clusters of up to this many nodes. */
+export const ordinaryNodes = 100
+
+// Failure detection
+
+/** A node confirms a suspicion when its own failed probes reach this phi. On a good network, one probe is enough. */
+export const confirmPhi = 1
+
+/** Nodes asked to probe a peer: at least 3, as in SWIM, and more on a network with loss. */
+export const minHelpers = 3
+export const maxHelpers = 12
+
+/** The accepted probability that all indirect probes of a live peer fail. It determines the number of helpers. */
+export const indirectFailureRate = 1 / 1000
+
+/** Indirect probes are awaited for this many ack timeouts: a request and a probe, over links that may be slower than most. */
+export const indirectTimeouts = 4
+
+/** Most probes sent at one evaluation: when half the cluster is out of reach, probing more does not help. */
+export const maxProbesAtOnce = 8
+
+/** Most silent peers probed at one heartbeat. With 8 `probers`, a node reaches this limit when four fifths of its peers are silent. */
+export const maxSilentProbes = 32
+
+/** Live peers that a node scans for silence at each heartbeat. In a larger cluster the nodes share the work. */
+export const maxScanned = 256
+
+/**
+ * A connection that the other side closed is dialled again after this time. A peer that leaves says goodbye first, and 40 ms are
+ * enough for two hops of gossip.
+ */
+export const redialDelayMs = 40
+
+/**
+ * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`rumorDelayMs`).
+ * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
+ *
+ * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.
+ * - `pause`: the peer does not answer. The probes take more than a second, so 3 s tolerate a pause of 4 s.
+ */
+export const timeToRefute = {
+  crash: { rounds: 0.6, roundTrips: 8, pushes: 12 },
+  pause: { rounds: 3, roundTrips: 16, pushes: 12 },
+} as const
+
+/** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
+export const repeatRoundTrips = 8
+
+/** For this many rounds after any refutation, a suspected crash gets the longer timeout, `timeToRefute.pause`. */
+export const recentRefutationRounds = 5
+
+/** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
+export const unconfirmedFactor = 2
+
+/** A node does not repeat a refutation for this many push intervals, because it is still pushing the first one. */
+export const refutationPushes = 5
+
+/** A suspicion is ignored if its heartbeat is further ahead than this. No honest node lags by 18 hours of heartbeats. */
+export const maxHeartbeatsAhead = 65_536
+
+/** The first and the longest `SuspicionBackoff`. */
+export const minBackoffRounds = 8
+export const maxBackoffRounds = 64
+
+/** The most peers with a backoff. In a larger cluster a node rarely probes the same peer twice. */
+export const maxBackoffs = 256
+
+/** The most peers that this node probes as a helper, and the most requesters for each. */
+export const maxRequests = 64
+
+/** The most inbound connections that are remembered for notifying suspects. Only a few peers dial each node regularly. */
+export const maxChannels = 16
+
+/** After a peer recovers, a node probes up to 4 other failed peers at each of the next 3 heartbeats. Some of them may really be dead. */
+export const maxRecoveryProbes = 4
+export const recoveryHeartbeats = 3
