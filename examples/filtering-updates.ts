@@ -11,7 +11,7 @@ const schema = {
   role: t.union([t.literal('api'), t.literal('batch'), t.literal('done')]),
 }
 // Ten times as fast as the defaults, to keep the example short.
-const options = { cluster: 'filtering', schema, roundIntervalMs: 100, roundJitterMs: 10 }
+const options = { cluster: 'filtering', schema, tuning: { roundIntervalMs: 100 } }
 
 await using watcher = createGossip({ ...options, name: 'watcher' })
 

@@ -10,13 +10,12 @@ import { BehaviorSubject, filter, interval, map, take } from 'rxjs'
 const cluster = {
   cluster: 'balancing',
   schema: { load: t.number },
-  // Twenty times as fast as the defaults, to keep the example short.
-  roundIntervalMs: 50,
-  roundJitterMs: 5,
-  heartbeatIntervalMs: 50,
-  evaluationIntervalMs: 50,
-  phiMinDeviationMs: 50,
-  phiAcceptablePauseMs: 500,
+  pauseToleranceMs: 1000,
+  tuning: {
+    // Twenty times as fast as the defaults, to keep the example short.
+    roundIntervalMs: 50,
+    heartbeatIntervalMs: 50,
+  },
 }
 
 await using balancer = createGossip({ ...cluster, name: 'balancer' })

@@ -7,7 +7,7 @@ import { concat, distinctUntilChanged, filter, interval, map, of, take, takeWhil
 
 const schema = { load: t.number }
 // Ten times as fast as the defaults, to keep the example short.
-const options = { cluster: 'sink', schema, roundIntervalMs: 100, roundJitterMs: 10 }
+const options = { cluster: 'sink', schema, tuning: { roundIntervalMs: 100 } }
 
 await using reader = createGossip({ ...options, name: 'reader' })
 const arrived = reader.updates$

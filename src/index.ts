@@ -16,14 +16,7 @@ export type {
 } from './api/types.js'
 export type { Stats } from './core/stats.js'
 export type { MessageCount, Traffic } from './api/traffic.js'
-export type {
-  DetectionOptions,
-  GossipOptions,
-  LimitOptions,
-  TimingOptions,
-  AddressOptions,
-  SecurityOptions,
-} from './api/options/options.js'
+export type { GossipOptions, Limits, Tuning } from './api/options/options.js'
 export type { Admit, Applicant } from './api/options/admit.js'
 export type { Schema, StandardSchema, ValuesOf } from './api/options/schema.js'
 export { defaults } from './api/options/defaults.js'

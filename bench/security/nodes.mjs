@@ -42,7 +42,10 @@ const nodes = hosts.map((host) => {
   const inner = protocol === 'UDP' ? udpTransport() : nssocketTransport({ tls })
   const transport = { ...inner, listen: (codec, bind) => inner.listen(counting(codec), bind) }
   const name = tls === undefined ? undefined : `node:${host.split('.').at(-1)}`
-  return createGossip({ cluster: 'bench', name, host, port, seeds, keys, maxMessageBytes: 60_000 }, { transport })
+  return createGossip(
+    { cluster: 'bench', name, host, port, seeds, encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } },
+    { transport },
+  )
 })
 process.on('disconnect', () => process.exit())
 process.on('message', () => {

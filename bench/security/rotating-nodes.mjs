@@ -11,7 +11,7 @@ const nodes = hosts.map((host) => {
   const keys = new BehaviorSubject([key])
   const seeds = host === allHosts[0] ? [] : [`${allHosts[0]}:${port}`]
   const gossip = createGossip(
-    { cluster: 'bench', host, port, seeds, keys, maxMessageBytes: 60_000 },
+    { cluster: 'bench', host, port, seeds, encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } },
     { transport: protocol === 'udp' ? udpTransport() : nssocketTransport() },
   )
   const node = { gossip, keys, peersWithOtherKeys: 0 }

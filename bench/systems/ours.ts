@@ -8,7 +8,7 @@ const transports = {
   ours: { make: (): Transport => nssocketTransport(), options: {} },
   udp: {
     make: (): Transport => udpTransport({ maxDatagramBytes: 60_000 }),
-    options: { maxMessageBytes: 60_000, maxEntryBytes: 7_500 } satisfies Partial<GossipOptions>,
+    options: { limits: { maxMessageBytes: 60_000, maxEntryBytes: 7_500 } } satisfies Partial<GossipOptions>,
   },
 } as const
 

@@ -23,7 +23,7 @@ const stage: Stage = { fleet, journal, timeline, results: new Results() }
 
 async function play(): Promise<void> {
   console.log(
-    `${colors.bold('grapevine-rx')}: five processes, default settings (a round each ${defaults.roundIntervalMs} ms)`,
+    `${colors.bold('grapevine-rx')}: five processes, default settings (a round each ${defaults.tuning.roundIntervalMs} ms)`,
   )
   console.log(colors.dim('Times are measured by the parent process, from its order to the report.'))
   await findEachOther(stage)

@@ -42,12 +42,12 @@ export const selfAsOnlySeed = (config: Config, address: Address): Diagnostic | u
   return { kind: 'self-as-seed', message, address: own }
 }
 
-/** The diagnostic for a node that listens on a network without encryption. `keys: ['plain']` turns it off. */
+/** The diagnostic for a node that listens on a network without encryption. `encryptionKeys: ['plain']` turns it off. */
 export const unencrypted = ({ keys }: Config, address: Address, { isProtected }: Transport): Diagnostic | undefined => {
   if (keys !== undefined || isProtected === true || isLoopback(address.host)) return undefined
   const message =
-    'messages are not encrypted: anybody who reaches this port can read and forge them; set "keys" (npx grapevine-rx key), or ' +
-    'keys: ["plain"] if the network is trusted'
+    'messages are not encrypted: anybody who reaches this port can read and forge them; set "encryptionKeys" (npx grapevine-rx key), or ' +
+    'encryptionKeys: ["plain"] if the network is trusted'
   return { kind: 'unencrypted', message, address: formatAddress(address) }
 }
 

@@ -9,7 +9,7 @@ import { systemRandom } from '../lib/random.js'
 import { nssocketTransport } from '../network/transport/tcp/index.js'
 import type { Transport } from '../network/transport/transport.js'
 import { processScheduler } from '../lib/process-scheduler.js'
-import { isOption } from './options/option-codecs.js'
+import { optionPaths, usageOf } from './options/option-codecs.js'
 import { show } from '../lib/show.js'
 
 /** The external dependencies of a node. Tests can replace each of them. */
@@ -66,8 +66,9 @@ const environmentFault = (given: unknown): string | undefined => {
     if (replacement === undefined) continue
     // catches `createGossip(options, transport)`, which would silently use the default transport
     if (!Object.hasOwn(methodsOf, part)) {
-      if (isOption(part))
-        return `"${part}" belongs in the options, not in the environment: createGossip({ ${part} }, environment)`
+      const path = optionPaths.get(part)
+      if (path !== undefined)
+        return `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`
       return `there is no part "${part}" of the environment (it has ${Object.keys(methodsOf).join(', ')})`
     }
     const wanted = wantedInstead(replacement, methodsOf[part as keyof GossipEnvironment])

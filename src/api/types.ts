@@ -204,7 +204,7 @@ export interface Gossip<V extends object = AnyValues> {
   /** The values of all live peers under a key, by peer: the current map to a new subscriber, then one for each change. */
   values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>>
   /**
-   * Live peers whose option `keys` differs from that of this node, with the ids of their keys, first the one that encrypts;
+   * Live peers whose option `encryptionKeys` differs from that of this node, with the ids of their keys, first the one that encrypts;
    * `'plain'` for no encryption. Once the map is empty, all have taken the current step of a key rotation. The current map to a new
    * subscriber, then one for each change.
    */
@@ -223,6 +223,6 @@ export interface Gossip<V extends object = AnyValues> {
    * one for each heartbeat and one whenever writes begin or cease to wait.
    */
   readonly pressure$: Observable<Pressure>
-  /** Suspicion (phi) of every live peer, each `evaluationIntervalMs` while somebody is subscribed. */
+  /** Suspicion (phi) of every live peer, every 250 ms while somebody is subscribed. */
   readonly phi$: Observable<PhiSample>
 }

@@ -4,7 +4,7 @@ import { UsageError } from './simulate/usage-error.js'
 
 const keyHelp = `Usage: grapevine-rx key
 
-Prints a new key for the option "keys" of createGossip: 32 random bytes in base64. Give the same key to all nodes of a cluster, as a
+Prints a new key for the option "encryptionKeys" of createGossip: 32 random bytes in base64. Give the same key to all nodes of a cluster, as a
 secret of your platform, and to nobody else. docs/security.md shows how to introduce and rotate keys in a running cluster.
 
 Example

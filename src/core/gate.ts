@@ -18,7 +18,7 @@ const oneVersion = 'give all nodes one version of the library'
 const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name' | 'receiver'>, string>> = {
   cluster: 'check "cluster" and "seeds" here',
   'protocol-version': oneVersion,
-  key: 'give all nodes the same "keys"',
+  key: 'give all nodes the same "encryptionKeys"',
   certificate: 'give each node a certificate for its name, and check the clocks',
   admission: 'check the option "admit" there',
 }

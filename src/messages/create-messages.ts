@@ -111,7 +111,7 @@ const protectedLike = ({ config, environment: { transport } }: GossipInstance<An
   const tls = tlsOf(transport)
   if (transport.isProtected !== true || tls !== undefined || config.keys !== undefined) return tcpConnections(tls)
   throw new ConfigError(
-    'messages cannot use the transport of this node and would not be encrypted: give createGossip the option "keys", ' +
+    'messages cannot use the transport of this node and would not be encrypted: give createGossip the option "encryptionKeys", ' +
       'or in a simulation pass cluster.messaging(name)',
   )
 }

@@ -1,6 +1,6 @@
 import type { AllOptions } from '../api/options/options.js'
 import type { Schema } from '../api/options/schema.js'
-import type { Settings } from '../core/settings.js'
+import type { FlatOptions } from '../api/options/config.js'
 import type { GossipEnvironment } from '../api/environment.js'
 import type { LinkRule } from './link.js'
 
@@ -12,12 +12,12 @@ export interface SimulatedClusterOptions<S extends Schema = Schema> {
   readonly options?: Partial<AllOptions<S>>
   /** The rule of all links. */
   readonly link?: Partial<LinkRule>
-  /** Sends every message through the wire format. Slower by an order of magnitude. Always so if a node has `keys`. */
+  /** Sends every message through the wire format. Slower by an order of magnitude. Always so if a node has `encryptionKeys`. */
   readonly encode?: boolean
   /** The CPU time of each message and timer, on one core that all nodes share. Default 0. */
   readonly inputCostMs?: number
-  /** @internal Settings that have no option, for comparing variants of the protocol. */
-  readonly settings?: Partial<Settings>
+  /** @internal Overrides any setting, also those that have no option. For tests of the protocol. */
+  readonly settings?: FlatOptions
   /** Sees every step of every node. */
   readonly watch?: GossipEnvironment['watch']
 }
@@ -30,4 +30,6 @@ export interface NodeOptions<S extends Schema = Schema> {
   readonly clockOffsetMs?: number
   /** Overrides the cluster's options for this node. */
   readonly options?: Partial<AllOptions<S>>
+  /** @internal Overrides the cluster's `settings` for this node. */
+  readonly settings?: FlatOptions
 }

@@ -1,6 +1,6 @@
 import type { SchedulerLike } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { parseOptions } from '../api/options/parse.js'
+import { mergeOptions, parseOptions } from '../api/options/parse.js'
 import type { Schema, ValuesOf } from '../api/options/schema.js'
 import type { Address } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
@@ -107,13 +107,13 @@ export class SimulatedCluster<S extends Schema = Schema> {
     const transport = this.network.transport(time)
     const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map((seed) => `${seed}:${simulatedPort}`)
     const place = { cluster: clusterName, host: name, port: simulatedPort, seeds }
-    const config = parseOptions<S>({ ...place, ...this.cluster.options, ...nodeOptions.options })
+    const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
+    const config = parseOptions(options, { ...this.cluster.settings, ...nodeOptions.settings })
     if (isLeft(config)) throw new ConfigError(config.left)
     if (config.right.keys !== undefined) this.network.encodes = true
     const watch = this.cluster.watch ?? (() => undefined)
     const environment = { transport, scheduler: time, clock: time.clock, random: this.#derived(), watch }
-    const settings = { ...config.right.settings, ...this.cluster.settings }
-    const gossip = new GossipInstance<ValuesOf<S>>({ ...config.right, settings }, environment)
+    const gossip = new GossipInstance<ValuesOf<S>>(config.right, environment)
     const process = { gossip, time, transport, nodeOptions }
     this.#running.set(name, process)
     // the node may also stop through its own API, or after a name conflict

@@ -13,7 +13,7 @@ const transports: Record<string, (random: () => number) => Transport> = {
   UDP: (random) => udpTransport({ lookup, random }),
 }
 
-const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50, evaluationIntervalMs: 50 }
+const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
 /** The worst order: first the node itself, then the next one. */
 const itselfFirst = (index: number): (() => number) => {

@@ -63,7 +63,7 @@ describe('start', () => {
   })
 
   test('frees the port when it is refused after binding', async () => {
-    const cramped = cluster.make('a', { name: 'a'.repeat(200), maxDigestBytes: 128 })
+    const cramped = cluster.make('a', { name: 'a'.repeat(200), limits: { maxDigestBytes: 128 } })
     await expect(cramped.start()).rejects.toThrow('"maxDigestBytes" (128) is too small')
     await expect(cluster.start('a')).resolves.toBeDefined()
   })

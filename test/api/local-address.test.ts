@@ -1,7 +1,7 @@
 import * as os from 'node:os'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../src/api/options/parse.js'
-import type { AddressOptions } from '../../src/api/options/options.js'
+import type { GossipOptions } from '../../src/api/options/options.js'
 import type { Address } from '../../src/core/lib/address.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { advertisedAddress, movedHost } from '../../src/api/local-address.js'
@@ -17,7 +17,7 @@ const machineHas = (...addresses: readonly string[]): void => {
   jest.mocked(os.networkInterfaces).mockReturnValue({ eth0: found as os.NetworkInterfaceInfo[] })
 }
 
-const advertised = (bound: Address, options: Partial<AddressOptions> = {}): Address => {
+const advertised = (bound: Address, options: Partial<GossipOptions> = {}): Address => {
   const config = parseOptions({ cluster: 'test', ...options })
   if (isLeft(config)) throw new Error(config.left)
   return advertisedAddress(config.right, bound)

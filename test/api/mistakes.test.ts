@@ -93,7 +93,7 @@ describe('a key that cannot be published', () => {
   })
 
   test('one too many', async () => {
-    const a = await cluster.start('a', { maxKeysPerPeer: 2 })
+    const a = await cluster.start('a', { limits: { maxKeysPerPeer: 2 } })
     a.set('x', 1)
     a.set('y', 1)
     expect(() => a.set('z', 1)).toThrow(ValueError)

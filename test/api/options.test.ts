@@ -17,7 +17,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
   test.each<[string, object, string | RegExp]>([
     ['no cluster', {}, 'option "cluster" is missing'],
     ['an unknown option', { cluster: 'x', prot: 9000 }, /there is no option "prot"$/],
-    ['one that is mistyped', { cluster: 'x', fanuot: 1 }, 'there is no option "fanuot"; did you mean "fanout"?'],
+    ['one that is mistyped', { cluster: 'x', fanuot: 1 }, 'there is no option "fanuot"; did you mean "tuning.fanout"?'],
     ['one that every object has', { cluster: 'x', toString: 1 }, 'there is no option "toString"'],
     ['one that no object should have', parsed('{"cluster":"x","__proto__":{}}'), 'there is no option "__proto__"'],
     [
@@ -44,9 +44,6 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     ],
     ['an advertised port in words', { cluster: 'x', advertise: 'b:http' }, 'option "advertise" must be'],
     ['an advertised URL', { cluster: 'x', advertise: 'http://b:9000' }, 'option "advertise" must be'],
-    ['contradicting thresholds', { cluster: 'x', suspectPhi: 2, probePhi: 2 }, /"probePhi" \(2\) must be below "suspectPhi"/],
-    ['jitter of a whole interval', { cluster: 'x', roundJitterMs: 1000 }, /"roundJitterMs" \(1000\) must be below/],
-    ['entries too large for messages', { cluster: 'x', maxMessageBytes: 2048 }, /"maxEntryBytes" .8192. .* 512$/],
     ['a schema that is no record', { cluster: 'x', schema: 5 }, 'option "schema"'],
     [
       'a schema without codecs',
@@ -195,7 +192,7 @@ describe('start, where only this machine could reach the node', () => {
 })
 
 describe('the smallest message limits either work or are refused', () => {
-  const smallest = { maxMessageBytes: 1024, maxEntryBytes: 256 }
+  const smallest = { limits: { maxMessageBytes: 1024, maxEntryBytes: 256 } }
   const outcome = (act: () => Promise<string>): Promise<string> =>
     act().catch((cause: unknown) => (cause instanceof ConfigError ? 'refused' : 'neither'))
 
@@ -213,8 +210,8 @@ describe('the smallest message limits either work or are refused', () => {
     const name = 'a'.repeat(length)
     const meet = async (): Promise<string> => {
       const [a, b] = [
-        cluster.make('a', { maxDigestBytes, name }),
-        cluster.make('b', { maxDigestBytes, seeds: ['a:9000'] }),
+        cluster.make('a', { limits: { maxDigestBytes }, name }),
+        cluster.make('b', { limits: { maxDigestBytes }, seeds: ['a:9000'] }),
       ]
       await cluster.until(Promise.all([a.start(), b.start()]))
       cluster.run(30_000)

@@ -40,7 +40,7 @@ describe('a subscriber that calls the node during an emission', () => {
     ['set twice', ['set', 'set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set and delete, as a tombstone takes as much room', ['set', 'delete'], ['held']],
   ])('%s: no more keys than the node may have', async (_, writes, published) => {
-    const { a, b } = await cluster.pair({ maxKeysPerPeer: 5 })
+    const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 5 } })
     a.set('held', 0)
     const refused: unknown[] = []
     a.updates$.pipe(take(1)).subscribe(() => {
@@ -230,7 +230,7 @@ describe('a subscriber of pressure$, while the writes from before the start exce
   })
 
   test('cannot exceed the limit of keys', async () => {
-    const a = cluster.make('a', { maxKeysPerPeer: many.length })
+    const a = cluster.make('a', { limits: { maxKeysPerPeer: many.length } })
     for (const key of many) a.set(key, 'before')
     const told = record(a.diagnostics$, () => {
       expect(() => a.set('k1999', 'while told')).not.toThrow()

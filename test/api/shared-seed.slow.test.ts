@@ -27,7 +27,7 @@ describe.each([
           const shown = () => shownTo(hosts, index)
           const backend = () => ({ host: shown()[randomInt(shown().length)]!, port })
           const seed = seedKind === 'a DNS name' ? `pods.test:${port}` : (await proxyOf(backend)).address
-          const options = { cluster: 'test', host, port, seeds: [seed], roundIntervalMs: 50, roundJitterMs: 5 }
+          const options = { cluster: 'test', host, port, seeds: [seed], tuning: { roundIntervalMs: 50 } }
           const node = createGossip(options, { transport: transportOf({ lookup: async () => shown() }) })
           cleanUp(() => node.stop())
           await node.start()

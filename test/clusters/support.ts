@@ -2,7 +2,7 @@ import type { MembershipEvent } from '../../src/core/events.js'
 import type { Json } from '../../src/core/lib/json.js'
 import { codecOf } from '../../src/api/security/codec-of.js'
 import { parseOptions } from '../../src/api/options/parse.js'
-import type { GossipOptions } from '../../src/api/options/options.js'
+import type { FlatOptions } from '../../src/api/options/config.js'
 import type { Gossip } from '../../src/api/types.js'
 import { safetyCheckers, type Violation } from '../storms/checkers/index.js'
 import type { LinkRule } from '../../src/testing/link.js'
@@ -30,15 +30,15 @@ interface Plan {
 }
 
 /** A cluster that checks every step and records membership events. */
-export const observed = (options: Partial<GossipOptions> = {}, { link = {}, seed = 1, checked = true }: Plan = {}) => {
-  const config = parseOptions({ cluster: 'simulation', ...options })
+export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, checked = true }: Plan = {}) => {
+  const config = parseOptions({ cluster: 'simulation' }, options)
   if (config._tag === 'Left') throw new Error(config.left)
   const check = safetyCheckers(() => config.right.settings, codecOf(config.right))
   const events: Event[] = []
   const violations: Violation[] = []
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed,
-    options,
+    settings: options,
     link,
     watch: (node, input, effects) => {
       if (checked) violations.push(...check({ node, input, effects }))

@@ -1,6 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import * as errors from '../../src/lib/errors.js'
 import { defaults } from '../../src/api/options/defaults.js'
+import { optionPaths } from '../../src/api/options/option-codecs.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import { nssocketDefaults } from '../../src/network/transport/tcp/index.js'
 import { udpDefaults } from '../../src/network/transport/udp/options.js'
@@ -8,10 +9,6 @@ import { codeSpans, read, rowsUnder } from './support.js'
 
 const api = read('docs/api.md')
 const options = rowsUnder(api, /^option$/)
-
-/** The properties that the sources declare: comments and types do not matter. */
-const declared = (source: string): string[] =>
-  [...source.matchAll(/^ {2}readonly (\w+)\??:/gm)].map(([, name = '']) => name)
 
 /** The tags of a union written one a line, as they stand in the sources. */
 const tagsOf = (source: string, after: string): string[] => {
@@ -21,19 +18,25 @@ const tagsOf = (source: string, after: string): string[] => {
 
 describe('the options in docs/api.md', () => {
   const documented = new Map(options.map((row) => [row[0] ?? '', row]))
-  const names = declared(read('src/api/options/options.ts'))
+  const names = [...optionPaths.keys()]
+  const { limits, tuning, ...topLevel } = defaults
+  const values = { ...topLevel, ...limits, ...tuning }
 
   it('are those of the sources', () => {
     expect(names).toContain('roundIntervalMs')
     expect([...documented.keys()].sort()).toEqual([...names].sort())
   })
 
-  it.each(Object.entries(defaults))('%s has its default', (name, value) => {
+  it.each(Object.entries(values))('%s has its default', (name, value) => {
     expect(documented.get(name)?.[2]).toBe(String(value))
   })
 
-  it.each(Object.keys(defaults))('%s has its range', (name) => {
-    const refused = parseOptions({ cluster: 'docs', [name]: {} })
+  it.each(Object.keys(values))('%s has its range', (name) => {
+    const invalid = optionPaths
+      .get(name)!
+      .split('.')
+      .reduceRight((value, key) => ({ [key]: value }), {})
+    const refused = parseOptions({ cluster: 'docs', ...invalid })
     const words = isLeft(refused) ? refused.left : ''
     const range = /from (\S+) to (\S+),/.exec(words)
     const expected = range === null ? 'one of the two' : `${range[1]} to ${range[2]}`

@@ -21,7 +21,13 @@ export class HostProcess {
       advertise: `${host.name}:7000`,
       seeds: ['cluster:7000'],
     }
-    const options = JSON.stringify({ cluster: 'hosts', ...place, transport, maxMessageBytes: 60_000, ...overrides })
+    const options = JSON.stringify({
+      cluster: 'hosts',
+      ...place,
+      transport,
+      limits: { maxMessageBytes: 60_000 },
+      ...overrides,
+    })
     const command = ['netns', 'exec', host.space, process.execPath, script, options]
     this.process = spawn('ip', command, { stdio: ['pipe', 'pipe', 'inherit'] })
     createInterface(this.process.stdout).on('line', (line) => {

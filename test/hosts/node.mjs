@@ -8,7 +8,7 @@ import { BehaviorSubject } from 'rxjs'
 const { transport, ...options } = JSON.parse(process.argv[2])
 const keys = new BehaviorSubject(['plain'])
 const gossip = createGossip(
-  { ...options, keys },
+  { ...options, encryptionKeys: keys },
   { transport: transport === 'udp' ? udpTransport() : nssocketTransport() },
 )
 const print = (line) => console.log(JSON.stringify(line))

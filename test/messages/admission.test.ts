@@ -77,5 +77,7 @@ describe('with certificates', () => {
 
 test('a transport with an encryption of its own is not bypassed by plain messages', async () => {
   const transport = { ...nssocketTransport(), isProtected: true }
-  await expect(createMessages(createGossip({ cluster: 'test' }, { transport }))).rejects.toThrow('option "keys"')
+  await expect(createMessages(createGossip({ cluster: 'test' }, { transport }))).rejects.toThrow(
+    'option "encryptionKeys"',
+  )
 })

@@ -4,7 +4,7 @@ import { BehaviorSubject, filter, firstValueFrom, map, type Observable, take, to
 import { tcpConnections } from '../../src/messages/tcp.js'
 import { generateKey } from '../../src/network/security/key.js'
 
-const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }
+const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 const tcp = tcpConnections()
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
@@ -29,7 +29,7 @@ const pair = async (keys: Keys) => {
   }
   const start = async (name: string, connections?: Connections): Promise<Messages> => {
     const seeds = started.slice(0, 1).map(({ address }) => `127.0.0.1:${address.port}`)
-    const gossip = createGossip({ cluster: 'keys', name, seeds, keys, ...pace })
+    const gossip = createGossip({ cluster: 'keys', name, seeds, encryptionKeys: keys, ...pace })
     started.push(gossip)
     return createMessages(gossip, {}, connections && { connections })
   }

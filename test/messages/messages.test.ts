@@ -3,7 +3,7 @@ import { createMessages, type Messages, type MessagesOptions } from 'grapevine-r
 import { filter, firstValueFrom, lastValueFrom, map, NEVER, of, take, throwError, toArray } from 'rxjs'
 
 /** A quick pace, so that nobody waits. */
-const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }
+const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
 interface Member {
   readonly gossip: Gossip<Record<string, never>>

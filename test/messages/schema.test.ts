@@ -8,7 +8,7 @@ afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
 
 const start = async (name: string): Promise<Gossip> => {
   const seeds = started.slice(0, 1).map(({ address }) => `127.0.0.1:${address.port}`)
-  const gossip = createGossip({ cluster: 'schema', name, seeds, roundIntervalMs: 50, roundJitterMs: 5 })
+  const gossip = createGossip({ cluster: 'schema', name, seeds, tuning: { roundIntervalMs: 50 } })
   started.push(gossip)
   await gossip.start()
   return gossip

@@ -10,7 +10,7 @@ const seeds = Array.from({ length: Number(process.env['MESSAGE_STORMS'] ?? 3) },
 
 test.each(seeds)('messages keep their promises through random faults, seed %i', async (seed) => {
   const keys = new BehaviorSubject([generateKey()])
-  const cluster = new SimulatedCluster({ seed, options: { keys } })
+  const cluster = new SimulatedCluster({ seed, options: { encryptionKeys: keys } })
   const pick = <T>(items: readonly T[]): T => items[Math.floor(cluster.random() * items.length)]!
   cluster.startMany(hosts, { seeds: hosts })
   const start = async (host: string) => {

@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { map, NEVER, type Observable, type SchedulerLike } from 'rxjs'
-import type { GossipOptions } from '../../src/api/options/options.js'
+import type { FlatOptions } from '../../src/api/options/config.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import { formatAddress, parseAddress } from '../../src/core/lib/address.js'
 import { GossipNode } from '../../src/core/node.js'
@@ -10,14 +10,14 @@ import { effectsOf, protocol, type Stepper, type Incoming } from '../../src/runt
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { at, cluster, epochMs, firstRun } from './messages.js'
 
-type NodeOptions = Partial<Omit<GossipOptions, 'schema'>> & { readonly random?: () => number }
+type NodeOptions = FlatOptions & { readonly seeds?: readonly string[]; readonly random?: () => number }
 
 const hourMs = 3_600_000
 
 /** The settings that these options make. Writes are not pushed unless `rumorFanout` is given. */
 export const settings = (options: NodeOptions = {}): Settings => {
   const { random: _, ...rest } = options
-  const config = parseOptions({ cluster, evaluationIntervalMs: hourMs, rumorFanout: 0, ...rest })
+  const config = parseOptions({ cluster }, { evaluationIntervalMs: hourMs, rumorFanout: 0, ...rest })
   if (isLeft(config)) throw new Error(config.left)
   return config.right.settings
 }

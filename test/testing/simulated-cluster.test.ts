@@ -38,7 +38,9 @@ describe('starting', () => {
 
   it('leaves nothing of a node that cannot start', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
-    expect(() => cluster.start('a', { options: { name: 'a'.repeat(200), maxDigestBytes: 128 } })).toThrow(ConfigError)
+    expect(() => cluster.start('a', { options: { name: 'a'.repeat(200), limits: { maxDigestBytes: 128 } } })).toThrow(
+      ConfigError,
+    )
     expect(cluster.names).toEqual([])
     const [a, b] = cluster.startMany(['a', 'b'])
     cluster.advanceBy(5000)
@@ -93,10 +95,10 @@ describe('starting', () => {
   })
 
   it('takes options for all and for one, and refuses impossible ones', () => {
-    const cluster = new SimulatedCluster({ options: { fanout: 2, name: 'twins' } })
+    const cluster = new SimulatedCluster({ options: { tuning: { fanout: 2 }, name: 'twins' } })
     cluster.start('a', { options: { name: 'own name' } })
     expect(cluster.node('a').own.name).toBe('own name')
-    expect(() => cluster.start('b', { options: { fanout: -1 } })).toThrow(ConfigError)
+    expect(() => cluster.start('b', { options: { tuning: { fanout: -1 } } })).toThrow(ConfigError)
     cluster.start('b')
     expect(cluster.node('b').own.name).toBe('twins')
   })

@@ -303,7 +303,7 @@ describe('the counters', () => {
     const cluster = new SimulatedCluster({
       seed: 5,
       link: { loss: 0.1, duplication: 0.1 },
-      options: { maxMessageBytes: 2048, maxEntryBytes: 512 },
+      options: { limits: { maxMessageBytes: 2048, maxEntryBytes: 512 } },
     })
     let [messages, bytes, largestBytes] = [0, 0, 0]
     cluster.network.tap((each) => {

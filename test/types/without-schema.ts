@@ -54,7 +54,7 @@ createGossip({ cluster: 'orders', prot: 9000 })
 createGossip({ cluster: 'orders', seeds: [9000] })
 // @ts-expect-error -- a schema has codecs
 createGossip({ cluster: 'orders', schema: { load: 'number' } })
-createGossip({ cluster: 'orders', schema: { load: t.number }, phiDistribution: 'exponential' })
+createGossip({ cluster: 'orders', schema: { load: t.number }, tuning: { phiDistribution: 'exponential' } })
 
 // It disposes of itself.
 export const scope = async (): Promise<void> => {

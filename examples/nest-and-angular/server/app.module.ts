@@ -14,7 +14,7 @@ const { NODE_NAME, LISTEN_HOST, GOSSIP_PORT = '9000', GOSSIP_SEEDS, GOSSIP_KEY }
       host: LISTEN_HOST,
       port: Number(GOSSIP_PORT),
       seeds: GOSSIP_SEEDS?.split(','),
-      keys: GOSSIP_KEY ? [GOSSIP_KEY] : undefined,
+      encryptionKeys: GOSSIP_KEY ? [GOSSIP_KEY] : undefined,
     }),
   ],
   controllers: [AppController],

@@ -2,7 +2,7 @@ import { isIPv6 } from 'node:net'
 import { type Address, isAddress, isDialable, parseAddress } from '../../core/lib/address.js'
 import { show } from '../../lib/show.js'
 import { isUnset, isWildcard } from '../../lib/hosts.js'
-import type { AddressOptions } from './options.js'
+import type { AllOptions } from './options.js'
 
 /** Where others reach a node; without a port it is the one that was bound. */
 export interface Advertised {
@@ -14,10 +14,10 @@ export interface Advertised {
 const defaultHost = '127.0.0.1'
 
 /** The address to listen on, without a port. */
-export const hostOf = ({ host = defaultHost }: AddressOptions): string => host
+export const hostOf = ({ host = defaultHost }: AllOptions): string => host
 
 /** The error message for an invalid `host`, `advertise` or `seeds`. */
-export const addressFault = (options: AddressOptions): string | undefined => {
+export const addressFault = (options: AllOptions): string | undefined => {
   const { host, advertise, seeds = [] } = options
   if (!isBindable({ host: hostOf(options), port: 0 })) {
     return `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`

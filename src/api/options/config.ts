@@ -1,11 +1,10 @@
 import { isObservable, type Observable, of } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
-import type { AssumedIntervals } from '../../core/state/heartbeat-intervals.js'
 import type { Settings } from '../../core/settings.js'
 import { portsOf } from '../../lib/ports.js'
-import type { defaults } from './defaults.js'
+import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit } from './admit.js'
-import type { AllOptions } from './options.js'
+import type { AllOptions, Limits, Tuning } from './options.js'
 import { type Advertised, hostOf, parseAdvertised, parseSeed } from './addresses.js'
 import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
@@ -31,13 +30,25 @@ export interface Config {
   readonly admit: Admit | undefined
 }
 
-/** The options, with defaults for those that were left out. */
-export type Completed = { readonly [K in keyof typeof defaults]: NonNullable<AllOptions[K]> } & AllOptions
+/** The options without their groups, and the settings that have no option. Tests of the protocol may set any of them. */
+export type FlatOptions = Partial<Omit<AllOptions, 'limits' | 'tuning'> & Limits & Tuning & InternalSettings>
 
-/** With fewer peers, a digest with names is hardly longer than a positional digest. */
-const positionalDigestMinPeers = 8
+type InternalSettings = typeof fixedSettings & Omit<ReturnType<typeof derivedSettings>, keyof AllOptions>
+type Defaulted = { readonly [K in keyof (Limits & Tuning)]-?: NonNullable<(Limits & Tuning)[K]> }
+type Completed = AllOptions & Defaulted & typeof fixedSettings & ReturnType<typeof derivedSettings>
 
-export const configOf = ({ keys, ...all }: Completed): Config => ({
+/** Adds the defaults to valid options. */
+export const configOf = ({ limits, tuning, ...options }: AllOptions, overrides: FlatOptions): Config => {
+  const given = { cluster: options.cluster, ...withoutUndefined({ ...options, ...limits, ...tuning, ...overrides }) }
+  return arranged({ ...defaults.limits, ...defaults.tuning, ...fixedSettings, ...derivedSettings(given), ...given })
+}
+
+const withoutUndefined = <T extends object>(object: T) =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
+    readonly [K in keyof T]?: NonNullable<T[K]>
+  }
+
+const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
   host: hostOf(all),
   ports: portsOf(all.port ?? 0) ?? [],
   advertise: all.advertise === undefined ? undefined : parseAdvertised(all.advertise),
@@ -58,16 +69,8 @@ export const configOf = ({ keys, ...all }: Completed): Config => ({
     phi: {
       distribution: all.phiDistribution,
       minDeviationMs: all.phiMinDeviationMs,
-      acceptablePauseMs: all.phiAcceptablePauseMs,
+      acceptablePauseMs: 0,
     },
-    assumedIntervals: assumedIntervals(all),
     isObserver: all.observer ?? false,
-    positionalDigestMinPeers,
   },
 })
-
-/** The initial estimate. With dozens of nodes and a fanout of 1, every second exchange brings a newer heartbeat of a peer. */
-const assumedIntervals = ({ heartbeatIntervalMs, roundIntervalMs }: Completed): AssumedIntervals => {
-  const meanMs = 2 * Math.max(heartbeatIntervalMs, roundIntervalMs)
-  return { meanMs, deviationMs: meanMs / 2, weight: 8 }
-}

@@ -1,51 +1,85 @@
-import type { DetectionOptions, LimitOptions, TimingOptions } from './options.js'
+import type { Limits, Tuning } from './options.js'
 
-/** The default of each option. `options.ts` describes the trade-offs. */
+/**
+ * The default values of `pauseToleranceMs`, `limits` and `tuning`.
+ *
+ * @example createGossip({ cluster: 'orders', limits: { maxStateBytes: 2 * defaults.limits.maxStateBytes } })
+ */
 export const defaults = {
-  roundIntervalMs: 1000,
-  roundJitterMs: 100,
-  fanout: 1,
-  /** Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
+  pauseToleranceMs: 4000,
+  limits: {
+    maxMessageBytes: 65_536,
+    /** An eighth of a message: several fit beside a digest. */
+    maxEntryBytes: 8192,
+    maxKeyBytes: 512,
+    maxDepth: 32,
+    maxKeysPerPeer: 10_000,
+    maxPeers: 16_384,
+    maxStateBytes: 67_108_864,
+    /** Holds about 160 peers with names, 1,000 in sections, or 2,000 by position. */
+    maxDigestBytes: 8192,
+    /** Up to this cluster size, every idle exchange compares all peers. */
+    maxDigestPeers: 128,
+  },
+  tuning: {
+    roundIntervalMs: 1000,
+    heartbeatIntervalMs: 1000,
+    fanout: 1,
+    rumorFanout: 3,
+    rumorDelayMs: 20,
+    /** Enough for presence and similar data. */
+    minWritesPerSecond: 1,
+    suspectPhi: 3,
+    phiDistribution: 'normal',
+    failedGraceMs: 3_600_000,
+    tombstoneGraceMs: 600_000,
+  },
+} as const satisfies { pauseToleranceMs: number; limits: Required<Limits>; tuning: Required<Tuning> }
+
+/** The settings of the protocol that have no option and do not depend on one. */
+export const fixedSettings = {
+  /** The size of the active view. Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
   partners: 4,
-  heartbeatIntervalMs: 1000,
-  /** A quarter of the heartbeat interval. */
+  /** How often a peer in doubt is probed. Also the resolution at which a node detects its own pauses. */
   evaluationIntervalMs: 250,
-  /** Two rounds. A later reply is outdated. */
+  /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
   exchangeTimeoutMs: 2000,
-  /** An isolated node rejoins within this time after its seed returns. */
-  seedBackoffCapMs: 4_000,
-  /** High, because the receivers may leave at the same moment. */
+  /** The longest wait between two attempts at a silent seed. An isolated node rejoins within this time after its seed returns. */
+  seedBackoffCapMs: 4000,
+  /** How many peers receive a goodbye. High, because they may leave at the same moment. */
   goodbyeFanout: 16,
-  rumorDelayMs: 20,
-  rumorFanout: 3,
+  /** How many times each node pushes a rumor. The number grows with message loss, and above 100 nodes. */
   rumorRepeats: 3,
-  /** A shorter overlap leaves gaps on a lossy network. At 1,000 writes a second, 500 ms cost 50 % more bytes. */
+  /** A push repeats the writes of this period, so that a lost push leaves no gap. At 1,000 writes a second, 500 ms cost 50 % more bytes. */
   rumorOverlapMs: 200,
-  /** Enough for presence and similar data. */
-  minWritesPerSecond: 1,
-
-  phiDistribution: 'normal',
-  suspectPhi: 3,
-  probePhi: 1.5,
+  /** The minimum time that a node waits for an ack. It waits longer on a slow network. */
   probeTimeoutMs: 250,
+  /** About how many nodes probe a silent or suspected peer at a time. */
   probers: 8,
+  /** How many heartbeat intervals are averaged. */
   phiWindow: 100,
+  /** The minimum standard deviation of heartbeat intervals. */
   phiMinDeviationMs: 300,
-  phiAcceptablePauseMs: 0,
-  maxIntervalMs: 20_000,
-  failedGraceMs: 60 * 60_000,
-  tombstoneGraceMs: 10 * 60_000,
+  /** With fewer peers, a digest with names is hardly longer than a positional digest. */
+  positionalDigestMinPeers: 8,
+}
 
-  maxMessageBytes: 64 * 1024,
-  /** Holds about 160 peers with names, 1,000 in sections, or 2,000 by position. */
-  maxDigestBytes: 8 * 1024,
-  /** Up to this cluster size, every idle exchange compares all peers. */
-  maxDigestPeers: 128,
-  /** An eighth of a message: several fit beside a digest. */
-  maxEntryBytes: 8 * 1024,
-  maxKeyBytes: 512,
-  maxDepth: 32,
-  maxKeysPerPeer: 10_000,
-  maxPeers: 16_384,
-  maxStateBytes: 64 * 1024 * 1024,
-} as const satisfies Required<TimingOptions & DetectionOptions & LimitOptions>
+/** The settings of the protocol that follow from `tuning`. */
+export const derivedSettings = ({
+  roundIntervalMs = defaults.tuning.roundIntervalMs,
+  heartbeatIntervalMs = defaults.tuning.heartbeatIntervalMs,
+  suspectPhi = defaults.tuning.suspectPhi,
+}: Tuning) => {
+  const slowestMs = Math.max(roundIntervalMs, heartbeatIntervalMs)
+  return {
+    pauseToleranceMs: 3 * roundIntervalMs + 1000,
+    /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
+    roundJitterMs: Math.min(100, Math.floor(roundIntervalMs / 10)),
+    /** A silent peer is probed at this phi, well before it can be suspected. */
+    probePhi: Math.min(1.5, suspectPhi / 2),
+    /** Longer heartbeat intervals count as outages and are not averaged. */
+    maxIntervalMs: 20 * Math.max(1000, slowestMs),
+    /** With dozens of nodes and a fanout of 1, every second exchange brings a newer heartbeat of a peer. */
+    assumedIntervals: { meanMs: 2 * slowestMs, deviationMs: slowestMs, weight: 8 },
+  }
+}

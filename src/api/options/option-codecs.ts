@@ -1,6 +1,7 @@
 import * as t from 'io-ts'
 import { isOneLine } from '../../network/wire/codecs/text.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
+import type { AllOptions, Limits, Tuning } from './options.js'
 
 /** Longest cluster and peer name, in UTF-16 units. */
 export const maxNameLength = 255
@@ -29,53 +30,57 @@ const text = (maxLength: number): t.Type<unknown> =>
 const hourMs = 3_600_000
 const dayMs = 24 * hourMs
 
-/** The valid values of each option. */
+/** The valid values of each option at the top level. */
 export const optionCodecs = {
   cluster: text(maxNameLength),
-  port: where(portsDescription, (input) => portsOf(input) !== undefined),
-  host: text(253),
-  advertise: text(261),
   name: text(maxNameLength),
+  host: text(253),
+  port: where(portsDescription, (input) => portsOf(input) !== undefined),
+  advertise: text(261),
   seeds: t.readonlyArray(text(261), 'a list of "host:port"'),
-  observer: t.boolean,
-  roundIntervalMs: numberIn(10, hourMs),
-  roundJitterMs: numberIn(0, hourMs),
-  fanout: numberIn(1, 64),
-  partners: numberIn(0, 64),
-  heartbeatIntervalMs: numberIn(10, hourMs),
-  evaluationIntervalMs: numberIn(10, hourMs),
-  exchangeTimeoutMs: numberIn(10, hourMs),
-  seedBackoffCapMs: numberIn(10, hourMs),
-  goodbyeFanout: numberIn(0, 1000),
-  rumorDelayMs: numberIn(1, hourMs),
-  rumorFanout: numberIn(0, 64),
-  rumorRepeats: numberIn(1, 64),
-  rumorOverlapMs: numberIn(0, hourMs),
-  minWritesPerSecond: numberIn(0.01, 1000, false),
-  phiDistribution: t.keyof({ normal: null, exponential: null }, '"normal" or "exponential"'),
-  suspectPhi: numberIn(0.1, 100, false),
-  probePhi: numberIn(0.01, 100, false),
-  probeTimeoutMs: numberIn(1, hourMs),
-  probers: numberIn(1, 1_000_000),
-  phiWindow: numberIn(1, 10_000),
-  phiMinDeviationMs: numberIn(1, hourMs),
-  phiAcceptablePauseMs: numberIn(0, hourMs),
-  maxIntervalMs: numberIn(10, dayMs),
-  failedGraceMs: numberIn(100, 365 * dayMs),
-  tombstoneGraceMs: numberIn(100, 365 * dayMs),
-  maxMessageBytes: numberIn(1024, 16 * 1024 * 1024),
-  maxDigestBytes: numberIn(128, 16 * 1024 * 1024),
-  maxDigestPeers: numberIn(16, 1_000_000),
-  maxEntryBytes: numberIn(64, 4 * 1024 * 1024),
-  maxKeyBytes: numberIn(1, 4096),
-  maxDepth: numberIn(1, 500),
-  maxKeysPerPeer: numberIn(1, 10_000_000),
-  maxPeers: numberIn(1, 1_000_000),
-  maxStateBytes: numberIn(1024, Number.MAX_SAFE_INTEGER),
   schema: where('an object with a codec or validator for each key, like { load: t.number }', t.UnknownRecord.is),
-  keys: t.unknown, // checked by `keysFault`, whose errors never quote the value
+  encryptionKeys: t.unknown, // checked by `keysFault`, whose errors never quote the value
   admit: where('a function', (input) => typeof input === 'function'),
-} as const
+  observer: t.boolean,
+  pauseToleranceMs: numberIn(500, hourMs),
+  limits: where('an object like { maxPeers: 100 }', t.UnknownRecord.is),
+  tuning: where('an object like { roundIntervalMs: 500 }', t.UnknownRecord.is),
+} satisfies Record<keyof AllOptions, t.Mixed>
 
-/** Whether there is an option of that name. */
-export const isOption = (name: string): boolean => Object.hasOwn(optionCodecs, name)
+/** The valid values of each option in `limits` and `tuning`. */
+export const groupCodecs = {
+  limits: {
+    maxMessageBytes: numberIn(1024, 16 * 1024 * 1024),
+    maxEntryBytes: numberIn(64, 4 * 1024 * 1024),
+    maxKeyBytes: numberIn(1, 4096),
+    maxDepth: numberIn(1, 500),
+    maxKeysPerPeer: numberIn(1, 10_000_000),
+    maxPeers: numberIn(1, 1_000_000),
+    maxStateBytes: numberIn(1024, Number.MAX_SAFE_INTEGER),
+    maxDigestBytes: numberIn(128, 16 * 1024 * 1024),
+    maxDigestPeers: numberIn(16, 1_000_000),
+  } satisfies Record<keyof Limits, t.Mixed>,
+  tuning: {
+    roundIntervalMs: numberIn(10, hourMs),
+    heartbeatIntervalMs: numberIn(10, hourMs),
+    fanout: numberIn(1, 64),
+    rumorFanout: numberIn(0, 64),
+    rumorDelayMs: numberIn(1, hourMs),
+    minWritesPerSecond: numberIn(0.01, 1000, false),
+    suspectPhi: numberIn(0.1, 100, false),
+    phiDistribution: t.keyof({ normal: null, exponential: null }, '"normal" or "exponential"'),
+    failedGraceMs: numberIn(100, 365 * dayMs),
+    tombstoneGraceMs: numberIn(100, 365 * dayMs),
+  } satisfies Record<keyof Tuning, t.Mixed>,
+}
+
+/** The path of each option by its name, such as `limits.maxPeers` for `maxPeers`. */
+export const optionPaths: ReadonlyMap<string, string> = new Map([
+  ...Object.keys(optionCodecs).map((name) => [name, name] as const),
+  ...Object.entries(groupCodecs).flatMap(([group, codecs]) =>
+    Object.keys(codecs).map((name) => [name, `${group}.${name}`] as const),
+  ),
+])
+
+/** The options that set this path, as source code: `{ limits: { maxPeers } }`. */
+export const usageOf = (path: string): string => `{ ${path.replace(/\.(\w+)/, ': { $1 }')} }`

@@ -26,7 +26,7 @@ export class KeySource {
   /** The keys in use. Throws a `ConfigError` before the first list. */
   get keyring(): Keyring {
     if (this.#keyring !== undefined) return this.#keyring
-    throw new ConfigError('option "keys" is a stream that has not emitted a list yet')
+    throw new ConfigError('option "encryptionKeys" is a stream that has not emitted a list yet')
   }
 
   /** Subscribes to the lists. Resolves with the first one, and rejects with a `ConfigError` if that is not valid. */
@@ -34,8 +34,8 @@ export class KeySource {
     this.#opening ??= new Promise((resolve, reject) => {
       this.#abandon = reject
       const fail = (why: string): void => {
-        if (this.#keyring === undefined) reject(new ConfigError(`option "keys" ${why}`))
-        else this.report({ kind: 'keys', message: `option "keys" ${why}; the keys from before stay in use` })
+        if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${why}`))
+        else this.report({ kind: 'keys', message: `option "encryptionKeys" ${why}; the keys from before stay in use` })
       }
       const subscription = this.keys().subscribe({
         next: (list) => {

@@ -29,7 +29,7 @@ export const areSamePeers = (
   b: ReadonlyMap<PeerName, readonly KeyId[]>,
 ): boolean => a.size === b.size && [...a].every(([name, ids]) => areSame(ids, b.get(name) ?? []))
 
-/** A node without the option `keys` publishes nothing. */
+/** A node without the option `encryptionKeys` publishes nothing. */
 const readIds = (published: unknown): readonly KeyId[] =>
   Array.isArray(published) && published.every(isText) ? published : [plain]
 

@@ -51,7 +51,7 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   return {
     cluster,
     seeds: seed.flatMap((seeds) => seeds.split(',')),
-    keys: secret === undefined ? undefined : [secret],
+    encryptionKeys: secret === undefined ? undefined : [secret],
   }
 }
 

@@ -28,9 +28,12 @@ export const observe = async (
   if (seeds.length === 0) throw new UsageError('--seed HOST:PORT is missing: a node of the cluster')
   const source = new Source(transportOf(flags), flags.why)
   // Nobody connects to an observer. Only the replies over UDP need an address that other machines reach.
-  const limits: Partial<GossipOptions> = flags.udp === true ? { ...overUdp, host: '0.0.0.0' } : overTcp
+  const byTransport: Partial<GossipOptions> =
+    flags.udp === true
+      ? { limits: { ...anyState, ...overUdp }, host: '0.0.0.0' }
+      : { limits: { ...anyState, ...overTcp } }
   const gossip = createGossip(
-    { ...options, ...anyState, ...limits, seeds, observer: true, advertise: '127.0.0.1' },
+    { ...options, ...byTransport, seeds, observer: true, advertise: '127.0.0.1' },
     { transport: source.transport },
   )
   const problems: Diagnostic[] = []

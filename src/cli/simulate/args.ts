@@ -1,5 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseArgs } from 'node:util'
+import { defaults } from '../../api/options/defaults.js'
 import { parseOptions } from '../../api/options/parse.js'
 import { nearest } from '../../lib/options.js'
 import { type Flag, flagOf, linkFlags, optionFlags, outputFlags, simulationFlags } from './flags.js'
@@ -143,10 +144,17 @@ const optionsOf = (text: (flag: string) => string | undefined): SimulationSetup[
 
 /** Validates the options with the library, and uses the names of flags in its errors. */
 const checkOptions = (options: object, given?: string): void => {
-  const checked = parseOptions({ cluster: 'simulation', ...options })
+  const within = (group: object): object =>
+    Object.fromEntries(Object.entries(options).filter(([name]) => name in group))
+  const checked = parseOptions({
+    cluster: 'simulation',
+    limits: within(defaults.limits),
+    tuning: within(defaults.tuning),
+  })
   if (!isLeft(checked)) return
   const known = [...optionFlags.values()].map(({ option }) => option)
   const message = checked.left
+    .replace(/(limits|tuning)\./g, '')
     .replace(/^option /, '')
     .replace(/"(\w+)"/g, (quoted, name: string) => (known.includes(name) ? `--${flagOf(name)}` : quoted))
   throw new UsageError(given === undefined ? message : `--${given}: ${message}`)

@@ -136,28 +136,13 @@ export const outputFlags = {
 
 const saysOfOptions: Partial<Record<OptionName | (string & {}), string>> = {
   roundIntervalMs: 'Time between two gossip rounds.',
-  roundJitterMs: 'Rounds vary by up to this much either way.',
   fanout: 'Live peers contacted in each round.',
-  partners: 'Live peers contacted in turn; 0 for a random one each time.',
   heartbeatIntervalMs: 'Time between two heartbeats.',
-  evaluationIntervalMs: 'Time between two probes of a peer in doubt.',
-  exchangeTimeoutMs: 'How long a reply may take.',
-  seedBackoffCapMs: 'Longest pause between attempts at a silent seed.',
-  goodbyeFanout: 'Peers told directly when a node leaves.',
   rumorDelayMs: 'How long rumors are collected before a push.',
   rumorFanout: 'Live peers that receive each push; 0 for none.',
-  rumorRepeats: 'Minimum number of pushes of each rumor.',
-  rumorOverlapMs: 'A push repeats the writes of this period.',
   minWritesPerSecond: 'Lowest write limit under congestion.',
   phiDistribution: 'Assumed distribution of heartbeat intervals.',
   suspectPhi: 'Phi, of silence and failed probes, at which a peer is suspected.',
-  probePhi: 'Phi of its silence at which a peer is probed.',
-  probeTimeoutMs: 'Minimum time to wait for an ack.',
-  probers: 'About how many nodes probe the same peer.',
-  phiWindow: 'Intervals remembered for each peer.',
-  phiMinDeviationMs: 'Minimum standard deviation of heartbeat intervals.',
-  phiAcceptablePauseMs: 'Additional silence that is tolerated.',
-  maxIntervalMs: 'Longer heartbeat intervals count as outages.',
   failedGraceMs: 'After this time a failed peer is forgotten.',
   tombstoneGraceMs: 'How long tombstones are kept.',
   maxMessageBytes: 'Maximum size of a message.',
@@ -176,7 +161,7 @@ export const flagOf = (option: string): string => option.replace(/[A-Z]/g, (lett
 
 /** The library's own options, each under its kebab-case name; their values are checked by the library. */
 export const optionFlags: ReadonlyMap<string, Flag & { readonly option: string }> = new Map(
-  Object.entries(defaults).map(([option, standard]) => {
+  Object.entries({ ...defaults.tuning, ...defaults.limits }).map(([option, standard]) => {
     const takes = typeof standard === 'number' ? 'N' : 'normal|exponential'
     return [flagOf(option), { option, takes, says: saysOfOptions[option] ?? '', standard }]
   }),

@@ -30,7 +30,7 @@ export class SimulationRun {
   ) {
     this.#watcher = new Watcher(() => this.#nowMs)
     const { seed, link, inputCostMs, options } = setup
-    this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, options, watch: this.#watcher.watch })
+    this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, settings: options, watch: this.#watcher.watch })
     this.#driver = new TimeDriver(this.#cluster.scheduler, progress, signal)
   }
 

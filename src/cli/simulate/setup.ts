@@ -1,4 +1,4 @@
-import type { DetectionOptions, LimitOptions, TimingOptions } from '../../api/options/options.js'
+import type { Limits, Tuning } from '../../api/options/options.js'
 import type { LinkRule } from '../../testing/link.js'
 
 /** The cluster, the network and the experiments of a simulation. */
@@ -10,7 +10,7 @@ export interface SimulationSetup {
   /** The CPU time of each message and timer, on one shared core. */
   readonly inputCostMs: number
   /** The configuration of every node. */
-  readonly options: TimingOptions & DetectionOptions & LimitOptions
+  readonly options: Limits & Tuning
   /** Skips the join phase. */
   readonly settled: boolean
   /** For how long traffic and false failures are counted while nothing else happens. */

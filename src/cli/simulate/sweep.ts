@@ -1,4 +1,3 @@
-import { defaults } from '../../api/options/defaults.js'
 import { falseFailureRate, type Measures, median, type Sample } from './measures.js'
 import type { SimulationSetup } from './setup.js'
 import { simulate, type SimulationControl } from './simulate.js'
@@ -46,14 +45,11 @@ export const sweep = async (
   known?: Measures,
   control: SimulationControl = {},
 ): Promise<Curves> => {
-  const probePhi = setup.options.probePhi ?? defaults.probePhi
   const phiNodes = Math.min(setup.nodes, maxPhiNodes)
   const jobs = [
     ...over.sizes.map((nodes) => ({ nodes, suspectPhi: undefined, distribution: undefined })),
     ...distributions.flatMap((distribution) =>
-      over.thresholds
-        .filter((suspectPhi) => suspectPhi > probePhi)
-        .map((suspectPhi) => ({ nodes: phiNodes, suspectPhi, distribution })),
+      over.thresholds.map((suspectPhi) => ({ nodes: phiNodes, suspectPhi, distribution })),
     ),
   ]
   const unsplit = { ...setup, splitMs: 0 }

@@ -26,18 +26,22 @@ const MiB = 1024 * 1024
  */
 const defaults = {
   cluster: 'grapevine',
-  roundIntervalMs: 4_000,
-  heartbeatIntervalMs: 4_000,
-  /** In a cluster of three, each round contacts both others: listeners for `gossip` may expect each peer within 8 s. */
-  fanout: 2,
-  /** In 19 of 20 writes to 20 peers, pushes alone reach all. */
-  rumorFanout: 2,
-  maxMessageBytes: 16 * MiB,
-  maxEntryBytes: 4 * MiB,
-  maxKeyBytes: 4096,
-  maxDepth: 500,
-  maxKeysPerPeer: 1_000_000,
-  maxStateBytes: 1024 * MiB,
+  tuning: {
+    roundIntervalMs: 4_000,
+    heartbeatIntervalMs: 4_000,
+    /** In a cluster of three, each round contacts both others: listeners for `gossip` may expect each peer within 8 s. */
+    fanout: 2,
+    /** In 19 of 20 writes to 20 peers, pushes alone reach all. */
+    rumorFanout: 2,
+  },
+  limits: {
+    maxMessageBytes: 16 * MiB,
+    maxEntryBytes: 4 * MiB,
+    maxKeyBytes: 4096,
+    maxDepth: 500,
+    maxKeysPerPeer: 1_000_000,
+    maxStateBytes: 1024 * MiB,
+  },
 } as const satisfies GossipOptions
 
 /** A transport that fits these defaults: connections last from one round to the next, and several large messages may wait. */
@@ -64,5 +68,7 @@ export const seedsOf = ({ seeds }: GossiperOptions): readonly string[] =>
 export const gossipOptionsOf = ({ address, legacy: _, ...options }: GossiperOptions): GossipOptions => ({
   ...defaults,
   ...options,
+  limits: { ...defaults.limits, ...options.limits },
+  tuning: { ...defaults.tuning, ...options.tuning },
   host: address,
 })

@@ -35,7 +35,7 @@ export class ClusterKey {
   }
 }
 
-/** Makes a new key, as text for the option `keys`. */
+/** Makes a new key, as text for the option `encryptionKeys`. */
 export const generateKey = (): string => randomBytes(keyBytes).toString('base64')
 
 const base64Key = /^[A-Za-z0-9+/]{43}=$/

@@ -4,7 +4,7 @@ import { type ClusterKey, keyBytes, type KeyId, readKey } from './key.js'
 /** Stands in a list of keys for messages that are not encrypted. */
 export const plain = 'plain'
 
-/** One entry of the option `keys`. */
+/** One entry of the option `encryptionKeys`. */
 export type ListedKey = ClusterKey | typeof plain
 
 /** The first one encrypts what a node sends; the node accepts messages under all of them. */
@@ -15,7 +15,7 @@ export const idOf = (key: ListedKey): KeyId => (key === plain ? plain : key.id)
 
 const howToMakeOne = 'make one with "npx grapevine-rx key"'
 
-/** Checks the value of the option `keys`. A `Left` says what is wrong with it, and never quotes an entry: it may be a key. */
+/** Checks the value of the option `encryptionKeys`. A `Left` says what is wrong with it, and never quotes an entry: it may be a key. */
 export const readKeys = (input: unknown): Either<string, KeyList> => {
   if (!Array.isArray(input)) return left(`must be a list of keys, not ${typeof input}; ${howToMakeOne}`)
   const keys: ListedKey[] = []

@@ -15,7 +15,7 @@ export const plainCodec = (json: Codec): Codec => ({
     if (bytes === undefined) return json.decode(data)
     if (bytes[0] === refusalMark) return left(refusedKey(bytes))
     const received = bytes.toString('hex', 1, 1 + keyIdBytes)
-    const detail = `a message that is encrypted with the key ${received}, and this node has no "keys"`
+    const detail = `a message that is encrypted with the key ${received}, and this node has no "encryptionKeys"`
     return left(otherKey(detail, plain, received))
   },
 })

@@ -32,9 +32,9 @@ export class Fixture {
 
   constructor(harness: TransportHarness) {
     this.harness = harness
-    const { maxMessageBytes = defaults.maxMessageBytes } = harness
-    const maxEntryBytes = Math.min(defaults.maxEntryBytes, Math.floor(maxMessageBytes / 4))
-    const config = parseOptions({ cluster: 'conformance', maxMessageBytes, maxEntryBytes })
+    const { maxMessageBytes = defaults.limits.maxMessageBytes } = harness
+    const maxEntryBytes = Math.min(defaults.limits.maxEntryBytes, Math.floor(maxMessageBytes / 4))
+    const config = parseOptions({ cluster: 'conformance', limits: { maxMessageBytes, maxEntryBytes } })
     if (isLeft(config)) throw new ConfigError(config.left)
     this.#config = config.right
     if (harness.keys === undefined) return

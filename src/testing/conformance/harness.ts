@@ -7,7 +7,7 @@ export interface TransportHarness {
   readonly create: () => Transport
   /** The largest encoded message that the transport must carry. Default 65536. */
   readonly maxMessageBytes?: number
-  /** Runs the checks with encrypted messages: keys as in the option `keys` of a node. */
+  /** Runs the checks with encrypted messages: keys as in the option `encryptionKeys` of a node. */
   readonly keys?: readonly string[]
   /** Where to listen; port 0 takes a free one. */
   readonly bind: Address

@@ -1,9 +1,12 @@
+import { readFileSync } from 'node:fs'
+import { inspect } from 'node:util'
 import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import { defaults } from '../../../src/api/options/defaults.js'
 import type { GossipOptions } from '../../../src/api/options/options.js'
 import type { Config } from '../../../src/api/options/config.js'
-import { parseOptions } from '../../../src/api/options/parse.js'
+import { optionPaths } from '../../../src/api/options/option-codecs.js'
+import { mergeOptions, parseOptions } from '../../../src/api/options/parse.js'
 
 const parse = (options: object): Either<string, Config> => parseOptions({ cluster: 'orders', ...options })
 
@@ -18,68 +21,80 @@ const faultOf = (options: object): string => {
   return isLeft(parsed) ? parsed.left : 'none'
 }
 
-const hourMs = 3_600_000
-const dayMs = 24 * hourMs
+/** The options that set one path, such as `limits.maxPeers`. The other limits leave room for any valid value. */
+const withOption = (path: string, value: unknown): object => {
+  const [group = '', name] = path.split('.')
+  const room = group === 'limits' ? { maxMessageBytes: 2 ** 24, maxEntryBytes: 64 } : {}
+  return { [group]: name === undefined ? value : { ...room, [name]: value } }
+}
 
-/** The minimum and maximum of each option, and other options that keep them consistent. */
-const ranges: readonly [option: keyof GossipOptions, least: number, most: number, alongside?: object][] = [
-  ['port', 0, 65_535],
-  ['roundIntervalMs', 10, hourMs, { roundJitterMs: 0 }],
-  ['roundJitterMs', 0, hourMs - 1, { roundIntervalMs: hourMs }],
-  ['fanout', 1, 64],
-  ['partners', 0, 64],
-  ['heartbeatIntervalMs', 10, hourMs],
-  ['evaluationIntervalMs', 10, hourMs],
-  ['exchangeTimeoutMs', 10, hourMs],
-  ['seedBackoffCapMs', 10, hourMs],
-  ['goodbyeFanout', 0, 1000],
-  ['rumorDelayMs', 1, hourMs],
-  ['rumorFanout', 0, 64],
-  ['rumorRepeats', 1, 64],
-  ['rumorOverlapMs', 0, hourMs],
-  ['minWritesPerSecond', 0.01, 1000],
-  ['probeTimeoutMs', 1, hourMs],
-  ['probers', 1, 1_000_000],
-  ['suspectPhi', 0.1, 100, { probePhi: 0.01 }],
-  ['probePhi', 0.01, 99, { suspectPhi: 100 }],
-  ['phiWindow', 1, 10_000],
-  ['phiMinDeviationMs', 1, hourMs],
-  ['phiAcceptablePauseMs', 0, hourMs],
-  ['maxIntervalMs', 10, dayMs],
-  ['failedGraceMs', 100, 365 * dayMs],
-  ['tombstoneGraceMs', 100, 365 * dayMs],
-  ['maxMessageBytes', 4096, 16 * 1024 * 1024, { maxEntryBytes: 64 }],
-  ['maxEntryBytes', 64, 4 * 1024 * 1024, { maxMessageBytes: 16 * 1024 * 1024 }],
-  ['maxKeyBytes', 1, 4096],
-  ['maxDepth', 1, 500],
-  ['maxKeysPerPeer', 1, 10_000_000],
-  ['maxPeers', 1, 1_000_000],
-  ['maxStateBytes', 1024, Number.MAX_SAFE_INTEGER],
-]
+describe('the doc comment of an option', () => {
+  const source = readFileSync('src/api/options/options.ts', 'utf8')
+  const comments = new Map(
+    [...source.matchAll(/^ {2}\/\*\*([^]*?)\*\/\s+readonly (\w+)/gm)].map(([, comment = '', name]) => [name, comment]),
+  )
+  const { pauseToleranceMs, limits, tuning } = defaults
+  const values = Object.entries({ pauseToleranceMs, ...limits, ...tuning })
 
-describe('ranges', () => {
-  test.each(ranges)('%s is from %d to %d', (option, least, most, alongside = {}) => {
-    expect(faultOf({ ...alongside, [option]: least })).toBe('none')
-    expect(faultOf({ ...alongside, [option]: most })).toBe('none')
-    for (const wrong of [-1, NaN, Infinity, '5', null, {}]) {
-      expect(faultOf({ ...alongside, [option]: wrong })).toMatch(
-        new RegExp(`^option "${option}" must be a (whole )?number`),
-      )
-    }
+  test.each([...optionPaths.keys()].filter((name) => name !== 'cluster'))('%s has a default value', (name) => {
+    expect(comments.get(name)).toContain('@defaultValue')
   })
 
-  test.each(ranges.filter(([option]) => !['maxMessageBytes', 'probePhi', 'roundJitterMs'].includes(option)))(
-    '%s is refused below %d and above %d',
-    (option, least, most, alongside = {}) => {
-      const step = Number.isInteger(least) ? 1 : 0.005
-      expect(faultOf({ ...alongside, [option]: least - step })).toContain(`"${option}"`)
-      expect(faultOf({ ...alongside, [option]: most + step })).toContain(`"${option}"`)
+  const { host, ports, settings } = configOf({})
+  test.each([...values, ...Object.entries({ host, port: ports[0], observer: settings.isObserver })])(
+    '%s names the real default, %p',
+    (name, value) => {
+      expect(comments.get(name)).toContain(`@defaultValue \`${inspect(value)}\``)
     },
   )
 
-  test('counts and times are whole, phi need not be', () => {
-    expect(faultOf({ fanout: 1.5 })).toBe('option "fanout" must be a whole number from 1 to 64, not 1.5')
-    expect(faultOf({ suspectPhi: 7.5, probePhi: 0.5 })).toBe('none')
+  test.each(values.filter(([, value]) => typeof value === 'number'))(
+    '%s names a unit and the accepted range',
+    (name) => {
+      const path = optionPaths.get(name)!
+      const [, min = NaN, max = NaN] = /In [a-z ]+, from (\S+) to (\d+)/.exec(comments.get(name)!)!.map(Number)
+      for (const valid of [min, max]) expect(faultOf(withOption(path, valid))).toBe('none')
+      for (const invalid of [Number.isInteger(min) ? min - 1 : min / 2, max + 1, NaN, Infinity, `${min}`, null, {}]) {
+        expect(faultOf(withOption(path, invalid))).toMatch(
+          new RegExp(`^option "${path}" must be a (whole )?number from ${min} to ${max},`),
+        )
+      }
+    },
+  )
+})
+
+test.each([
+  [{ maxPeers: 5 }, '"maxPeers"; use "limits.maxPeers": createGossip({ limits: { maxPeers } })'],
+  [{ limits: { fanout: 2 } }, '"limits.fanout"; use "tuning.fanout": createGossip({ tuning: { fanout } })'],
+  [
+    { tuning: { pauseToleranceMs: 9000 } },
+    '"tuning.pauseToleranceMs"; use "pauseToleranceMs": createGossip({ pauseToleranceMs })',
+  ],
+  [{ keys: ['secret'] }, '"keys"; use "encryptionKeys": createGossip({ encryptionKeys })'],
+  [{ tuning: { maxPears: 5 } }, '"tuning.maxPears"; did you mean "limits.maxPeers"?'],
+  [{ tuning: { probePhi: 1 } }, '"tuning.probePhi"; the node chooses this setting itself'],
+  [{ limits: { constructor: 1 } }, '"limits.constructor"'],
+])('the error for the unknown option %j names the right one, if there is one', (options, ending) => {
+  expect(faultOf(options)).toBe(`there is no option ${ending}`)
+})
+
+describe('valid values', () => {
+  test.each([5, null, [], 'fast'])('limits and tuning must be objects, not %j', (value) => {
+    expect(faultOf({ limits: value })).toMatch(/^option "limits" must be an object/)
+    expect(faultOf({ tuning: value })).toMatch(/^option "tuning" must be an object/)
+  })
+
+  test('a count must be a whole number, and phi may be a fraction', () => {
+    expect(faultOf({ tuning: { fanout: 1.5 } })).toBe(
+      'option "tuning.fanout" must be a whole number from 1 to 64, not 1.5',
+    )
+    expect(faultOf({ tuning: { suspectPhi: 7.5 } })).toBe('none')
+  })
+
+  test('an entry may take at most a quarter of a message', () => {
+    expect(faultOf({ limits: { maxMessageBytes: 16_384 } })).toBe(
+      'option "limits.maxEntryBytes" (8192) must be at most a quarter of "limits.maxMessageBytes": 4096',
+    )
   })
 
   test('names are of 1 to 255 characters, none of them a control character', () => {
@@ -92,14 +107,14 @@ describe('ranges', () => {
   })
 
   test('there are two phi distributions', () => {
-    expect(faultOf({ phiDistribution: 'exponential' })).toBe('none')
-    expect(faultOf({ phiDistribution: 'gauss' })).toBe(
-      'option "phiDistribution" must be "normal" or "exponential", not "gauss"',
+    expect(faultOf({ tuning: { phiDistribution: 'exponential' } })).toBe('none')
+    expect(faultOf({ tuning: { phiDistribution: 'gauss' } })).toBe(
+      'option "tuning.phiDistribution" must be "normal" or "exponential", not "gauss"',
     )
   })
 
-  test('a long value is not quoted whole', () => {
-    expect(faultOf({ phiDistribution: 'x'.repeat(10_000) }).length).toBeLessThan(200)
+  test('an error shortens a long value', () => {
+    expect(faultOf({ tuning: { phiDistribution: 'x'.repeat(10_000) } }).length).toBeLessThan(200)
   })
 })
 
@@ -136,7 +151,7 @@ describe('addresses', () => {
     ['advertise', 'undefined:9000', 'undefined:9000'],
     ['advertise', 'null', 'null'],
     ['seeds', ['ok:1', 'undefined:9000'], 'undefined:9000'],
-  ])('%s %j is refused: somebody forgot a variable', (option, value, shown) => {
+  ])('%s %j is refused as an unset variable', (option, value, shown) => {
     expect(faultOf({ [option]: value })).toBe(
       `option "${option}": ${JSON.stringify(shown)} looks like a variable that is not set: ` +
         'set it, or leave the option out',
@@ -154,58 +169,50 @@ describe('addresses', () => {
     expect(faultOf({ seeds: ['ok:1', seed] })).toMatch(/^option "seeds"/)
   })
 
-  test('host and port are where it listens', () => {
+  test('host and port give the addresses to bind to', () => {
     expect(configOf({})).toMatchObject({ host: '127.0.0.1', ports: [0] })
     expect(configOf({ host: '::', port: 9000 })).toMatchObject({ host: '::', ports: [9000] })
     expect(configOf({ port: '9000-9002' }).ports).toEqual([9000, 9001, 9002])
   })
 })
 
-describe('relations', () => {
-  test.each([
-    [{ probePhi: 9, suspectPhi: 8 }, 'option "probePhi" (9) must be below "suspectPhi" (8)'],
-    [{ suspectPhi: 1 }, `option "probePhi" (${defaults.probePhi}) must be below "suspectPhi" (1)`],
-    [{ roundIntervalMs: 50 }, 'option "roundJitterMs" (100) must be below "roundIntervalMs" (50)'],
-    [{ maxMessageBytes: 16_384 }, 'option "maxEntryBytes" (8192) must be at most a quarter of "maxMessageBytes": 4096'],
-  ])('%j contradicts', (options, fault) => {
-    expect(faultOf(options)).toBe(fault)
-  })
-})
-
 describe('defaults', () => {
-  test('apply where nothing is given, or undefined', () => {
-    const { settings, seeds, name, schema, roundJitterMs } = configOf({ fanout: undefined })
-    expect(settings).toMatchObject({
-      fanout: 1,
-      roundIntervalMs: 1000,
-      suspectPhi: defaults.suspectPhi,
-      maxMessageBytes: 65_536,
-    })
-    expect([seeds, name, schema, roundJitterMs]).toEqual([[], undefined, undefined, 100])
+  test('an option that is undefined has its default', () => {
+    expect(configOf({ limits: undefined, tuning: { fanout: undefined } })).toEqual(configOf({}))
   })
 
-  test('are options that may be given', () => {
-    expect(faultOf(defaults)).toBe('none')
+  test('the exported defaults are valid options that change nothing', () => {
     expect(configOf(defaults)).toEqual(configOf({}))
   })
 
-  test('an option given wins', () => {
-    const { settings, maxDepth } = configOf({ fanout: 3, phiDistribution: 'exponential', maxDepth: 5 })
-    expect([settings.fanout, settings.phi.distribution, maxDepth]).toEqual([3, 'exponential', 5])
+  test('a given option replaces its default, and leaves the rest of its group alone', () => {
+    expect(configOf({ tuning: { fanout: 3, phiDistribution: 'exponential' }, limits: { maxDepth: 5 } })).toMatchObject({
+      maxDepth: 5,
+      maxKeyBytes: 512,
+      settings: { fanout: 3, roundIntervalMs: 1000, phi: { distribution: 'exponential' } },
+    })
   })
 
-  test('the schema is kept as it is', () => {
+  test('the configuration holds the given schema, not a copy', () => {
     const schema = { load: t.number }
     expect(configOf({ schema }).schema).toBe(schema)
   })
+
+  test.each([
+    [{}, { roundJitterMs: 100, probePhi: 1.5, maxIntervalMs: 20_000 }],
+    [
+      { roundIntervalMs: 50, heartbeatIntervalMs: 50 },
+      { roundJitterMs: 5, maxIntervalMs: 20_000 },
+    ],
+    [{ roundIntervalMs: 15_000 }, { roundJitterMs: 100, maxIntervalMs: 300_000 }],
+    [{ heartbeatIntervalMs: 3000 }, { maxIntervalMs: 60_000 }],
+    [{ suspectPhi: 1 }, { probePhi: 0.5 }],
+  ])('the tuning %j leads to the settings %j', (tuning, expected) => {
+    expect(configOf({ tuning }).settings).toMatchObject(expected)
+  })
 })
 
-describe('maxIntervalMs', () => {
-  test.each([
-    ['by default', {}, 20_000],
-    ['as given', { maxIntervalMs: 700, roundIntervalMs: 15_000, heartbeatIntervalMs: 15_000 }, 700],
-    ['20 slow rounds', { roundIntervalMs: 15_000 }, 300_000],
-    ['20 slow heartbeats', { heartbeatIntervalMs: 3000 }, 60_000],
-    ['no less for fast ones', { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }, 20_000],
-  ])('is %s', (_, options, expected) => expect(configOf(options).settings.maxIntervalMs).toBe(expected))
+test('mergeOptions overrides single limits and keeps the others', () => {
+  const merged = mergeOptions({ limits: { maxPeers: 5, maxDepth: 5 } }, { limits: { maxDepth: 9 } })
+  expect(merged.limits).toEqual({ maxPeers: 5, maxDepth: 9 })
 })

@@ -1,11 +1,11 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../../src/api/options/parse.js'
-import type { LimitOptions } from '../../../src/api/options/options.js'
+import type { Limits } from '../../../src/api/options/options.js'
 import type { Codec } from '../../../src/core/protocol/codec.js'
 import { codecOf } from '../../../src/api/security/codec-of.js'
 
-const codec = (limits: LimitOptions = {}): Codec => {
-  const config = parseOptions({ cluster: 'test', ...limits })
+const codec = (limits: Limits = {}): Codec => {
+  const config = parseOptions({ cluster: 'test', limits })
   if (isLeft(config)) throw new Error(config.left)
   return codecOf(config.right)
 }

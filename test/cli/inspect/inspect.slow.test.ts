@@ -153,9 +153,12 @@ test('why explains the last failure, also after a restart', async () => {
 
 test('why asks its question again after the handshake of a cluster with a key', async () => {
   const keys = [(await run(['key'])).out.trim()]
-  const ada = await startNode('ada', { keys })
+  const ada = await startNode('ada', { encryptionKeys: keys })
   const seed = `127.0.0.1:${ada.address.port}`
-  const [, bob] = await Promise.all([firstValueFrom(ada.membership$), startNode('bob', { keys, seeds: [seed] })])
+  const [, bob] = await Promise.all([
+    firstValueFrom(ada.membership$),
+    startNode('bob', { encryptionKeys: keys, seeds: [seed] }),
+  ])
   await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
   const { out } = await run(['why', 'bob', '-c', 'shop', '-s', seed, '-k', fileWith('key', keys.join())])
   expect(out).toContain('It was silent')
@@ -163,7 +166,10 @@ test('why asks its question again after the handshake of a cluster with a key', 
 
 test('reads a cluster with a key over UDP', async () => {
   const key = (await run(['key'])).out
-  await using ada = createGossip({ cluster: 'shop', name: 'ada', keys: [key.trim()] }, { transport: udpTransport() })
+  await using ada = createGossip(
+    { cluster: 'shop', name: 'ada', encryptionKeys: [key.trim()] },
+    { transport: udpTransport() },
+  )
   ada.set('text', 'x'.repeat(5000))
   await ada.start()
   const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`, '--udp', '-k', fileWith('key', key)]

@@ -39,7 +39,9 @@ describe('flags', () => {
   })
 
   test('every option of the library has one, and says what it does', () => {
-    expect([...optionFlags.values()].map(({ option }) => option)).toEqual(Object.keys(defaults))
+    expect([...optionFlags.values()].map(({ option }) => option)).toEqual(
+      Object.keys({ ...defaults.tuning, ...defaults.limits }),
+    )
     expect([...optionFlags.values()].filter(({ says }) => says === '')).toEqual([])
     expect([...optionFlags.keys()].filter((flag) => !help().includes(`--${flag} `))).toEqual([])
   })
@@ -65,7 +67,6 @@ test.each([
   ['100', '"100" is not a flag; see --help'],
   ['--fanout 0', '--fanout must be a whole number from 1 to 64, not 0'],
   ['--fanout many', '--fanout must be a whole number from 1 to 64, not "many"'],
-  ['--suspect-phi 1 --probe-phi 2', '--probe-phi (2) must be below --suspect-phi (1)'],
   ['--phi-distribution flat', '--phi-distribution must be "normal" or "exponential", not "flat"'],
   [
     '--plot a.svg --plot-sizes 10',

@@ -5,7 +5,7 @@ const names = Array.from({ length: 200 }, (_, i) => `n${i}`)
 /** 200 nodes whose digests cover 20 peers. Records the size of each round's digest, and all failures. */
 const settled = (loss: number) => {
   const options = { maxDigestPeers: 20 }
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, loss }, options })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, loss }, settings: options })
   const held: number[] = []
   const failed: string[] = []
   for (const name of names) {

@@ -10,7 +10,7 @@ const failedGraceMs = 600_000
  */
 const afterLong = (count: number): { cluster: SimulatedCluster; still: string; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2, options: { failedGraceMs } })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2, settings: { failedGraceMs } })
   const nodes = cluster.startMany(names)
   cluster.advanceBy(10_000)
   const [still, dead] = ['n1', names.at(-1) as string]
@@ -87,7 +87,7 @@ describe('a message that waited during a pause', () => {
       heartbeatIntervalMs: 100,
       suspectPhi: 8,
     } as const
-    const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 }, options })
+    const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 }, settings: options })
     const [observer] = cluster.startMany(['n0', 'n1'])
     cluster.advanceBy(60_000)
     cluster.pause('n0')

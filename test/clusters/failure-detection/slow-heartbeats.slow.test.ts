@@ -7,7 +7,7 @@ const withSlow = (heartbeatIntervalMs: number) => {
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
   const failed: string[] = []
   for (const name of [...names, 'slow']) {
-    const gossip = cluster.prepare(name, name === 'slow' ? { options: { heartbeatIntervalMs } } : {})
+    const gossip = cluster.prepare(name, name === 'slow' ? { settings: { heartbeatIntervalMs } } : {})
     gossip.failures$.subscribe((event) => failed.push(event.peer))
     cluster.run(name)
   }

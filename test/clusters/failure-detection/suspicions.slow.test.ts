@@ -7,9 +7,9 @@ const small = { maxDigestPeers: 16, probers: 10 }
 const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
 
 /** A settled cluster. Records its events and suspicions from now on. */
-const settled = (count: number, { options = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
+const settled = (count: number, { settings = {}, seed = 3 }: SimulatedClusterOptions = {}, settleMs = 20_000) => {
   const log = new MembershipLog()
-  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, options, watch: log.watch })
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, settings, watch: log.watch })
   cluster.startMany(hosts(count))
   cluster.introduce()
   cluster.advanceBy(settleMs)
@@ -26,7 +26,7 @@ const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
 
 describe('a crash', () => {
   it('is detected by all 120 nodes within ten seconds, although digests cover only 16', () => {
-    const { cluster, log } = settled(120, { options: small })
+    const { cluster, log } = settled(120, { settings: small })
     cluster.crash('n7')
     const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
     expect(cluster.runUntil(isSeen, 10_000)).toBeDefined()
@@ -36,7 +36,7 @@ describe('a crash', () => {
   })
 
   it('has evidence that names the nodes whose probes failed', () => {
-    const { cluster, log } = settled(50, { options: small })
+    const { cluster, log } = settled(50, { settings: small })
     cluster.crash('n7')
     cluster.advanceBy(15_000)
     const failures = log.seen.flatMap(({ event }) => (event.kind === 'failed' ? [event] : []))
@@ -47,7 +47,7 @@ describe('a crash', () => {
 
 describe('a peer that is paused for four seconds among a hundred', () => {
   it('is declared failed by nobody, and is not suspected any more afterwards', () => {
-    const { cluster, log, told } = settled(100, { options: small })
+    const { cluster, log, told } = settled(100, { settings: small })
     for (const name of ['n3', 'n40', 'n77']) {
       cluster.pause(name)
       cluster.advanceBy(4000)
@@ -67,7 +67,7 @@ describe('a partition in a cluster with partial digests', () => {
     ['in halves', 120, 60, 25, 3],
     ['of a tenth', 200, 20, 40, 2],
   ])('heals within 15 s and causes no further failure: %s of %d', (_, count, few, splitS, seed) => {
-    const { cluster, log } = settled(count, { seed, options: { maxDigestPeers: 16 } })
+    const { cluster, log } = settled(count, { seed, settings: { maxDigestPeers: 16 } })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
     cluster.advanceBy(splitS * 1000)
     expect(log.of('failed').length).toBeGreaterThan(few * (count - few))
@@ -82,7 +82,7 @@ describe('a partition in a cluster with partial digests', () => {
 
 describe('two nodes that cannot reach each other', () => {
   it('raise no suspicion: other nodes reach both', () => {
-    const { cluster, log, told } = settled(60, { options: small })
+    const { cluster, log, told } = settled(60, { settings: small })
     cluster.network.cut('n3', 'n5')
     cluster.network.cut('n5', 'n3')
     cluster.advanceBy(120_000)
@@ -93,7 +93,7 @@ describe('two nodes that cannot reach each other', () => {
 
 describe('two nodes with slow heartbeats that cannot reach each other', () => {
   it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
-    const { cluster, told } = settled(30, { seed, options: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
+    const { cluster, told } = settled(30, { seed, settings: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
     cluster.network.cut('n3', 'n5')
     cluster.network.cut('n5', 'n3')
     cluster.advanceBy(320_000)
@@ -103,7 +103,7 @@ describe('two nodes with slow heartbeats that cannot reach each other', () => {
 
 describe('a partition of eight seconds', () => {
   it('leaves no peer failed a few seconds after it heals', () => {
-    const { cluster, log } = settled(60, { options: small })
+    const { cluster, log } = settled(60, { settings: small })
     cluster.network.partition(hosts(20))
     cluster.advanceBy(8000)
     cluster.network.heal()
@@ -118,7 +118,7 @@ describe('a partition of eight seconds', () => {
 
 describe('a restart', () => {
   it('within half a second is no failure, and nobody suspects the new run', () => {
-    const { cluster, log } = settled(60, { options: small })
+    const { cluster, log } = settled(60, { settings: small })
     for (const name of ['n4', 'n30']) {
       cluster.crash(name)
       cluster.advanceBy(500)

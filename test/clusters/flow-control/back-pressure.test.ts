@@ -1,19 +1,19 @@
-import type { AllOptions } from '../../../src/api/options/options.js'
+import type { FlatOptions } from '../../../src/api/options/config.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { messageBytes } from '../../../src/network/wire/message-bytes.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
 
-type Options = Partial<AllOptions>
+type Options = FlatOptions
 
 /** Turns rumors off. */
 const byRounds = { rumorFanout: 0 }
 
 /** Six nodes. The writers have published 100 KB each. All nodes except `a` have the given limits. */
 const filled = (writers: readonly string[], limits: Options, options: Options = {}): SimulatedCluster => {
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
-  for (const name of names) cluster.start(name, name === 'a' ? {} : { options: limits })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
+  for (const name of names) cluster.start(name, name === 'a' ? {} : { settings: limits })
   cluster.advanceBy(5000)
   for (const key of keys) {
     for (const name of writers) cluster.gossip(name).set(key, 'x'.repeat(1000))

@@ -7,7 +7,7 @@ const keys = Array.from({ length: 60 }, (_, i) => `k${i}`)
 
 /** Four nodes each of whose maps takes four messages, written slowly and long ago. */
 const filled = (seed = 3): SimulatedCluster => {
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed, link: { latencyMs: 2 }, options })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed, link: { latencyMs: 2 }, settings: options })
   const nodes = cluster.startMany(names)
   cluster.advanceBy(5000)
   for (const key of keys) {
@@ -43,9 +43,9 @@ describe('old writes cause no congestion', () => {
   })
 
   it('when a node is full', () => {
-    const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+    const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
     const nodes = cluster.startMany(names)
-    cluster.start('full', { options: { maxKeysPerPeer: 10 } })
+    cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
     cluster.advanceBy(5000)
     for (const key of keys) {
       for (const node of nodes) node.set(key, 'x'.repeat(200))
@@ -65,7 +65,7 @@ describe('a rumor about a peer whose state does not fit', () => {
   it('is not asked about again and again', () => {
     const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
     const [a] = cluster.startMany(names)
-    cluster.start('full', { options: { maxKeysPerPeer: 10 } })
+    cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
     cluster.advanceBy(5000)
     for (const key of keys) a!.set(key, 'x')
     cluster.advanceBy(5000)

@@ -2,7 +2,7 @@ import type { Pressure } from '../../../src/core/events.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'
 
-const cluster = (options = {}) => new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+const cluster = (options = {}) => new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
 
 test('a burst of a thousand writes is published at once', () => {
   const calm: SimulatedCluster = cluster()

@@ -2,7 +2,7 @@ import { SimulatedCluster } from '../../../src/testing/index.js'
 
 /** A cluster that an observer watches, and everything that its members noticed meanwhile. */
 const watched = (size: number, options = {}) => {
-  const cluster = new SimulatedCluster({ seed: 3, encode: true, options })
+  const cluster = new SimulatedCluster({ seed: 3, encode: true, settings: options })
   const names = Array.from({ length: size }, (_, i) => `n${i}`)
   const members = cluster.startMany(names)
   members.forEach((member, i) => member.set('load', i))
@@ -106,7 +106,7 @@ describe('an observer', () => {
   it('asks once in each round if the state exceeds its limits', () => {
     const { cluster, members } = watched(1, { maxMessageBytes: 1400, maxEntryBytes: 300 })
     for (let i = 0; i < 20; i++) members[0]?.set(`key-${i}`, 'x'.repeat(200))
-    const small = cluster.start('small', { seeds: ['n0'], options: { observer: true, maxKeysPerPeer: 2 } })
+    const small = cluster.start('small', { seeds: ['n0'], options: { observer: true, limits: { maxKeysPerPeer: 2 } } })
     cluster.advanceBy(10_000)
     expect(small.traffic.sent.messages).toBeLessThan(20)
   })

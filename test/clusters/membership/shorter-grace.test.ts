@@ -8,8 +8,8 @@ import { messageBytes } from '../../../src/network/wire/message-bytes.js'
  */
 const afterDeath = (count: number): { cluster: SimulatedCluster; dead: string } => {
   const names = Array.from({ length: count }, (_, i) => `n${i}`)
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2, options: { failedGraceMs: 400_000 } })
-  for (const name of names) cluster.start(name, name === 'n1' ? { options: { failedGraceMs: 20_000 } } : {})
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2, settings: { failedGraceMs: 400_000 } })
+  for (const name of names) cluster.start(name, name === 'n1' ? { settings: { failedGraceMs: 20_000 } } : {})
   cluster.advanceBy(10_000)
   const last = names.at(-1) as string
   for (let i = 0; i < 20; i++) cluster.gossip(last).set(`k${i}`, 'x'.repeat(1000))

@@ -71,7 +71,7 @@ describe('a newcomer', () => {
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
     const sent = counted(cluster)
-    cluster.start('newcomer', { options: { maxStateBytes: stateBytes / 4 } })
+    cluster.start('newcomer', { settings: { maxStateBytes: stateBytes / 4 } })
     cluster.advanceBy(10_000)
     expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
   })
@@ -79,7 +79,7 @@ describe('a newcomer', () => {
 
 test('a newcomer learns all peers at once, even if they do not fit into one message', () => {
   const options = { maxMessageBytes: 4096, maxEntryBytes: 512 }
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
   const many = Array.from({ length: 60 }, (_, i) => `n${i}`)
   cluster.startMany(many)
   cluster.advanceBy(30_000)
@@ -89,7 +89,7 @@ test('a newcomer learns all peers at once, even if they do not fit into one mess
 
 test('nodes that were introduced without values soon have them', () => {
   const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, options })
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
   for (const name of names) cluster.start(name, { seeds: ['hub'] })
   write(cluster, names, 'x')
   cluster.advanceBy(100_000)
@@ -103,7 +103,7 @@ test('two nodes that both catch up send each write once', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
-    options: { rumorFanout: 0 },
+    settings: { rumorFanout: 0 },
   })
   for (const name of ['a', 'b']) cluster.start(name, { seeds: ['hub'] })
   write(cluster, ['a', 'b'], 'x')
@@ -129,7 +129,7 @@ test('catch-up does not bypass flow control', () => {
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: 3,
     link: { latencyMs: 2 },
-    options: { rumorFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
+    settings: { rumorFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
   })
   cluster.startMany(names)
   cluster.advanceBy(5000)

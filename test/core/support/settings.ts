@@ -11,7 +11,7 @@ export const at = (monotonicMs: number): Instant => ({ monotonicMs, wallMs: wall
 /** A generation that began so long after `wallStartMs`. */
 export const generationAt = (ms: number): number => (wallStartMs + ms) * 1024
 
-const parsed = parseOptions({ cluster: 'test', failedGraceMs: 60_000, tombstoneGraceMs: 10_000 })
+const parsed = parseOptions({ cluster: 'test' }, { failedGraceMs: 60_000, tombstoneGraceMs: 10_000 })
 if (isLeft(parsed)) throw new Error(parsed.left)
 
 /** The defaults, with shorter grace times, an evaluation at each tick of the lab, and no rumors. */

@@ -27,7 +27,7 @@ const open = async (url: string): Promise<{ page: Page; errors: string[] }> => {
 }
 
 it('shows values and a failure with its reasons on a phone, and returns after a restart of the server', async () => {
-  const options = { cluster: 'dashboard', roundIntervalMs: 200, heartbeatIntervalMs: 200 }
+  const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
   await ada.start()
   await using bob = createGossip({ ...options, name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
@@ -72,7 +72,10 @@ it('shows values and a failure with its reasons on a phone, and returns after a 
 }, 240_000)
 
 it('stays responsive with 300 peers', async () => {
-  const cluster = new SimulatedCluster({ seed: 1, options: { roundIntervalMs: 5000, heartbeatIntervalMs: 5000 } })
+  const cluster = new SimulatedCluster({
+    seed: 1,
+    options: { tuning: { roundIntervalMs: 5000, heartbeatIntervalMs: 5000 } },
+  })
   const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
   nodes.forEach((node, i) => node.set('load', i))
   cluster.introduce()

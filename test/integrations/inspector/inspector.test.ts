@@ -22,7 +22,7 @@ afterEach(async () => {
 })
 
 const create = (name: string, seeds: readonly string[] = []): Gossip => {
-  const gossip = createGossip({ cluster: 'inspector', name, seeds, roundIntervalMs: 200 })
+  const gossip = createGossip({ cluster: 'inspector', name, seeds, tuning: { roundIntervalMs: 200 } })
   running.push(gossip)
   return gossip
 }

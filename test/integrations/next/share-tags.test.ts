@@ -3,7 +3,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
 
 const start = () => {
-  const cluster = new SimulatedCluster({ seed: 1, options: { maxKeysPerPeer: 10 } })
+  const cluster = new SimulatedCluster({ seed: 1, options: { limits: { maxKeysPerPeer: 10 } } })
   const [a, b] = cluster.startMany(['a', 'b'])
   const received: unknown[] = []
   new SharedTags(b, 5).received$.subscribe(({ tag, durations }) => received.push([tag, durations]))

@@ -8,7 +8,7 @@ import { Server, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
 /** A quick pace, so that nobody waits. */
-const pace = { roundIntervalMs: 50, roundJitterMs: 5, heartbeatIntervalMs: 50 }
+const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
 export interface Node {
   readonly gossip: Gossip

@@ -30,7 +30,7 @@ afterEach(() => jest.restoreAllMocks())
 
 const node = (name: string, tls: NonNullable<Tls>['tls'], seed?: Gossip): Gossip => {
   const seeds = seed === undefined ? [] : [`127.0.0.1:${seed.address.port}`]
-  const pace = { roundIntervalMs: 100, roundJitterMs: 10, seedBackoffCapMs: 100 }
+  const pace = { tuning: { roundIntervalMs: 100 } }
   const gossip = createGossip({ cluster: 'test', name, seeds, ...pace }, { transport: nssocketTransport({ tls }) })
   cleanUp(() => gossip.stop())
   return gossip

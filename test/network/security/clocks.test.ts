@@ -7,7 +7,7 @@ let cluster: SimulatedCluster
 let reported: string[]
 
 beforeEach(() => {
-  cluster = new SimulatedCluster({ options: { keys: [generateKey()] } })
+  cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] } })
   reported = []
   for (const node of cluster.startMany(['a', 'b'])) node.diagnostics$.subscribe(({ kind }) => reported.push(kind))
   cluster.advanceBy(5000)

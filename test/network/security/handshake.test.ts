@@ -5,7 +5,7 @@ let cluster: SimulatedCluster
 let sent: string[]
 
 beforeEach(() => {
-  cluster = new SimulatedCluster({ options: { keys: [generateKey()] } })
+  cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] } })
   sent = []
   cluster.network.tap(({ type }, from, to) => sent.push(`${from.host}>${to.host} ${type}`))
 })

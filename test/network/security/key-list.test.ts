@@ -23,7 +23,7 @@ describe('a list of keys', () => {
     const read = readKeys(keys)
     expect(isLeft(read) && read.left).toContain(message)
     expect(isLeft(read) && read.left).not.toContain(tooShort)
-    expect(() => createGossip({ cluster: 'test', keys: keys as string[] })).toThrow(ConfigError)
+    expect(() => createGossip({ cluster: 'test', encryptionKeys: keys as string[] })).toThrow(ConfigError)
   })
 
   test('accepts keys as a file holds them, and "plain"', () => {
@@ -42,7 +42,7 @@ describe('a stream of key lists', () => {
     ['begins with a bad list', of([tooShort]), 'has no valid key at index 0'],
   ])('that %s makes start() reject', async (_, keys, message) => {
     const error: unknown = await cluster
-      .make('a', { keys })
+      .make('a', { encryptionKeys: keys })
       .start()
       .catch((cause: unknown) => cause)
     expect(error).toBeInstanceOf(ConfigError)
@@ -51,7 +51,7 @@ describe('a stream of key lists', () => {
   })
 
   test('that has not begun holds start() back, until stop()', async () => {
-    const node = cluster.make('a', { keys: NEVER })
+    const node = cluster.make('a', { encryptionKeys: NEVER })
     const started = expect(node.start()).rejects.toThrow(LifecycleError)
     await node.stop()
     await started
@@ -59,7 +59,7 @@ describe('a stream of key lists', () => {
 
   test('that goes wrong later changes nothing, and is reported without quoting it', async () => {
     const keys = new Subject<KeyTexts>()
-    const node = cluster.make('a', { keys })
+    const node = cluster.make('a', { encryptionKeys: keys })
     const diagnostics: Diagnostic[] = []
     node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
     const started = node.start()
@@ -76,7 +76,7 @@ describe('a stream of key lists', () => {
 
 test('printing a node reveals none of its keys', async () => {
   const cluster = new VirtualCluster()
-  const node = await cluster.start('a', { keys: [key] })
+  const node = await cluster.start('a', { encryptionKeys: [key] })
   const printed = inspect(node, { depth: Infinity, showHidden: true, maxArrayLength: null, maxStringLength: null })
   await cluster.stop()
   expect(printed).not.toContain(key)
@@ -85,7 +85,7 @@ test('printing a node reveals none of its keys', async () => {
 
 describe('messages that are not encrypted', () => {
   const diagnosticsAt = async (host: string, keys?: KeyTexts): Promise<readonly string[]> => {
-    const node = createGossip({ cluster: 'test', host, advertise: '10.0.0.1', keys })
+    const node = createGossip({ cluster: 'test', host, advertise: '10.0.0.1', encryptionKeys: keys })
     const kinds: string[] = []
     node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
     await node.start()

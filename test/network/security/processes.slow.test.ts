@@ -18,7 +18,12 @@ afterEach(closeAll)
 
 // Addresses that no other test uses, so that a port stays free during a restart.
 const [host, attackerHost] = ['127.0.30.1', '127.0.30.2']
-const common = { cluster: numbered(0).cluster, host, keys: [generateKey()], maxMessageBytes: 60_000 }
+const common = {
+  cluster: numbered(0).cluster,
+  host,
+  encryptionKeys: [generateKey()],
+  limits: { maxMessageBytes: 60_000 },
+}
 const json = jsonCodec(wideBounds)
 
 /** Delivers messages to a port, and returns the number of bytes that came back. */

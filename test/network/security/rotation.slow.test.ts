@@ -7,7 +7,7 @@ test('100 nodes with 50 writes a second rotate a key: no failure, no refused mes
   const cluster = new SimulatedCluster({ link: { latencyMs: 1, jitterMs: 2 } })
   const names = Array.from({ length: 100 }, (_, i) => `n${i}`)
   const keysOf = names.map(() => new BehaviorSubject([oldKey]))
-  const gossips = names.map((name, i) => cluster.start(name, { options: { keys: keysOf[i]! } }))
+  const gossips = names.map((name, i) => cluster.start(name, { options: { encryptionKeys: keysOf[i]! } }))
   expect(cluster.runUntil(() => gossips.every(({ peers }) => peers.size === 99), 30_000)).toBeDefined()
   cluster.advanceBy(5000)
 

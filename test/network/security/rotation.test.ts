@@ -16,7 +16,7 @@ const start = (keys: readonly string[]) => {
   const diagnostics: Diagnostic[] = []
   const events: MembershipEvent[] = []
   for (const name of names) {
-    const node = cluster.prepare(name, { options: { keys: keysOf.get(name)! } })
+    const node = cluster.prepare(name, { options: { encryptionKeys: keysOf.get(name)! } })
     node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
     node.membership$.subscribe((event) => events.push(event))
     cluster.run(name)

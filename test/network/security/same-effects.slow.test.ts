@@ -12,7 +12,7 @@ const key = generateKey()
 const eventsWith = (sendingKey: string, seed: number): readonly string[] => {
   const keys = new BehaviorSubject(['plain', key])
   const link = { latencyMs: 5, jitterMs: 20, loss: 0.1, reordering: 0.02 }
-  const cluster = new SimulatedCluster({ seed, link, options: { keys } })
+  const cluster = new SimulatedCluster({ seed, link, options: { encryptionKeys: keys } })
   const events: string[] = []
   const watch = (name: string): void => {
     const node = cluster.prepare(name)

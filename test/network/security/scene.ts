@@ -30,7 +30,7 @@ export class Scene {
   constructor(keys: readonly string[] | undefined) {
     this.cluster = new SimulatedCluster({
       encode: true,
-      options: { keys },
+      options: { encryptionKeys: keys },
       watch: (_, input) => {
         if ('channel' in input && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
       },

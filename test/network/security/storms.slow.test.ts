@@ -26,7 +26,7 @@ const run = (seed: number, codec: typeof codecOf) => {
   )
   const steps: string[] = []
   const { violations } = runStorm(
-    { ...storm, actions, options: { ...storm.options, keys } },
+    { ...storm, actions, options: { ...storm.options, encryptionKeys: keys } },
     ({ node, input, effects }, nowMs) => {
       steps.push(`${input.kind} at ${node.own.name}, ${nowMs} ms: ${JSON.stringify(effects)}`)
     },

@@ -17,10 +17,7 @@ const [clusterName, value, key, name] = secrets as [string, string, string, stri
 const host = '127.0.0.1'
 
 const startNode = async (options: object, transport: Transport): Promise<Gossip<Record<string, string>>> => {
-  const gossip = createGossip(
-    { cluster: clusterName, roundIntervalMs: 100, roundJitterMs: 10, ...options },
-    { transport },
-  )
+  const gossip = createGossip({ cluster: clusterName, tuning: { roundIntervalMs: 100 }, ...options }, { transport })
   cleanUp(() => gossip.stop())
   await gossip.start()
   return gossip as unknown as Gossip<Record<string, string>>
@@ -34,7 +31,7 @@ describe.each<[string, Proxy, () => Transport]>([
     ['reads everything without keys: the control', undefined],
     ['finds neither names nor values with a key', [generateKey()]],
   ])('%s', async (_case, keys) => {
-    const options = { keys, maxMessageBytes: 60_000 }
+    const options = { encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } }
     const first = await startNode({ ...options, name }, transport())
     first.set(key, value) // before the other node comes: so it travels in the answer to its first question
     const wire = await tap(() => first.address)
@@ -54,7 +51,10 @@ describe.each<[string, Proxy, () => Transport]>([
       let bound = { host, port: 1 }
       const listen: Transport['listen'] = async (codec, bind) => (bound = await inner.listen(codec, bind))
       const wire = await tap(() => bound)
-      return { wire, node: await startNode({ keys, seeds, advertise: wire.address }, { ...inner, listen }) }
+      return {
+        wire,
+        node: await startNode({ encryptionKeys: keys, seeds, advertise: wire.address }, { ...inner, listen }),
+      }
     }
     const first = await startTapped([])
     const second = await startTapped([first.wire.address])
@@ -75,8 +75,12 @@ describe.each<[string, () => Transport]>([
 ])('over %s', (_, transport) => {
   const [oneKey, otherKey] = [generateKey(), generateKey()]
   test('each process that a host starts with a wrong key learns the reason', async () => {
-    const seed = await startNode({ keys: [oneKey], maxMessageBytes: 60_000 }, transport())
-    const options = { keys: [otherKey], seeds: [`${host}:${seed.address.port}`], maxMessageBytes: 60_000 }
+    const seed = await startNode({ encryptionKeys: [oneKey], limits: { maxMessageBytes: 60_000 } }, transport())
+    const options = {
+      encryptionKeys: [otherKey],
+      seeds: [`${host}:${seed.address.port}`],
+      limits: { maxMessageBytes: 60_000 },
+    }
     for (let i = 0; i < 2; i++) {
       const newcomer = createGossip({ cluster: clusterName, ...options }, { transport: transport() })
       cleanUp(() => newcomer.stop())
@@ -90,11 +94,11 @@ describe.each<[string, () => Transport]>([
     ['a key on one side only', [oneKey], undefined],
     ['a key on the other side only', undefined, [otherKey]],
   ])('nodes with %s refuse each other, and both say why', async (_case, keys, otherKeys) => {
-    const seed = await startNode({ keys, maxMessageBytes: 60_000 }, transport())
+    const seed = await startNode({ encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } }, transport())
     const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')
     const seeds = [`${host}:${seed.address.port}`]
     const stranger = createGossip(
-      { cluster: clusterName, keys: otherKeys, seeds, maxMessageBytes: 60_000 },
+      { cluster: clusterName, encryptionKeys: otherKeys, seeds, limits: { maxMessageBytes: 60_000 } },
       { transport: transport() },
     )
     cleanUp(() => stranger.stop())
@@ -103,7 +107,7 @@ describe.each<[string, () => Transport]>([
     for (const { message } of [await refused, await told]) {
       for (const used of [keys, otherKeys]) {
         expect(message).toContain(used === undefined ? '' : readKey(used[0] as string)!.id)
-        expect(message).toContain('give all nodes the same "keys"')
+        expect(message).toContain('give all nodes the same "encryptionKeys"')
       }
     }
     expect([seed.peers.size, stranger.peers.size]).toEqual([0, 0])
@@ -111,7 +115,7 @@ describe.each<[string, () => Transport]>([
 })
 
 test('a stranger who sends 100 datagrams to a node with a key gets 9 bytes in all, so it cannot flood a third host', async () => {
-  const options = { keys: [generateKey()], maxMessageBytes: 60_000 }
+  const options = { encryptionKeys: [generateKey()], limits: { maxMessageBytes: 60_000 } }
   const node = await startNode(options, udpTransport())
   node.set(key, value.repeat(500))
   const { socket } = await rawUdp()

@@ -44,7 +44,7 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
   let runs = 0
   for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
     const drawn = drawStorm(seed, config)
-    const storm = options.encrypted === true ? { ...drawn, options: { ...drawn.options, keys } } : drawn
+    const storm = options.encrypted === true ? { ...drawn, options: { ...drawn.options, encryptionKeys: keys } } : drawn
     const outcome = runStorm(storm)
     runs += 1
     add(census, outcome.census)

@@ -9,7 +9,7 @@ export const describeFailure = ({ seed, storm, violations }: Failed): string => 
   return [
     `seed ${seed} fails:`,
     ...violations.map(({ rule, detail }) => `  ${rule}: ${detail}`),
-    `replay: npm run campaign -- --seeds 1 --from ${seed}${storm.options.keys === undefined ? '' : ' --encrypted'}`,
+    `replay: npm run campaign -- --seeds 1 --from ${seed}${storm.options.encryptionKeys === undefined ? '' : ' --encrypted'}`,
     `smallest storm (${smallest.actions.length} of ${storm.actions.length} actions):`,
     ...describeStorm(smallest),
     'which fails with:',

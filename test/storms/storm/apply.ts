@@ -69,7 +69,7 @@ export class FaultInjector {
     this.#kill(host)
     this.#written.delete(host)
     const options = { ...storm.own?.[host], ...(storm.stableNames ? { name: node } : {}) }
-    cluster.start(host, { clockOffsetMs, seeds: seedsOf(storm), options })
+    cluster.start(host, { clockOffsetMs, seeds: seedsOf(storm), settings: options })
     return true
   }
 

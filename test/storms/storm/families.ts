@@ -1,4 +1,4 @@
-import type { GossipOptions } from '../../../src/api/options/options.js'
+import type { FlatOptions } from '../../../src/api/options/config.js'
 import type { Dice } from './dice.js'
 import type { Storm } from './storm.js'
 import {
@@ -21,7 +21,7 @@ export interface Family {
   readonly crowd: number
   readonly stableNames: (dice: Dice) => boolean
   /** The options that this family overrides. */
-  readonly options: (dice: Dice, nodes: number) => Partial<GossipOptions>
+  readonly options: (dice: Dice, nodes: number) => FlatOptions
   /** Settings that have no option. */
   readonly settings: (dice: Dice) => Storm['settings']
   /** The faults to draw from. */
@@ -114,7 +114,7 @@ const suspicions: Family = {
 /** Budgets of a few entries, so that deltas are cut. */
 export const smallMessages = (
   maxMessageBytes: number,
-): Required<Pick<GossipOptions, 'maxMessageBytes' | 'maxEntryBytes'>> => ({
+): Required<Pick<FlatOptions, 'maxMessageBytes' | 'maxEntryBytes'>> => ({
   maxMessageBytes,
   maxEntryBytes: Math.min(1024, Math.floor(maxMessageBytes / 4)),
 })

@@ -1,6 +1,5 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import type { GossipOptions } from '../../../src/api/options/options.js'
-import type { Config } from '../../../src/api/options/config.js'
+import type { Config, FlatOptions } from '../../../src/api/options/config.js'
 import { parseOptions } from '../../../src/api/options/parse.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { Dice } from './dice.js'
@@ -20,7 +19,7 @@ const draws = {
   maxPeers: (dice, nodes) => dice.between(1, Math.max(1, nodes - 2)),
   maxKeysPerPeer: (dice) => dice.between(2, 12),
   maxStateBytes: (dice) => dice.between(1024, 6000),
-} as const satisfies Partial<Record<keyof GossipOptions, (dice: Dice, nodes: number) => number>>
+} as const satisfies Partial<Record<keyof FlatOptions, (dice: Dice, nodes: number) => number>>
 
 type Mixed = keyof typeof draws
 
@@ -58,7 +57,7 @@ export const optionsOn = ({ options, own = {} }: Pick<Storm, 'options' | 'own'>,
 
 /** The validated settings of a host, with defaults. */
 export const configOn = (storm: Pick<Storm, 'options' | 'own'>, host: string): Config => {
-  const config = parseOptions({ cluster: 'simulation', ...optionsOn(storm, host) })
+  const config = parseOptions({ cluster: 'simulation' }, optionsOn(storm, host))
   if (isLeft(config)) throw new Error(config.left)
   return config.right
 }

@@ -44,8 +44,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   const checkQuiet = noFalseFailures((name, generation) => isRunning(cluster, name, generation))
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: storm.seed,
-    options: storm.options,
-    settings: storm.settings,
+    settings: { ...storm.options, ...storm.settings },
     encode: storm.encode,
     watch: (node, input, effects) => {
       const step = { node, input, effects }

@@ -1,5 +1,5 @@
 import type { Settings } from '../../../src/core/settings.js'
-import type { GossipOptions } from '../../../src/api/options/options.js'
+import type { FlatOptions } from '../../../src/api/options/config.js'
 import type { LinkRule } from '../../../src/testing/link.js'
 
 /**
@@ -50,9 +50,9 @@ export interface Storm {
   readonly nodes: readonly string[]
   /** Whether a node keeps the name of its first host when it moves. Otherwise its address is its name. */
   readonly stableNames: boolean
-  readonly options: Partial<GossipOptions>
+  readonly options: FlatOptions
   /** The options that differ on some hosts. */
-  readonly own?: Readonly<Record<string, Partial<GossipOptions>>>
+  readonly own?: Readonly<Record<string, FlatOptions>>
   /** Settings that have no option. */
   readonly settings: Pick<Settings, 'positionalDigestMinPeers'> & Partial<Pick<Settings, 'maxDigestPeers'>>
   /** Whether messages go through the wire format. */
