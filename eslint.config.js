@@ -67,7 +67,10 @@ export default defineConfig(
   },
   {
     name: 'integrations',
-    files: ['src/messages/**/*.ts', 'src/integrations/{inspector,metrics,next,opentelemetry,socket.io}/**/*.ts'],
+    files: [
+      'src/messages/**/*.ts',
+      'src/integrations/{gossiper,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
+    ],
     // The streams of a node never error.
     rules: { 'rxjs-x/no-ignored-error': 'off' },
   },

@@ -41,6 +41,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'messages-lost': 'warning',
   'messages-missed': 'warning',
   stopped: 'info',
+  'internal-error': 'error',
   sink: 'warning',
 }
 

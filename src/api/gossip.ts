@@ -22,6 +22,7 @@ import { currentState, phiSamples, Streams } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
 import type { AnyValues, Expiry, Gossip, NodeStatus, Peer, PhiSample, Update, Writable } from './types.js'
+import type { Json } from '../core/lib/json.js'
 
 /** Before the start. */
 const noPressure: Pressure = { limitPerSecond: initialWritesPerSecond, wantedPerSecond: 0, waitingKeys: 0 }
@@ -147,7 +148,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   entries(peer: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
-    return this.#views.entries(peer)
+    return valuesOf(this.#views.entries(peer))
   }
 
   namespace(name: string): Namespace {
@@ -155,7 +156,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return createNamespace(name, {
       gossip,
       updates$: gossip.#streams.allUpdates$,
-      entries: (member, isWanted) => gossip.#views.entries(member, isWanted),
+      entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
       report: (diagnostic) => this.#lifecycle.report(diagnostic),
     })
   }
@@ -199,6 +200,11 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   /** Starts synchronously over a transport that is already bound. Simulations call this instead of `start`. */
   run(bound: Address): void {
     this.#lifecycle.run(bound)
+  }
+
+  /** Like `entries`, with each value as the JSON that travels. */
+  jsonEntries(member: PeerName): readonly (readonly [string, Json])[] {
+    return [...this.#views.entries(member)].map(([key, { json }]) => [key, json])
   }
 
   /** The state machine, for simulations and dashboards; `undefined` before `start`. */

@@ -1,4 +1,16 @@
-import { filter, firstValueFrom, merge, queueScheduler, ReplaySubject, takeUntil, timer } from 'rxjs'
+import {
+  defer,
+  filter,
+  firstValueFrom,
+  interval,
+  merge,
+  queueScheduler,
+  ReplaySubject,
+  takeUntil,
+  tap,
+  throwIfEmpty,
+  timer,
+} from 'rxjs'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
 import type { Diagnostic as Reported } from '../core/events.js'
@@ -9,7 +21,7 @@ import { listenOnFirstFree } from '../lib/ports.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import { codecOf } from './security/codec-of.js'
 import type { GossipEnvironment } from './environment.js'
-import { advertisedAddress, isDiscovered, movesOf } from './local-address.js'
+import { advertisedAddress, isDiscovered, movedHost } from './local-address.js'
 import { NodeKeys } from './security/node-keys.js'
 import { type OwnValues } from './own-values.js'
 import { Running } from './running.js'
@@ -17,6 +29,7 @@ import { type Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
 import type { NodeStatus } from './types.js'
 import type { Transport } from '../network/transport/transport.js'
+import { messageOf, stackOf } from '../lib/show.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
@@ -24,7 +37,12 @@ const flushMs = 500
 /** How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. */
 const nameCheckMs = 1000
 
+/** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
+const addressCheckMs = 5000
+
 const isSettled = ({ kind }: NodeStatus): boolean => kind === 'joined' || kind === 'stopped'
+
+const asError = (cause: unknown): Error => (cause instanceof Error ? cause : new Error(messageOf(cause), { cause }))
 
 const stoppedWhileStarting = 'stopped while starting'
 
@@ -35,6 +53,7 @@ const transportOwners = new WeakMap<Transport, object>()
 export class Lifecycle<V extends object> {
   readonly #statuses = new ReplaySubject<NodeStatus>(1)
   readonly status$ = this.#statuses.asObservable()
+  readonly #stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
   readonly keys: NodeKeys
   readonly trafficCounter = new TrafficCounter()
   #status: NodeStatus = { kind: 'idle' }
@@ -112,11 +131,10 @@ export class Lifecycle<V extends object> {
     const running = new Running(config, environment, address, now)
     this.#running = running
     this.#starting ??= Promise.resolve() // `start` has nothing left to do
-    running.effects$().subscribe({
-      next: (effect) => this.#carryOut(running, effect),
-      error: (cause: unknown) => this.#abort(cause),
-      complete: () => this.#end(),
-    })
+    running
+      .effects$()
+      .pipe(tap((effect) => this.#carryOut(running, effect)))
+      .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
     this.#setStatus({ kind: running.node.hasJoined ? 'joined' : 'joining' })
     this.streams.changeSelf()
     this.keys.run(running)
@@ -150,26 +168,35 @@ export class Lifecycle<V extends object> {
     const { config, environment } = this
     this.#setStatus({ kind: 'joining' })
     if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
-    await this.keys.open()
+    await this.#unlessStopped(() => this.keys.open())
     const codec = this.codec()
-    const listen = (port: number): Promise<Address> => environment.transport.listen(codec, { host: config.host, port })
-    const bound = await listenOnFirstFree(config.ports, listen).catch((cause: unknown) => {
-      // a transport that is closed while it binds reports a failure to bind, which would mislead the caller
-      throw this.#stopping === undefined ? cause : new LifecycleError(stoppedWhileStarting, { cause })
-    })
-    if (this.#stopping !== undefined) throw new LifecycleError(stoppedWhileStarting)
+    const listen = (port: number): Promise<Address> =>
+      this.#unlessStopped(() => environment.transport.listen(codec, { host: config.host, port }))
+    const bound = await listenOnFirstFree(config.ports, listen)
+    if (this.isStopping) throw new LifecycleError(stoppedWhileStarting)
     this.run(bound)
   }
 
+  /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates for ever. */
+  #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
+    const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
+    return firstValueFrom(defer(step).pipe(takeUntil(this.#stopped$), throwIfEmpty(stopped)))
+  }
+
   #watchAddress(running: Running, bound: Address): void {
-    const moves$ = movesOf(() => running.node.own.address, bound, this.environment.scheduler)
-    moves$.pipe(takeUntil(this.status$.pipe(filter(({ kind }) => kind === 'stopped')))).subscribe({
-      next: (address) => {
-        running.moveTo(address)
+    const check = (): void => {
+      try {
+        const host = movedHost(running.node.own.address, bound)
+        if (host === undefined) return
+        running.moveTo(Object.freeze({ host, port: bound.port }))
         this.streams.changeSelf()
-      },
-      error: (cause: unknown) => this.#abort(cause),
-    })
+      } catch (cause) {
+        running.report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
+      }
+    }
+    interval(addressCheckMs, this.environment.scheduler)
+      .pipe(takeUntil(this.#stopped$))
+      .subscribe({ next: check, error: (cause: unknown) => this.#abort(cause) })
   }
 
   #carryOut(running: Running, effect: Effect): void {
@@ -181,32 +208,36 @@ export class Lifecycle<V extends object> {
   }
 
   #setStatus(status: NodeStatus): void {
-    if (status.kind === this.#status.kind) return
+    if (status.kind === this.#status.kind || this.#status.kind === 'stopped') return
     this.#status = status
     this.#statuses.next(status)
   }
 
   /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
   #stopBecause(cause: unknown): Promise<void> {
-    if (this.#stopping === undefined) this.#reason = cause instanceof Error ? cause : new Error(String(cause))
+    if (this.#stopping === undefined) this.#reason = asError(cause)
     return this.stop().catch(() => undefined)
   }
 
   /** All subscribers have received everything: completes the streams and closes the transport. */
   #end(): void {
     const reason = this.#reason
-    this.keys.close(new LifecycleError(stoppedWhileStarting))
+    this.keys.close()
     this.streams.complete()
     this.#setStatus(reason === undefined ? { kind: 'stopped' } : { kind: 'stopped', reason })
     this.#statuses.complete()
     this.#close?.()
   }
 
-  /** A step threw, which is a bug: the state is no longer reliable, so the node stops. RxJS reports the error as uncaught. */
-  #abort(cause: unknown): never {
+  /** The core or a part of the environment threw. The state is no longer reliable, so the node stops. The process continues. */
+  #abort(cause: unknown): void {
+    this.#reason ??= asError(cause)
     void this.#stopBecause(cause)
+    const message =
+      'this node stops because of an unexpected error; create a new node, and report a bug unless the error comes from a ' +
+      `custom transport or environment: ${stackOf(cause)}`
+    this.report({ kind: 'internal-error', message })
     this.#end()
-    throw cause
   }
 
   async #closeTransport(): Promise<void> {

@@ -1,10 +1,10 @@
 import { isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { filter, interval, map, type Observable, type SchedulerLike } from 'rxjs'
 import { isWildcard } from '../lib/hosts.js'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
-import { ConfigError } from '../lib/errors.js'
+import { BindError, ConfigError } from '../lib/errors.js'
+import { messageOf } from '../lib/show.js'
 
 /** Where other nodes reach a node that is bound to `bound`. Frozen, because applications get it. */
 export const advertisedAddress = ({ advertise }: Config, bound: Address): Address =>
@@ -13,18 +13,6 @@ export const advertisedAddress = ({ advertise }: Config, bound: Address): Addres
 /** Whether a node found its address by itself: it listens on every interface, and no option names an address. */
 export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
   advertise === undefined && isWildcard(bound.host)
-
-/** How often a node checks that the machine still has the discovered address. */
-const checkIntervalMs = 5000
-
-/** Emits the new address each time the machine moves: it got another DHCP lease, or is in another network. */
-export function movesOf(address: () => Address, bound: Address, scheduler: SchedulerLike): Observable<Address> {
-  return interval(checkIntervalMs, scheduler).pipe(
-    map(() => movedHost(address(), bound)),
-    filter((host) => host !== undefined),
-    map((host) => Object.freeze({ host, port: bound.port })),
-  )
-}
 
 /** The machine's new address, if it has lost the one in `held` and has exactly one other. */
 export const movedHost = (held: Address, bound: Address): string | undefined => {
@@ -46,11 +34,21 @@ const reachedHost = (bound: Address): string => {
 
 /** The machine's external IPv4 addresses. If it has none and the node listens on IPv6, too: its global IPv6 addresses. */
 const externalHosts = (bound: Address): string[] => {
-  const external = Object.values(networkInterfaces()).flatMap((addresses) =>
+  const external = Object.values(listInterfaces()).flatMap((addresses) =>
     (addresses ?? []).filter(({ internal }) => !internal).map(({ address }) => address),
   )
   const ofIPv4 = external.filter((address) => isIPv4(address))
   return ofIPv4.length > 0 || !bound.host.includes(':') ? ofIPv4 : external.filter(isGlobalIPv6)
+}
+
+/** Throws a `BindError` if the system call fails, as it does while the process has no file descriptor left. */
+const listInterfaces = (): ReturnType<typeof networkInterfaces> => {
+  try {
+    return networkInterfaces()
+  } catch (cause) {
+    const advice = 'check the limit of open files, or set "advertise"'
+    throw new BindError(`cannot list the addresses of this machine (${messageOf(cause)}); ${advice}`, { cause })
+  }
 }
 
 /** Link-local addresses (fe80::/10) mean nothing without the name of an interface. */

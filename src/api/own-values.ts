@@ -106,8 +106,7 @@ export const sinkInto = <T>(
     try {
       write(value)
     } catch (cause) {
-      if (!(cause instanceof GossipError)) throw cause
-      report({ kind: 'sink', message: cause.message, key })
+      report({ kind: 'sink', message: cause instanceof GossipError ? cause.message : messageOf(cause), key })
     }
   },
   error: (cause: unknown) => {

@@ -58,15 +58,15 @@ export class PeerViews<V extends object> {
   entries(
     member: PeerName,
     isWanted = (key: string) => !isReserved(key),
-  ): ReadonlyMap<keyof V & string, V[keyof V & string]> {
+  ): ReadonlyMap<keyof V & string, Decoded<V[keyof V & string]>> {
     const { monotonicMs } = this.clock()
-    const values = new Map<keyof V & string, V[keyof V & string]>()
+    const values = new Map<keyof V & string, Decoded<V[keyof V & string]>>()
     const entries = this.#stateOf(member)?.entries
     for (const { key } of entries ?? []) {
-      if (!isWanted(key)) continue
-      const live = entries?.live(key, monotonicMs)
-      const read = live === undefined ? undefined : this.values.read(member, key, live.value)
-      if (read !== undefined && 'value' in read) values.set(key as keyof V & string, read.value as V[keyof V & string])
+      const json = entries?.live(key, monotonicMs)?.value
+      if (json === undefined || !isWanted(key)) continue
+      const read = this.values.read(member, key, json)
+      if ('value' in read) values.set(key as keyof V & string, { value: read.value as V[keyof V & string], json })
     }
     return values
   }
@@ -108,5 +108,5 @@ export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyM
 }
 
 /** Drops the JSON. */
-export const valuesOf = <T>(byPeer: ReadonlyMap<PeerName, Decoded<T>>): ReadonlyMap<PeerName, T> =>
-  new Map([...byPeer].map(([peer, { value }]) => [peer, value]))
+export const valuesOf = <K, T>(decoded: ReadonlyMap<K, Decoded<T>>): ReadonlyMap<K, T> =>
+  new Map([...decoded].map(([key, { value }]) => [key, value]))

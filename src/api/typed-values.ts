@@ -4,7 +4,7 @@ import { type Json, jsonFault } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import type { Sizes } from '../core/protocol/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
-import { show } from '../lib/show.js'
+import { messageOf, show } from '../lib/show.js'
 import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
@@ -34,10 +34,7 @@ export class TypedValues<V extends object> {
   /** The JSON of a value to be published. Throws typed errors that say what to change. */
   encode(key: string, value: unknown): Json {
     this.checkKey(key)
-    const encoded = this.#encode(key, value)
-    const fault = jsonFault(encoded, this.config.maxDepth)
-    if (fault !== undefined) throw new ValueError(`cannot publish ${show(key)}: ${fault}`)
-    const json = copy(encoded as Json)
+    const json = this.#toJson(key, value)
     const bytes = this.sizes.entry(key, json)
     if (bytes > this.config.maxEntryBytes) {
       const limit = this.config.maxEntryBytes
@@ -76,8 +73,7 @@ export class TypedValues<V extends object> {
     try {
       return { value: codec.decode(json) }
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : show(cause)
-      const message = `${peer} publishes under ${show(key)} a value that does not fit the schema (${why}): the value is hidden; use compatible schemas on all nodes`
+      const message = `${peer} publishes under ${show(key)} a value that does not fit the schema (${reasonOf(cause)}): the value is hidden; use compatible schemas on all nodes`
       return { refused: { kind: 'value-refused', message, peer, key } }
     }
   }
@@ -104,14 +100,20 @@ export class TypedValues<V extends object> {
       : { refused, update: { ...gone, kind: 'deleted' } as unknown as Update<V> }
   }
 
-  #encode(key: string, value: unknown): unknown {
+  /** Every step can run code of the application: its codec, or a getter of the value. */
+  #toJson(key: string, value: unknown): Json {
     try {
-      return this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
+      const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
+      const fault = jsonFault(encoded, this.config.maxDepth)
+      if (fault !== undefined) throw new Error(fault)
+      return copy(encoded as Json)
     } catch (cause) {
-      throw new ValueError(`cannot publish ${show(key)}: ${(cause as Error).message}`, { cause })
+      throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })
     }
   }
 }
+
+const reasonOf = (cause: unknown): string => messageOf(cause).replace(/^Error: /, '')
 
 /** A separate copy, so that later changes to the application's object are not published. Drops properties that are `undefined`. */
 const copy = (json: Json): Json =>

@@ -83,6 +83,7 @@ export interface Diagnostic {
     | 'messages-lost' // this node gave up messages for a peer
     | 'messages-missed' // this node did not get messages of a peer, or could not use them
     | 'stopped' // the application writes to a node that has stopped
+    | 'internal-error' // the library or a part of its environment threw, and this node stops
     | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses
     | 'unknown-key' // a peer's key is not in the schema
   /** What happened, and what to do about it. */

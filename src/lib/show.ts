@@ -1,22 +1,36 @@
-const longest = 80
+// Turns the application's values and errors into text. No function here throws, because the callers are handling a failure already.
+import { inspect, types } from 'node:util'
 
-/** Formats a value briefly for an error message. Never throws. */
+const maxLength = 80
+
+/** Formats a value briefly for an error message. */
 export const show = (value: unknown): string => {
-  const text = textOf(value)
-  return text.length > longest ? `${text.slice(0, longest - 3)}...` : text
+  const text = orTypeOf(value, () => textOf(value))
+  return text.length > maxLength ? `${text.slice(0, maxLength - 3)}...` : text
 }
 
-/** The message of a thrown value of any type. */
-export const messageOf = (cause: unknown): string => (cause instanceof Error ? String(cause) : show(cause))
+/** The name and message of a thrown value of any type, for example `RangeError: Invalid time value`. */
+export const messageOf = (cause: unknown): string =>
+  orTypeOf(cause, () => (isError(cause) ? String(cause) : show(cause)))
 
-const textOf = (value: unknown): string => {
+/** A thrown value of any type with its stack trace, for a log. */
+export const stackOf = (cause: unknown): string => orTypeOf(cause, () => inspect(cause))
+
+/** `instanceof` alone would miss an error of another realm. */
+const isError = (cause: unknown): cause is Error => types.isNativeError(cause) || cause instanceof Error
+
+const textOf = (value: unknown): string | undefined => {
   if (typeof value === 'bigint') return `${value}n`
   if (typeof value === 'function') return value.name === '' ? 'a function' : `the function ${value.name}`
-  if (typeof value !== 'string' && (typeof value !== 'object' || value === null)) return String(value)
+  if (typeof value !== 'string' && typeof value !== 'object') return String(value)
+  return JSON.stringify(value) // undefined if a toJSON method returns nothing
+}
+
+const orTypeOf = (value: unknown, format: () => string | undefined): string => {
+  const type = `an unprintable ${typeof value}`
   try {
-    const text = JSON.stringify(value) as unknown // undefined when a toJSON method returns nothing
-    return typeof text === 'string' ? text : Object.prototype.toString.call(value)
+    return format() ?? type
   } catch {
-    return Object.prototype.toString.call(value)
+    return type
   }
 }

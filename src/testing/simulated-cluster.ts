@@ -4,9 +4,9 @@ import { mergeOptions, parseOptions } from '../api/options/parse.js'
 import type { Schema, ValuesOf } from '../api/options/schema.js'
 import type { Address } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
-import { ConfigError } from '../lib/errors.js'
+import { ConfigError, GossipError } from '../lib/errors.js'
 import { GossipInstance } from '../api/gossip.js'
-import type { Gossip } from '../api/types.js'
+import type { Gossip, NodeStatus } from '../api/types.js'
 import { seededRandom } from '../lib/random.js'
 import { introductionsAmong } from './introductions.js'
 import { NodeTime } from './node-time.js'
@@ -119,6 +119,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     // the node may also stop through its own API, or after a name conflict
     const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
+    gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
     this.#binds.set(name, () => transport.bind(gossip.codec(), { host: name, port: simulatedPort }))
     return gossip
   }
@@ -240,4 +241,9 @@ export class SimulatedCluster<S extends Schema = Schema> {
   #derived(): Random {
     return seededRandom(Math.floor(this.random() * 2 ** 31))
   }
+}
+
+/** A real node only reports an unexpected error. In a simulation RxJS rethrows it as uncaught, so that the test fails. */
+const rethrowInternalError = ({ reason }: NodeStatus): void => {
+  if (reason !== undefined && !(reason instanceof GossipError)) throw reason
 }

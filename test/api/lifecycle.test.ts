@@ -223,14 +223,14 @@ describe('a step that throws because of a bug', () => {
     return { node, broken }
   }
 
-  test('is reported as uncaught, and the node ends as if it were stopped', async () => {
+  test('stops the node with that error as the reason, and does not end the process', async () => {
     const { node, broken } = await fragile()
     const ends: string[] = []
     for (const [name, stream$] of Object.entries(streamsOf(node))) {
       stream$.subscribe({ complete: () => ends.push(name), error: () => ends.push(`${name} errs`) })
     }
     const unhandled = await unhandledDuring(() => node.set('fatal', 1))
-    expect(unhandled).toEqual([broken])
+    expect(unhandled).toEqual([])
     expect(ends.sort()).toEqual(Object.keys(streamsOf(node)).sort())
     expect(node.status).toEqual({ kind: 'stopped', reason: broken })
     await expect(node.stop()).resolves.toBeUndefined()
@@ -246,7 +246,7 @@ describe('a step that throws because of a bug', () => {
       stopped = node.stop()
     })
     const unhandled = await unhandledDuring(() => cluster.run(2000))
-    expect(unhandled).toEqual([broken])
+    expect(unhandled).toEqual([])
     await expect(stopped).resolves.toBeUndefined()
   })
 })
@@ -284,7 +284,7 @@ describe('a transport that cannot close', () => {
     const node = new VirtualCluster().make('a', {}, { transport: sticking(memoryNetwork().transport()), watch })
     await node.start()
     const unhandled = await unhandledDuring(() => node.set('k', 1))
-    expect(unhandled).toEqual([broken])
+    expect(unhandled).toEqual([])
     await expect(node.stop()).rejects.toBe(stuck)
   })
 

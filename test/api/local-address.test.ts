@@ -3,7 +3,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import type { GossipOptions } from '../../src/api/options/options.js'
 import type { Address } from '../../src/core/lib/address.js'
-import { ConfigError } from '../../src/lib/errors.js'
+import { BindError, ConfigError } from '../../src/lib/errors.js'
 import { advertisedAddress, movedHost } from '../../src/api/local-address.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -82,4 +82,31 @@ test('a node notices that its machine has moved, and tells its peers', async () 
   expect(a.peers.get('mover')?.address.host).toBe('10.0.0.8')
   expect([diagnostics, addresses.at(-1)]).toEqual([['info address-changed'], '10.0.0.8'])
   await cluster.stop()
+})
+
+describe('while the process has no file descriptor to list its interfaces', () => {
+  const exhaustDescriptors = (): void =>
+    void jest.mocked(os.networkInterfaces).mockImplementation(() => {
+      throw new Error('uv_interface_addresses returned EMFILE')
+    })
+
+  test('a running node keeps its address, reports it once, and notices a later move', async () => {
+    machineHas('10.0.0.7')
+    const cluster = new VirtualCluster()
+    const node = await cluster.start('a', { host: '0.0.0.0' })
+    const diagnostics = record(node.diagnostics$)
+    exhaustDescriptors()
+    cluster.run(20_000)
+    expect([node.status.kind, node.address.host]).toEqual(['joined', '10.0.0.7'])
+    expect(diagnostics).toMatchObject([{ kind: 'transport', message: expect.stringContaining('EMFILE') as string }])
+    machineHas('10.0.0.8')
+    cluster.run(6000)
+    expect(node.address.host).toBe('10.0.0.8')
+    await cluster.stop()
+  })
+
+  test('start rejects with a BindError', async () => {
+    exhaustDescriptors()
+    await expect(new VirtualCluster().start('a', { host: '0.0.0.0' })).rejects.toThrow(BindError)
+  })
 })

@@ -149,7 +149,7 @@ describe('a value that does not fit the schema', () => {
   test.each<[string, string, unknown, string]>([
     ['another type', 'load', '0.5', 'cannot publish "load": the schema wants number, not "0.5"'],
     ['none of the literals', 'role', 'db', 'cannot publish "role": the schema wants Role, not "db"'],
-    ['a BigInt inside', 'load', { x: 1n }, 'the schema wants number, not [object Object]'],
+    ['a BigInt inside', 'load', { x: 1n }, 'the schema wants number, not an unprintable object'],
     ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema wants number, not '],
     ['undefined', 'load', undefined, 'the schema wants number, not undefined'],
     ['NaN, which io-ts takes for a number', 'load', NaN, 'the value is NaN'],

@@ -140,3 +140,16 @@ describe('suspect', () => {
     expect(failures).toEqual([])
   })
 })
+
+test('owner returns undefined directly after a subscriber has called leave', async () => {
+  const cluster = new VirtualCluster()
+  const a = await cluster.start('a')
+  const owners: unknown[] = []
+  a.heartbeats$.subscribe(() => {
+    owners.push(a.owner('job'))
+    void a.leave()
+    owners.push(a.owner('job'))
+  })
+  cluster.run(2000)
+  expect(owners).toEqual(['a', undefined])
+})

@@ -186,3 +186,16 @@ describe('reading', () => {
     expect([b.get('lease'), a.value('b', 'lease'), a.entries('b').size]).toEqual([undefined, undefined, 0])
   })
 })
+
+test('a value that was set before start expires on time, on the node and on its peer', async () => {
+  const b = await cluster.start('b')
+  const a = cluster.make('a', { seeds: ['b:9000'] })
+  const expiresAt = cluster.nowMs + 10_000
+  a.set('lease', 'mine', expiresAt)
+  cluster.run(4000)
+  await cluster.until(a.start())
+  cluster.run(expiresAt - cluster.nowMs - 100)
+  expect([a.get('lease'), b.value('a', 'lease')]).toEqual(['mine', 'mine'])
+  cluster.run(200)
+  expect([a.get('lease'), b.value('a', 'lease')]).toEqual([undefined, undefined])
+})

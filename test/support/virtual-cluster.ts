@@ -34,6 +34,10 @@ export class VirtualCluster {
       random: seededRandom(this.#nodes.length),
       ...environment,
     })
+    // Only a test that replaces a part of the environment can intend an internal error.
+    if (Object.keys(environment).length === 0) {
+      gossip.diagnostics$.subscribe((diagnostic) => expect(diagnostic).not.toMatchObject({ kind: 'internal-error' }))
+    }
     this.#nodes.push(gossip)
     return gossip
   }

@@ -14,6 +14,7 @@ import { formatAddress } from '../../core/lib/address.js'
 import type { Gossip, Peer } from '../types.js'
 import type { MembershipEvent } from '../../core/events.js'
 import type { ClusterFeedMessage, MemberView } from './message.js'
+import type { GossipInstance } from '../gossip.js'
 
 /** What a feed contains. */
 export interface ClusterFeedOptions<V extends object> {
@@ -27,7 +28,8 @@ const collectMs = 100
 export const feedKeepAliveMs = 10_000
 
 /**
- * The cluster as a stream of JSON messages for browsers: first all members with their values, then what changes.
+ * The cluster as a stream of JSON messages for browsers: first all members with their values, then the changes. Each value is
+ * the JSON that travels between nodes, because a decoded value such as a bigint or a `Set` has no JSON form.
  *
  * Cold: each subscriber gets a first message of its own. Completes when the node stops. `grapevine-rx/angular` reads it; any
  * other page can use `EventSource`.
@@ -40,9 +42,9 @@ export function clusterFeed<V extends object>(
   gossip: Gossip<V>,
   { keys }: ClusterFeedOptions<V> = {},
   scheduler: SchedulerLike = asyncScheduler,
-): Observable<ClusterFeedMessage<V>> {
+): Observable<ClusterFeedMessage> {
   return defer(() => {
-    const differences = new Differences(gossip, keys)
+    const differences = new Differences(gossip as GossipInstance<V>, keys)
     let sentMs = scheduler.now()
     return merge(
       gossip.membership$.pipe(tap((event) => differences.events.push(event))),
@@ -59,7 +61,7 @@ export function clusterFeed<V extends object>(
   })
 }
 
-const isEmpty = ({ kind, members, forgotten, events }: ClusterFeedMessage<object>): boolean =>
+const isEmpty = ({ kind, members, forgotten, events }: ClusterFeedMessage): boolean =>
   kind === 'changes' && members.length + forgotten.length + events.length === 0
 
 /** What has changed since the last message of one subscriber. */
@@ -70,11 +72,11 @@ class Differences<V extends object> {
   readonly #sent = new Map<string, string>()
 
   constructor(
-    private readonly gossip: Gossip<V>,
+    private readonly gossip: GossipInstance<V>,
     private readonly keys: readonly string[] | undefined,
   ) {}
 
-  next(kind: ClusterFeedMessage['kind']): ClusterFeedMessage<V> {
+  next(kind: ClusterFeedMessage['kind']): ClusterFeedMessage {
     const { members } = this.gossip
     const changed = [...members.values()].flatMap((peer) => this.#changed(peer) ?? [])
     const forgotten = [...this.#sent.keys()].filter((name) => !members.has(name))
@@ -82,9 +84,9 @@ class Differences<V extends object> {
     return { kind, members: changed, forgotten, events: this.events.splice(0) }
   }
 
-  #changed({ name, address, generation, status, since, lastFailure }: Peer): MemberView<V> | undefined {
-    const entries = [...this.gossip.entries(name)].filter(([key]) => this.keys?.includes(key) !== false)
-    const values = Object.fromEntries(entries) as Partial<V>
+  #changed({ name, address, generation, status, since, lastFailure }: Peer): MemberView | undefined {
+    const entries = this.gossip.jsonEntries(name).filter(([key]) => this.keys?.includes(key) !== false)
+    const values = Object.fromEntries(entries)
     // `since` is left out: it is computed from two clocks and varies by a millisecond.
     const text = JSON.stringify([address, generation, status, lastFailure?.at, values])
     if (this.#sent.get(name) === text) return undefined

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { isLeft, left } from 'fp-ts/lib/Either.js'
 import { map, type Observable } from 'rxjs'
 import { isIP } from 'node:net'
@@ -7,6 +8,7 @@ import type { Received } from '../../network/transport/transport.js'
 import type { Admit, Applicant } from '../options/admit.js'
 import type { PeerName } from '../../core/protocol/message.js'
 import { canonicalIp } from '../../network/transport/ip.js'
+import { messageOf } from '../../lib/show.js'
 
 /** Refuses messages whose sender may not take part: its certificate is for another name, or the application does not admit it. */
 export function admitted(received$: Observable<Received>, admit: Admit | undefined): Observable<Received> {
@@ -38,23 +40,29 @@ export const admissionFault = (
       refusal: {
         reason: 'certificate',
         expected: `one for ${name}`,
-        received: `for ${issuedFor}`.slice(0, longestWords),
+        received: `for ${issuedFor}`.slice(0, maxReceivedLength),
       },
     }
   }
-  if (admit === undefined || admits(admit, { name, address, names: names ?? [] })) return undefined
+  const detail = admit && refusalBy(admit, { name, address, names: names ?? [] })
+  if (detail === undefined) return undefined
   const refusal = { reason: 'admission', expected: 'a node that "admit" accepts', received: name } as const
-  return { kind: 'not-admitted', detail: `${name} is refused by the option "admit"`, refusal }
+  return { kind: 'not-admitted', detail, refusal }
 }
 
-const longestWords = 200
+/** Keeps the refusal of a certificate with many names within the limits of the wire format. */
+const maxReceivedLength = 200
 
-/** Only `true` admits. An `async` function returns a promise, which would count as true for every sender. */
-const admits = (admit: Admit, sender: Applicant): boolean => {
+/** Why `admit` refuses a sender, if it does. Only `true` admits, because a promise would be truthy for every sender. */
+const refusalBy = (admit: Admit, sender: Applicant): string | undefined => {
+  const refused = `${sender.name} is refused by the option "admit"`
   try {
-    return (admit(sender) as unknown) === true
-  } catch {
-    return false
+    const answer: unknown = admit(sender)
+    if (!types.isPromise(answer)) return answer === true ? undefined : refused
+    answer.catch(() => undefined) // an unhandled rejection would end the process
+    return `${refused}, which must return a boolean and not a promise`
+  } catch (cause) {
+    return `${refused}, which threw ${messageOf(cause)}`
   }
 }
 

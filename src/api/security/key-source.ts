@@ -1,5 +1,5 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import { type Observable, Subscription } from 'rxjs'
+import { map, type Observable, Subscription } from 'rxjs'
 import type { Diagnostic } from '../../core/events.js'
 import { ConfigError } from '../../lib/errors.js'
 import { type KeyList, Keyring, readKeys } from '../../network/security/keyring.js'
@@ -13,7 +13,6 @@ import { type KeyList, Keyring, readKeys } from '../../network/security/keyring.
 export class KeySource {
   #keyring: Keyring | undefined
   #opening: Promise<void> | undefined
-  #abandon: (cause: Error) => void = () => undefined
   readonly #subscription = new Subscription()
 
   constructor(
@@ -32,14 +31,13 @@ export class KeySource {
   /** Subscribes to the lists. Resolves with the first one, and rejects with a `ConfigError` if that is not valid. */
   open(): Promise<void> {
     this.#opening ??= new Promise((resolve, reject) => {
-      this.#abandon = reject
       const fail = (why: string): void => {
         if (this.#keyring === undefined) reject(new ConfigError(`option "encryptionKeys" ${why}`))
         else this.report({ kind: 'keys', message: `option "encryptionKeys" ${why}; the keys from before stay in use` })
       }
-      const subscription = this.keys().subscribe({
-        next: (list) => {
-          const keys = readKeys(list)
+      const lists$ = this.keys().pipe(map(readKeys))
+      const subscription = lists$.subscribe({
+        next: (keys) => {
           if (isLeft(keys)) return fail(keys.left)
           this.#use(keys.right)
           resolve()
@@ -57,10 +55,16 @@ export class KeySource {
     return this.#opening
   }
 
-  /** Unsubscribes. If the first list has not arrived, `open` rejects with the cause. */
-  close(cause: Error): void {
-    this.#subscription.unsubscribe()
-    this.#abandon(cause)
+  /** Unsubscribes from the lists. */
+  close(): void {
+    try {
+      this.#subscription.unsubscribe()
+    } catch {
+      this.report({
+        kind: 'keys',
+        message: 'option "encryptionKeys" is a stream whose teardown threw: catch errors in it',
+      })
+    }
   }
 
   #use(keys: KeyList): void {

@@ -54,9 +54,8 @@ export class NodeKeys {
     if (effect.kind === 'update' && effect.update.key === keyIdsEntry) this.#changes.next()
   }
 
-  /** If the node still waits for its first keys, `open` rejects with the cause. */
-  close(cause: Error): void {
-    this.#source?.close(cause)
+  close(): void {
+    this.#source?.close()
     this.#changes.complete()
   }
 

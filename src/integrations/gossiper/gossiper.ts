@@ -2,11 +2,20 @@ import { EventEmitter } from 'node:events'
 import { callbackify } from 'node:util'
 import type { Subscription } from 'rxjs'
 import { createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
-import type { ClusterEvents, Emit } from './events.js'
+import type { ClusterEvents } from './events.js'
 import { follow, Peers } from './peers.js'
 import { Legacy } from './legacy/legacy.js'
 import { asExpiry, asJson, asKey, LocalState } from './local-state.js'
-import { type GossiperOptions, gossiperTransport, gossipOptionsOf, nameOf, readOptions, seedsOf } from './options.js'
+import {
+  type GossiperOptions,
+  gossiperTransport,
+  gossipOptionsOf,
+  nameOf,
+  readOptions,
+  requirePlainTraffic,
+  seedsOf,
+} from './options.js'
+import { show, stackOf } from '../../lib/show.js'
 
 type AnyGossip = Gossip<Record<string, Json>>
 
@@ -53,7 +62,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
    *   options is reported by `start`.
    */
   constructor(options: number | GossiperOptions) {
-    super()
+    super({ captureRejections: true })
     this.#options = readOptions(options)
     this.address = this.#options.address ?? '127.0.0.1'
     this.port = this.#options.port
@@ -87,7 +96,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     callbackify(() => opened)((error: Error | null) => {
       if (error === null) {
         callback?.(undefined, this)
-        if (isFirst) this.emit('started', this)
+        if (isFirst) this.#emit('started', this)
       } else if (callback !== undefined) callback(error)
       else if (!(error instanceof LifecycleError)) process.emitWarning(error.message, error.name)
     })
@@ -163,7 +172,18 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     this.#peers.end('legacy')
   }
 
-  readonly #emit: Emit = (event, ...args) => void (this as EventEmitter).emit(event, ...args)
+  /** Reports a listener that threw or rejected as a warning of the process. */
+  override [EventEmitter.captureRejectionSymbol](cause: unknown, event: unknown, ..._args: unknown[]): void {
+    process.emitWarning(`a listener for ${show(event)} failed: ${stackOf(cause)}`, 'GrapevineWarning')
+  }
+
+  readonly #emit = (event: keyof GossiperEvents, ...args: unknown[]): void => {
+    try {
+      void (this as EventEmitter).emit(event, ...args)
+    } catch (cause) {
+      this[EventEmitter.captureRejectionSymbol](cause, event)
+    }
+  }
 
   async #open(): Promise<void> {
     const gossip = this.#gossip
@@ -197,6 +217,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     const name = nameOf(this.#options)
     this.#legacy = this.#speaksLegacy ? new Legacy(name, this.seeds, this.#peers, this.#publish) : undefined
     try {
+      if (this.#speaksLegacy) requirePlainTraffic(this.#options)
       return createGossip(gossipOptionsOf(this.#options), { transport: this.#legacy?.transport ?? gossiperTransport() })
     } catch (cause) {
       this.#fault = cause as Error

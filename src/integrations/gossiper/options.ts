@@ -1,4 +1,4 @@
-import { type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
+import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 
 /** What `new Gossiper` takes: the options of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
@@ -12,6 +12,8 @@ export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'n
   /**
    * Whether to speak the protocol of npm `grapevine` 1.x as well, on the same port. Default `false`. For the time in which
    * processes of the old package are replaced; `stopLegacy()` ends it.
+   *
+   * That protocol is not authenticated. With `encryptionKeys` or `admit`, `start` fails unless `encryptionKeys` is an array that includes `'plain'`.
    */
   readonly legacy?: boolean | undefined
 }
@@ -54,6 +56,19 @@ export const readOptions = (given: number | GossiperOptions): GossiperOptions =>
   if (typeof options?.port !== 'number' || options.port === 0) throw new Error('must specify a port')
   if (seedsOf(options).includes(nameOf(options))) throw new Error('cannot specify self as seed')
   return options
+}
+
+/**
+ * Throws a `ConfigError` if the old protocol would bypass `encryptionKeys` or `admit` without the application's consent. A stream of keys cannot
+ * give that consent, because a later list could drop `'plain'`.
+ */
+export const requirePlainTraffic = ({ encryptionKeys: keys, admit }: GossiperOptions): void => {
+  if (keys === undefined && admit === undefined) return
+  if (Array.isArray(keys) && keys.includes('plain')) return
+  throw new ConfigError(
+    'option "legacy" lets anybody who reaches the port read and write values, despite "encryptionKeys" and "admit": remove "legacy", or ' +
+      'accept that during the migration by setting "encryptionKeys" to an array that includes "plain"',
+  )
 }
 
 /** The name of the process: where others reach it. */

@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { Subject, Subscription } from 'rxjs'
-import { type Gossip, LifecycleError } from '../../index.js'
+import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
@@ -44,7 +44,7 @@ export async function inspect<V extends object>(
   { port = 0, host = '127.0.0.1', token, registry = new Registry() }: InspectorOptions = {},
 ): Promise<Inspector> {
   checkAccess(host, token)
-  if (gossip.status.kind === 'stopped') throw new LifecycleError('the node has stopped: there is nothing to inspect')
+  refuseStopped(gossip.status)
   const node = gossip as unknown as Gossip
   const closing = new Subject<void>()
   const server = createServer(
@@ -55,10 +55,20 @@ export async function inspect<V extends object>(
   try {
     ended.add(register(metrics, registry))
     await listen(server, port, host)
+    refuseStopped(gossip.status)
   } catch (cause) {
     ended.unsubscribe()
+    await closeServer(server)
     throw cause
   }
+  server.on('error', ({ message }) => {
+    node
+      .namespace('inspector')
+      .report({
+        kind: 'transport',
+        message: `the inspector cannot accept a connection (${message}); check the limit of open files`,
+      })
+  })
 
   let closed: Promise<void> | undefined
   const close = (): Promise<void> => {
@@ -72,10 +82,13 @@ export async function inspect<V extends object>(
   return { url: `http://${formatAddress({ host: address, port: bound })}/`, close, [Symbol.asyncDispose]: close }
 }
 
+const refuseStopped = ({ kind }: NodeStatus): void => {
+  if (kind === 'stopped') throw new LifecycleError('the node has stopped: there is nothing to inspect')
+}
+
 const listen = async (server: Server, port: number, host: string): Promise<void> => {
-  server.listen(port, host)
   try {
-    await once(server, 'listening')
+    await once(server.listen(port, host), 'listening')
   } catch (cause) {
     throw bindError({ host, port }, cause as NodeJS.ErrnoException)
   }

@@ -3,6 +3,7 @@ import { DiscoveryService, MetadataScanner } from '@nestjs/core'
 import { filter, type Observable } from 'rxjs'
 import type { MembershipEvent } from '../../index.js'
 import { GossipService } from './gossip.service.js'
+import { stackOf } from '../../lib/show.js'
 
 const updateKeys = 'grapevine-rx:update-keys'
 const membershipKinds = 'grapevine-rx:membership-kinds'
@@ -68,7 +69,7 @@ export class GossipHandlers implements OnModuleInit {
   #subscribe(events$: Observable<unknown>, call: (event: unknown) => Promise<void>, method: string): void {
     events$.subscribe((event) => {
       call(event).catch((cause: unknown) => {
-        this.#logger.error(`the handler ${method} failed`, cause instanceof Error ? cause.stack : String(cause))
+        this.#logger.error(`the handler ${method} failed`, stackOf(cause))
       })
     })
   }

@@ -4,7 +4,8 @@
  * @module
  */
 import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '../../index.js'
-import { SharedTags } from './shared-tags.js'
+import { type Revalidation, SharedTags } from './shared-tags.js'
+import { messageOf } from '../../lib/show.js'
 
 /** What a cache handler of Next.js must have so that its tags can be shared. */
 export interface TagHandler {
@@ -29,15 +30,13 @@ const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptions): H => {
   if (process.env['NEXT_PHASE'] === 'phase-production-build') return handler
   const sharedTags = (shared[nodeKey] ??= new SharedTags(startNode(options)))
-  sharedTags.received$.subscribe(({ tag, durations }) => {
-    handler.updateTags([tag], durations).catch((cause: unknown) => warn(`cannot revalidate ${tag}: ${String(cause)}`))
-  })
+  sharedTags.received$.subscribe((revalidation) => void revalidate(handler, revalidation))
   const updateTags: TagHandler['updateTags'] = (tags, durations) => {
     for (const tag of tags) {
       try {
         sharedTags.publish(tag, durations)
       } catch (cause) {
-        warn(`the revalidation of ${tag} stays on this instance: ${String(cause)}`)
+        warn(`the revalidation of ${tag} stays on this instance: ${messageOf(cause)}`)
       }
     }
     return handler.updateTags(tags, durations)
@@ -53,13 +52,21 @@ export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptio
 
 const warn = (message: string): void => process.emitWarning(message, 'GrapevineWarning')
 
+const revalidate = async (handler: TagHandler, { tag, durations }: Revalidation): Promise<void> => {
+  try {
+    await handler.updateTags([tag], durations)
+  } catch (cause) {
+    warn(`cannot revalidate ${tag}: ${messageOf(cause)}`)
+  }
+}
+
 const startNode = (options: GossipOptions): Gossip => {
   const gossip = createGossip(options)
   gossip.diagnostics$.subscribe(({ severity, message }: Diagnostic) => {
     if (severity !== 'info') warn(message)
   })
   gossip.start().catch((cause: unknown) => {
-    warn(`revalidated tags are not shared: ${String(cause)}`)
+    warn(`revalidated tags are not shared: ${messageOf(cause)}`)
   })
   return gossip
 }

@@ -8,6 +8,10 @@ export interface Revalidation {
   readonly durations?: { readonly expire?: number }
 }
 
+/** Another application in the cluster may use the same keys for other values. */
+const isRevalidation = (value: unknown): value is Revalidation =>
+  typeof (value as Partial<Revalidation> | null)?.tag === 'string'
+
 const ttlMs = 24 * 60 * 60 * 1000
 
 /**
@@ -28,7 +32,8 @@ export class SharedTags {
   ) {
     this.received$ = gossip.updates$.pipe(
       filter(({ kind, key }) => kind === 'set' && key.startsWith('tag/')),
-      map(({ value }) => value as unknown as Revalidation),
+      map(({ value }): unknown => value),
+      filter(isRevalidation),
     )
   }
 

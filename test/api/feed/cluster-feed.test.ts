@@ -1,3 +1,4 @@
+import * as t from 'io-ts'
 import { type ClusterFeedMessage, clusterFeed } from '../../../src/index.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
@@ -52,4 +53,19 @@ it('completes when the node stops', () => {
   void a.stop()
   cluster.advanceBy(200)
   expect(isComplete()).toBe(true)
+})
+
+it('the feed contains the JSON of each value that fits the schema, not the decoded value', () => {
+  const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
+  const offset = new t.Type('bigint', isBigInt, (text) => t.success(BigInt(text as string)), String)
+  const cluster = new SimulatedCluster({ options: { schema: { offset } } })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  const c = cluster.start('c', { options: { schema: { offset: t.string as never } } })
+  a.set('offset', 5n)
+  b.set('offset', 6n)
+  c.set('offset', 'invalid' as never)
+  cluster.advanceBy(5000)
+  const values: unknown[] = []
+  clusterFeed(a, {}, cluster.scheduler).subscribe(({ members }) => values.push(...members.map((one) => one.values)))
+  expect(values).toEqual([{ offset: '5' }, { offset: '6' }, {}])
 })

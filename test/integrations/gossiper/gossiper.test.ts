@@ -1,7 +1,9 @@
+import { of } from 'rxjs'
 import { once } from 'node:events'
 import { BindError, ConfigError, ValueError } from 'grapevine-rx'
 import { Gossiper, type GossiperOptions, type PeerState } from 'grapevine-rx/gossiper'
 import { reservePorts } from '../../support/ports.js'
+import { generateKey } from '../../../src/network/security/key.js'
 
 const running: Gossiper[] = []
 
@@ -178,4 +180,35 @@ test('the node underneath is there for its streams', async () => {
   expect(await once(seed, 'update')).toEqual([other.peer_name, 'key', 'by the new API', undefined])
   expect(other.getLocalState('key')).toBe('by the new API')
   expect(seed.gossip.peers.get(other.peer_name)?.status).toBe('alive')
+})
+
+describe('a Gossiper with "legacy"', () => {
+  const key = generateKey()
+
+  test.each<[string, Partial<GossiperOptions>]>([
+    ['keys', { encryptionKeys: [key] }],
+    ['a stream of keys, which could drop "plain" later', { encryptionKeys: of([key, 'plain']) }],
+    ['"admit"', { admit: () => false }],
+  ])('refuses to start with %s', async (_, options) => {
+    const started = start(await create({ legacy: true, ...options }))
+    await expect(started).rejects.toThrow(ConfigError)
+    await expect(started).rejects.toThrow('"plain"')
+  })
+
+  test('starts with keys that include "plain"', async () => {
+    await expect(start(await create({ legacy: true, encryptionKeys: [key, 'plain'] }))).resolves.toBeUndefined()
+  })
+})
+
+test.each<[string, () => unknown]>([
+  ['throws', () => JSON.parse('') as unknown],
+  ['rejects', async () => JSON.parse('') as unknown],
+])('a listener of a Gossiper that %s causes a warning, and does not end the process', async (_, listener) => {
+  const gossiper = await create()
+  const emitWarning = jest.spyOn(process, 'emitWarning')
+  const warning = new Promise((resolve) => emitWarning.mockImplementation(resolve))
+  gossiper.on('expire', listener)
+  gossiper.setLocalState('lease', 1, Date.now())
+  expect(await warning).toContain('a listener for "expire" failed: SyntaxError')
+  emitWarning.mockRestore()
 })

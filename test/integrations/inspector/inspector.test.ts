@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { request } from 'node:http'
+import { request, Server } from 'node:http'
 import { register, Registry } from 'prom-client'
 import { filter, firstValueFrom } from 'rxjs'
 import {
@@ -11,6 +11,7 @@ import {
   LifecycleError,
 } from '../../../src/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
+import { unhandledDuring } from '../../support/unhandled.js'
 
 const token = 'a-token-for-tests'
 const bearer = { authorization: `Bearer ${token}` }
@@ -18,6 +19,7 @@ const login = { authorization: `Basic ${btoa(`anybody:${token}`)}` }
 
 const running: { stop(): Promise<void> }[] = []
 afterEach(async () => {
+  jest.restoreAllMocks()
   await Promise.all(running.splice(0).map((gossip) => gossip.stop()))
 })
 
@@ -133,6 +135,7 @@ describe('changes', () => {
     ['nothing', {}, 401, 401],
     ['a wrong token', { authorization: 'Bearer a-token-for-test!' }, 401, 401],
     ['a login in a browser, which other sites can use', login, 200, 401],
+    ['a wrong password', { authorization: `Basic ${btoa('anybody:wrong')}` }, 401, 401],
     ['the token', bearer, 200, 204],
   ])('with %s', async (_, headers, read, write) => {
     const { inspector } = await inspected({ token })
@@ -178,6 +181,18 @@ describe('refuses', () => {
     expect(registry.getMetricsAsArray()).toEqual([])
   })
 
+  it('an invalid port with a BindError', async () => {
+    await expect(inspect(create('ada'), { port: 70_000 })).rejects.toThrow(BindError)
+  })
+
+  it('a node that stops while the inspector starts, and releases the port and the registry', async () => {
+    const [gossip, registry] = [create('ada'), new Registry()]
+    const listen = jest.spyOn(Server.prototype, 'listen')
+    await Promise.all([expect(inspect(gossip, { registry })).rejects.toThrow(LifecycleError), gossip.stop()])
+    expect(listen.mock.contexts).toMatchObject([{ listening: false }])
+    expect(registry.getMetricsAsArray()).toEqual([])
+  })
+
   it('a node that has stopped', async () => {
     const gossip = create('ada')
     await gossip.stop()
@@ -190,4 +205,24 @@ it('closes when the node stops', async () => {
   await gossip.stop()
   await inspector.close() // the same end
   await expect(fetch(`${inspector.url}health/live`)).rejects.toThrow()
+})
+
+it('the inspector reports a connection that it cannot accept, and keeps serving', async () => {
+  const gossip = create('ada')
+  const listen = jest.spyOn(Server.prototype, 'listen')
+  const { url } = await inspect(gossip)
+  const reported = firstValueFrom(gossip.diagnostics$)
+  const [server] = listen.mock.contexts as [Server]
+  server.emit('error', new Error('accept EMFILE'))
+  expect((await reported).message).toContain('EMFILE')
+  expect((await fetch(`${url}health/live`)).status).toBe(200)
+})
+
+it('an event stream that fails closes its connection, and does not end the process', async () => {
+  const { gossip, inspector } = await inspected()
+  jest.spyOn(gossip, 'members', 'get').mockImplementation(() => {
+    throw new RangeError('Invalid string length')
+  })
+  const read = async (): Promise<string> => (await fetch(`${inspector.url}events`)).text()
+  expect(await unhandledDuring(() => expect(read()).rejects.toThrow())).toEqual([])
 })

@@ -64,9 +64,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   }, 240_000)
 
-  it('runs an application in a simulated cluster', () => {
-    const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8' })
-    expect(output).toBe('other:7000 joined\nother:7000 failed\nclosed\n'.repeat(2))
+  it('a simulated application is healthy only while its node has joined, and survives a handler that throws', () => {
+    const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
+    const lines = ['joining is down', 'other:7000 joined', 'joined is up', 'other:7000 failed', 'stopped is down']
+    expect(output.trim().split('\n')).toEqual([...lines, ...lines])
   })
 
   it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {

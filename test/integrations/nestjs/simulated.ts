@@ -1,9 +1,15 @@
-// The two ways to test an application with a simulated cluster. Prints what the handlers saw.
+// The two ways to test an application with a simulated cluster. Prints the events and the health of the node.
 import 'reflect-metadata'
 import { Injectable } from '@nestjs/common'
 import { Test, type TestingModuleBuilder } from '@nestjs/testing'
 import type { MembershipEvent } from 'grapevine-rx'
-import { GossipModule, GossipService, GossipTestingModule, OnMembership } from 'grapevine-rx/nestjs'
+import {
+  GossipHealthIndicator,
+  GossipModule,
+  GossipService,
+  GossipTestingModule,
+  OnMembership,
+} from 'grapevine-rx/nestjs'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 
 @Injectable()
@@ -11,6 +17,11 @@ class Journal {
   @OnMembership()
   onMembership({ peer, kind }: MembershipEvent): void {
     console.log(peer, kind)
+  }
+
+  @OnMembership('joined')
+  throwUnprintable(): void {
+    throw Object.create(null)
   }
 }
 
@@ -21,12 +32,18 @@ const play = async (build: (cluster: SimulatedCluster) => TestingModuleBuilder):
   const cluster = new SimulatedCluster()
   cluster.start('other')
   const module = await build(cluster).compile()
+  const printHealth = (): void => {
+    const { node, status } = module.get(GossipHealthIndicator).isHealthy().gossip
+    console.log(node, 'is', status)
+  }
   await module.init()
+  printHealth()
   cluster.advanceBy(5000)
+  printHealth()
   cluster.crash('other')
   cluster.advanceBy(30_000)
   await module.close()
-  console.log('closed')
+  printHealth()
 }
 
 await play((cluster) => Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)], providers }))

@@ -1,6 +1,7 @@
 import { shareTags, type TagHandler } from 'grapevine-rx/next'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
+import { unhandledDuring } from '../../support/unhandled.js'
 
 const start = () => {
   const cluster = new SimulatedCluster({ seed: 1, options: { limits: { maxKeysPerPeer: 10 } } })
@@ -8,7 +9,7 @@ const start = () => {
   const received: unknown[] = []
   new SharedTags(b, 5).received$.subscribe(({ tag, durations }) => received.push([tag, durations]))
   cluster.advanceBy(5000)
-  return { cluster, tags: new SharedTags(a, 5), received }
+  return { cluster, a, tags: new SharedTags(a, 5), received }
 }
 
 test('an instance can revalidate more tags than it may have keys, and each tag again', () => {
@@ -41,4 +42,24 @@ test('nothing starts during a build', () => {
   const handler: TagHandler = { updateTags: () => Promise.resolve() }
   expect(shareTags(handler, { cluster: 'shop' })).toBe(handler)
   environment.restore()
+})
+
+test("an instance ignores a peer's value that is not a revalidation", async () => {
+  const { cluster, a, tags, received } = start()
+  a.set('tag/null', null)
+  a.set('tag/number', { tag: 1 })
+  tags.publish('valid', undefined)
+  expect(await unhandledDuring(() => cluster.advanceBy(1000))).toEqual([])
+  expect(received).toEqual([['valid', undefined]])
+})
+
+test('a cache handler that throws causes a warning, and does not end the process', async () => {
+  const { cluster, tags } = start()
+  Object.assign(globalThis, { [Symbol.for('grapevine-rx/next')]: new SharedTags(cluster.gossip('b')) })
+  const emitWarning = jest.spyOn(process, 'emitWarning').mockImplementation()
+  shareTags({ updateTags: () => JSON.parse('') as never }, { cluster: 'shop' })
+  tags.publish('prices', undefined)
+  expect(await unhandledDuring(() => cluster.advanceBy(1000))).toEqual([])
+  expect(emitWarning.mock.calls[0]?.[0]).toContain('cannot revalidate prices: SyntaxError')
+  emitWarning.mockRestore()
 })

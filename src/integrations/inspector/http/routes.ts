@@ -6,6 +6,7 @@ import { type Access, accessOf } from './access.js'
 import { deleteValue, RequestError, setValue } from './commands.js'
 import { sendDashboard } from './dashboard.js'
 import { measure, sendEvents } from './event-stream.js'
+import { messageOf } from '../../../lib/show.js'
 
 /** What the routes work with. */
 export interface Inspected {
@@ -117,7 +118,7 @@ export const answer = async (
     await route.answer(inspected, { request, response, url, key })
   } catch (error) {
     const [status, message] =
-      error instanceof RequestError ? [error.status, error.message] : [500, `the inspector failed: ${String(error)}`]
+      error instanceof RequestError ? [error.status, error.message] : [500, `the inspector failed: ${messageOf(error)}`]
     if (response.headersSent) response.destroy()
     else sendJson(response, status, { error: message })
   }
