@@ -12,15 +12,15 @@ import { jsonSizes } from '../network/wire/sizes.js'
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {
   const { cluster, maxMessageBytes, maxDigestBytes } = settings
   const name = given ?? formatAddress(address)
-  const most = Number.MAX_SAFE_INTEGER
-  const row = { name, generation: most, heartbeat: most, maxVersion: most, gcVersion: most } as const
+  const max = Number.MAX_SAFE_INTEGER
+  const row = { name, generation: max, heartbeat: max, maxVersion: max, gcVersion: max } as const
   const rowBytes = jsonSizes.row({ ...row, status: 'alive', ageMs: 0 })
   if (rowBytes > maxDigestBytes) {
     throw new ConfigError(
       `option "maxDigestBytes" (${maxDigestBytes}) is too small for names this long: at least ${rowBytes} are needed`,
     )
   }
-  const forRow = jsonSizes.envelope(cluster, { name, address, generation: most }, longestAddress) + rowBytes
+  const forRow = jsonSizes.envelope(cluster, { name, address, generation: max }, longestAddress) + rowBytes
   const forEntry = jsonSizes.deltaHeader({ name, address }) + maxEntryBytes
   const needed = 2 * Math.max(forRow, forEntry)
   if (needed <= maxMessageBytes) return
@@ -57,7 +57,7 @@ export const unencrypted = ({ keys }: Config, address: Address, { isProtected }:
  * Only seeds with an IP address are checked, because DNS names are not resolved yet.
  */
 export const refuseLoopbackOnNetwork = ({ seeds, settings }: Config, address: Address): void => {
-  if (settings.isObserver) return // nobody dials it
+  if (settings.isObserver) return // no peer dials an observer
   const seed = seeds.find(({ host }) => isIP(host) !== 0 && !isLoopback(host) && !isWildcard(host))
   if (seed === undefined || !isLoopback(address.host)) return
   throw new ConfigError(

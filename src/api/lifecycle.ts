@@ -150,7 +150,7 @@ export class Lifecycle<V extends object> {
     return this.trafficCounter.counted(codecOf(this.config, this.keys.keyring, () => this.environment.clock().wallMs))
   }
 
-  /** Reports in order: after all subscribers have received what caused the report. */
+  /** Reports in order: after all subscribers have received the event that caused the report. */
   report(diagnostic: Reported): void {
     if (this.#running === undefined || this.#stopping !== undefined) {
       queueScheduler.schedule(() => this.streams.report(diagnostic))

@@ -14,10 +14,10 @@ export const advertisedAddress = ({ advertise }: Config, bound: Address): Addres
 export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
   advertise === undefined && isWildcard(bound.host)
 
-/** The machine's new address, if it has lost the one in `held` and has exactly one other. */
-export const movedHost = (held: Address, bound: Address): string | undefined => {
+/** The machine's new address, if it has lost the one in `current` and has exactly one other. */
+export const movedHost = (current: Address, bound: Address): string | undefined => {
   const external = externalHosts(bound)
-  return external.length === 1 && external[0] !== held.host ? external[0] : undefined
+  return external.length === 1 && external[0] !== current.host ? external[0] : undefined
 }
 
 const reachedHost = (bound: Address): string => {

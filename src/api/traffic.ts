@@ -6,7 +6,7 @@ export interface MessageCount {
   readonly bytes: number
 }
 
-/** What a node has sent and received since it was created. */
+/** The messages that a node has sent and received since it was created. */
 export interface Traffic {
   readonly sent: MessageCount
   /** Includes messages that the node refused. */
@@ -22,7 +22,7 @@ export class TrafficCounter {
     return { sent: { ...this.#sent }, received: { ...this.#received } }
   }
 
-  /** The same codec; what passes through it is counted. */
+  /** Wraps a codec and counts the messages that pass through it. */
   counted({ encode, decode, maxMessageBytes }: Codec): Codec {
     return {
       maxMessageBytes,

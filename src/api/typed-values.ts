@@ -61,7 +61,7 @@ export class TypedValues<V extends object> {
     }
   }
 
-  /** Reads what a peer, or this node, published. The result is frozen, because it is the value that this node passes on to others. */
+  /** Decodes a published value. The result is frozen, because it is the value that this node passes on to others. */
   read(peer: PeerName, key: string, held: Json): Reading {
     const json = deepFreeze(held)
     if (this.#codecs === undefined || isReserved(key)) return { value: json }

@@ -13,7 +13,7 @@ export interface Peer {
   readonly name: PeerName
   /** The address at which other nodes reach it. */
   readonly address: Address
-  /** Identifies one run of the named process. A later run has a larger number. */
+  /** Distinguishes the processes that have used this name. A restart raises it. */
   readonly generation: number
   /** `failed`: this node concluded that the peer is gone. `left`: the peer said goodbye. */
   readonly status: Status
@@ -23,7 +23,7 @@ export interface Peer {
   readonly lastFailure?: Failure
 }
 
-/** Where a node is in its life. */
+/** The lifecycle state of a node. */
 export interface NodeStatus {
   /**
    * - `idle`: `start` has not been called.
@@ -49,7 +49,7 @@ export type AnyValues = { readonly [key: string]: Json }
 export type Writable<T> = T | (Json extends T ? object & { readonly toJSON?: never; readonly apply?: never } : never)
 
 interface UpdateBase<K> {
-  /** The name of the peer whose key it is. */
+  /** The name of the peer that owns the key. */
   readonly peer: PeerName
   readonly key: K
   /** The owner's version: ascending for one peer. `expired` repeats the version of its `set`. */
@@ -60,13 +60,13 @@ interface UpdateBase<K> {
 export interface SetUpdate<K, V> extends UpdateBase<K> {
   readonly kind: 'set'
   readonly value: V
-  /** What was visible before, if anything was. */
+  /** The value that this update replaces, if there was one. */
   readonly previous: V | undefined
   /** When it expires, Unix ms by this node's wall clock; `undefined` for never. */
   readonly expiresAt: number | undefined
 }
 
-/** A peer's value is gone: its owner deleted it, or its time ran out. */
+/** A peer's value is gone: its owner deleted it, or it expired. */
 export interface GoneUpdate<K, V> extends UpdateBase<K> {
   readonly kind: 'deleted' | 'expired'
   readonly value: undefined
@@ -95,7 +95,7 @@ export interface Gossip<V extends object = AnyValues> {
   readonly name: PeerName
   /** The address at which other nodes reach this node. Throws a `LifecycleError` before `start`. */
   readonly address: Address
-  /** Where this node is in its life. */
+  /** The lifecycle state of this node. */
   readonly status: NodeStatus
   /** How many messages and bytes this node has sent and received so far. */
   readonly traffic: Traffic
@@ -171,12 +171,12 @@ export interface Gossip<V extends object = AnyValues> {
 
   /**
    * The live node that is responsible for a key: this one or a peer. Nodes that see the same live peers give the same answer,
-   * without a message. A node that joins takes over its share of the keys, one that goes gives up its own, and no other key
+   * without a message. A node that joins takes over its share of the keys, a node that leaves or fails gives up its keys, and no other key
    * moves.
    *
    * `undefined` while this node does not take part: before it has joined, and after `leave` or `stop`.
    *
-   * This is no lock. While two nodes see different peers, a key may have two owners or none that is alive.
+   * This is not a lock. While two nodes see different peers, a key may have two owners or none that is alive.
    *
    * @example cron.schedule('0 3 * * *', () => gossip.owner('nightly-report') === gossip.name && sendReport())
    */
@@ -223,6 +223,6 @@ export interface Gossip<V extends object = AnyValues> {
    * one for each heartbeat and one whenever writes begin or cease to wait.
    */
   readonly pressure$: Observable<Pressure>
-  /** Suspicion (phi) of every live peer, every 250 ms while somebody is subscribed. */
+  /** Suspicion (phi) of every live peer, every 250 ms while the stream has a subscriber. */
   readonly phi$: Observable<PhiSample>
 }

@@ -25,7 +25,7 @@ const hash = (from: number, text: string): number => {
   return value
 }
 
-/** The last step of MurmurHash3: names that differ in one character get scores that have nothing in common. */
+/** The last step of MurmurHash3: names that differ in one character get unrelated scores. */
 const mixed = (value: number): number => {
   let bits = Math.imul(value ^ (value >>> 16), 0x85ebca6b)
   bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)

@@ -35,7 +35,7 @@ describe('start', () => {
     await expect(a.start()).resolves.toBeUndefined()
   })
 
-  test('says which port it took', async () => {
+  test('sets the address and the name from the bound port', async () => {
     const gossip = createGossip({ cluster: 'test' }) // real sockets
     await gossip.start()
     expect(gossip.address).toEqual({ host: '127.0.0.1', port: expect.any(Number) as number })
@@ -56,13 +56,13 @@ describe('start', () => {
     expect(second.status).toEqual({ kind: 'stopped', reason: refusal })
   })
 
-  test('constructing opens nothing: two of the same port, until both start', async () => {
+  test('binds the port, so two nodes with one port conflict only when both start', async () => {
     const [first, second] = [cluster.make('a'), cluster.make('a')]
     await first.start()
     await expect(second.start()).rejects.toThrow(BindError)
   })
 
-  test('frees the port when it is refused after binding', async () => {
+  test('frees the port if an option turns out to be invalid after binding', async () => {
     const cramped = cluster.make('a', { name: 'a'.repeat(200), limits: { maxDigestBytes: 128 } })
     await expect(cramped.start()).rejects.toThrow('"maxDigestBytes" (128) is too small')
     await expect(cluster.start('a')).resolves.toBeDefined()
@@ -100,7 +100,7 @@ describe('start', () => {
     ['leave', 'nssocketTransport', nssocketTransport],
     ['stop', 'udpTransport', udpTransport],
     ['leave', 'udpTransport', udpTransport],
-  ] as const)('is given up by %s while the sockets of %s are being bound', async (end, _, transport) => {
+  ] as const)('rejects if %s is called while %s binds its sockets', async (end, _, transport) => {
     const gossip = createGossip({ cluster: 'test' }, { transport: transport() })
     const refusal = gossip.start().catch((cause: unknown) => cause)
     await gossip[end]()
@@ -109,7 +109,7 @@ describe('start', () => {
 })
 
 describe('before start', () => {
-  test('address and name throw, a given name does not', () => {
+  test('address throws, and name throws unless the options set it', () => {
     const nameless = createGossip({ cluster: 'test' })
     expect(() => nameless.address).toThrow(LifecycleError)
     expect(() => nameless.name).toThrow('known after start()')
@@ -128,7 +128,7 @@ describe('before start', () => {
     expect(events).toEqual(['joined b'])
   })
 
-  test('leave and stop are fine', async () => {
+  test('leave and stop resolve', async () => {
     await expect(cluster.make('a').leave()).resolves.toBeUndefined()
     await expect(cluster.make('b').stop()).resolves.toBeUndefined()
   })
@@ -183,7 +183,7 @@ describe('stop', () => {
     expect(b.value('a', 'last')).toBe(expected)
   })
 
-  test('then a start is refused, and reads go on', async () => {
+  test('prevents a later start, and keeps the values readable', async () => {
     const { a, b } = await cluster.pair()
     b.set('role', 'api')
     a.set('load', 1)
@@ -194,7 +194,7 @@ describe('stop', () => {
     expect(a.value('b', 'role')).toBe('api')
   })
 
-  test('by `await using`', async () => {
+  test('frees the port and completes the streams at the end of `await using`', async () => {
     const ends: unknown[] = []
     {
       await using a = cluster.make('a')
@@ -238,7 +238,7 @@ describe('a step that throws because of a bug', () => {
     await expect(cluster.start('a')).resolves.toBeDefined() // the port is free
   })
 
-  test('lets a stop that was asked for meanwhile settle', async () => {
+  test('does not prevent a pending stop from resolving', async () => {
     const { node, broken } = await fragile()
     let stopped: Promise<void> | undefined
     node.heartbeats$.subscribe(() => {

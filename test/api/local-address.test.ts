@@ -25,28 +25,31 @@ const advertised = (bound: Address, options: Partial<GossipOptions> = {}): Addre
 
 const bound = { host: '10.0.0.5', port: 9000 }
 
-test('advertises the bound address by default', () => {
+test('a node advertises its bound address unless "advertise" is set', () => {
   expect(advertised(bound)).toEqual(bound)
   expect(advertised(bound, { advertise: 'outside' })).toEqual({ host: 'outside', port: 9000 })
   expect(advertised(bound, { advertise: 'outside:9100' })).toEqual({ host: 'outside', port: 9100 })
 })
 
-test.each(['0.0.0.0', '::', '::0', '0', '0:0:0:0:0:0:0:0'])('bound to %s: the only external address', (host) => {
-  machineHas('10.0.0.7')
-  expect(advertised({ host, port: 9000 })).toEqual({ host: '10.0.0.7', port: 9000 })
-})
+test.each(['0.0.0.0', '::', '::0', '0', '0:0:0:0:0:0:0:0'])(
+  'a node that is bound to %s advertises the only external address',
+  (host) => {
+    machineHas('10.0.0.7')
+    expect(advertised({ host, port: 9000 })).toEqual({ host: '10.0.0.7', port: 9000 })
+  },
+)
 
 test.each([
   ['none', []],
   ['10.0.0.7, 10.1.0.7', ['10.0.0.7', '10.1.0.7']],
-])('bound to every interface, and the external ones are %s: says so', (words, addresses) => {
+])('a node on all interfaces asks for "advertise" if the external addresses are %s', (words, addresses) => {
   machineHas(...addresses)
   const act = () => advertised({ host: '::0', port: 9000 })
   expect(act).toThrow(ConfigError)
   expect(act).toThrow(`external addresses are: ${words}; choose one with the option "advertise"`)
 })
 
-test('bound to every interface of a machine without IPv4: its only global IPv6 address', () => {
+test('a node on all interfaces of a machine without IPv4 advertises the only global IPv6 address', () => {
   machineHas('fd00::17')
   expect(advertised({ host: '::', port: 9000 })).toEqual({ host: 'fd00::17', port: 9000 })
   expect(() => advertised({ host: '0.0.0.0', port: 9000 })).toThrow('external addresses are: none')

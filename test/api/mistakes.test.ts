@@ -34,7 +34,7 @@ describe('a value that cannot be published', () => {
     ['a cycle', cycle, /nests deeper than 32 levels \(or refers to itself\)/],
     ['one too deep', deep(33), /nests deeper than 32 levels/],
     ['one too large', 'x'.repeat(9000), /takes \d+ bytes, more than maxEntryBytes = 8192; publish a reference/],
-  ])('%s: a ValueError, and nothing was written', async (_, value, message) => {
+  ])('%s: set throws a ValueError and writes nothing', async (_, value, message) => {
     const a = (await cluster.start('a')) as unknown as Untyped
     a.set('key', 'before')
     expect(() => a.set('key', value)).toThrow(ValueError)
@@ -43,13 +43,13 @@ describe('a value that cannot be published', () => {
     expect(a.get('key')).toBe('before')
   })
 
-  test('the same before start', async () => {
+  test('is also refused before start', async () => {
     const a = cluster.make('a') as unknown as Untyped
     for (const value of [NaN, undefined, cycle, deep(33)]) expect(() => a.set('key', value)).toThrow(ValueError)
     expect(a.get('key')).toBeUndefined()
   })
 
-  test('what is just within the limits is published', async () => {
+  test('set accepts a value just within the limits', async () => {
     const { a, b } = await cluster.pair()
     a.set('deep', deep(32) as never)
     a.set('large', 'x'.repeat(8100))
@@ -64,7 +64,7 @@ describe('a value that cannot be published', () => {
 })
 
 describe('a key that cannot be published', () => {
-  test('not in the schema: an UnknownKeyError that lists what is', async () => {
+  test('causes an UnknownKeyError that lists the keys of the schema', async () => {
     const a = (await cluster.start('a', { schema: { load: t.number, role: t.string } })) as unknown as Untyped
     for (const act of [
       () => a.set('laod', 1),
@@ -81,18 +81,18 @@ describe('a key that cannot be published', () => {
     }
   })
 
-  test('no string', async () => {
+  test('is refused if it is not a string', async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set(5 as never, 1)).toThrow('a key must be a string, not number')
   })
 
-  test('too long: a ValueError, as errors.ts has it', async () => {
+  test('causes a ValueError if it is too long', async () => {
     const a = (await cluster.start('a')) as unknown as Untyped
     expect(() => a.set('ü'.repeat(257), 1)).toThrow('a key of 514 bytes: at most maxKeyBytes = 512 are allowed')
     expect(() => a.set('ü'.repeat(257), 1)).toThrow(ValueError)
   })
 
-  test('one too many', async () => {
+  test('is refused if it exceeds maxKeysPerPeer', async () => {
     const a = await cluster.start('a', { limits: { maxKeysPerPeer: 2 } })
     a.set('x', 1)
     a.set('y', 1)
@@ -117,7 +117,7 @@ describe('an invalid expiry', () => {
     ['NaN', NaN],
     ['endless', Infinity],
     ['beyond all numbers', 1e300],
-  ])('%s: a ValueError that says what is wanted', async (_, inMs) => {
+  ])('%s: set throws a ValueError that lists the valid forms', async (_, inMs) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', cluster.nowMs + inMs)
     expect(act).toThrow(ValueError)
@@ -134,7 +134,7 @@ describe('an invalid expiry', () => {
     ['a Date in the past', (nowMs) => new Date(nowMs - 1)],
     ['no time to live', () => ({ ttlMs: 0 })],
     ['a time to live without its unit', () => ({ ttl: 10 })],
-  ])('%s: the same', async (_, at) => {
+  ])('%s: set refuses it', async (_, at) => {
     const a = await cluster.start('a')
     const act = () => a.set('lease', 'me', at(cluster.nowMs) as number)
     expect(act).toThrow(ValueError)
@@ -153,7 +153,7 @@ describe('a value that does not fit the schema', () => {
     ['something that JSON drops', 'load', { toJSON: () => undefined }, 'the schema wants number, not '],
     ['undefined', 'load', undefined, 'the schema wants number, not undefined'],
     ['NaN, which io-ts takes for a number', 'load', NaN, 'the value is NaN'],
-  ])('%s', async (_, key, value, message) => {
+  ])('%s: set throws an error that describes the value', async (_, key, value, message) => {
     const a = (await cluster.start('a', { schema })) as unknown as Untyped
     expect(() => a.set(key, value)).toThrow(ValueError)
     expect(() => a.set(key, value)).toThrow(message)
@@ -161,7 +161,7 @@ describe('a value that does not fit the schema', () => {
   })
 })
 
-test('no mistake reaches the cluster', async () => {
+test('a refused write never reaches a peer', async () => {
   const { a, b } = await cluster.pair()
   const untyped = a as unknown as Untyped
   const updates = record(b.updates$)

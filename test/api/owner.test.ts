@@ -16,7 +16,7 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('without one name, only the keys of that name move', () => {
+  test('removing a name moves only the keys of that name', () => {
     fc.assert(
       fc.property(fc.string(), names, (key, [gone, ...others]) => {
         const before = highestScoring(key, [gone as string, ...others])
@@ -25,7 +25,7 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('each name gets its share, and the keys of one that goes are spread over all others', () => {
+  test('each name gets its share, and the keys of a removed name spread over all others', () => {
     const pods = Array.from({ length: 10 }, (_, i) => `pod-${i}`)
     const many = Array.from({ length: 5000 }, (_, i) => `key-${i}`)
     const count = (of: readonly string[], among: readonly string[]) => {
@@ -91,7 +91,7 @@ describe('owner', () => {
     expect([a.owner('job'), owners]).toEqual([undefined, ['a', 'end']])
   })
 
-  test('owner$: the current one to a late subscriber, then each change, then the end', async () => {
+  test('owner$ emits the current owner, then each change, and completes on stop', async () => {
     const { a, b } = await three()
     const key = keys.find((candidate) => a.owner(candidate) === 'b') as string
     const owners = record(a.owner$(key))
@@ -101,7 +101,7 @@ describe('owner', () => {
     expect(owners).toEqual(['b', a.owner(key) ?? expect.stringMatching(/^[ac]$/), 'end'])
   })
 
-  test('a key that is no string is a mistake of the caller', async () => {
+  test('throws if the key is not a string', async () => {
     const a = await cluster.start('a')
     expect(() => a.owner(undefined as unknown as string)).toThrow('the key of an owner must be a string, not undefined')
   })
@@ -112,7 +112,7 @@ describe('suspect', () => {
   beforeEach(() => (cluster = new VirtualCluster()))
   afterEach(() => cluster.stop())
 
-  test('the peer is probed at once, and once only while its answer is due', async () => {
+  test('probes the peer at once, and not again while the ack is pending', async () => {
     const sent: string[] = []
     const watch: GossipEnvironment['watch'] = (_node, input, effects) => {
       if (input.kind === 'suspected')

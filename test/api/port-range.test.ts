@@ -12,7 +12,7 @@ const start = async (port: number | string): Promise<Gossip> => {
   return gossip
 }
 
-test('each process takes the first free port of the range, and the last one is told that all are in use', async () => {
+test('each node takes the first free port of its range, and start rejects if all are in use', async () => {
   const first = await start(await reservePorts())
   const { port } = first.address
   const range = `${port}-${port + 1}`

@@ -9,7 +9,7 @@ beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
 describe('a subscriber that calls the node during an emission', () => {
-  test('set: published, and every subscriber receives the event first', async () => {
+  test('set publishes the value after every subscriber has received the event', async () => {
     const { a, b } = await cluster.pair()
     const seen: string[] = []
     const answers = record(b.updates$, ({ key, value }) => [key, value])
@@ -24,7 +24,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(answers).toEqual([['echo', 1]])
   })
 
-  test('set: visible to get at once', async () => {
+  test('get returns the value of a set at once', async () => {
     const { a, b } = await cluster.pair()
     const got = record(a.updates$, ({ value }) => {
       a.set('echo', value!)
@@ -39,7 +39,7 @@ describe('a subscriber that calls the node during an emission', () => {
     ['set', ['set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set twice', ['set', 'set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set and delete, as a tombstone takes as much room', ['set', 'delete'], ['held']],
-  ])('%s: no more keys than the node may have', async (_, writes, published) => {
+  ])('%s: the writes cannot exceed maxKeysPerPeer', async (_, writes, published) => {
     const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 5 } })
     a.set('held', 0)
     const refused: unknown[] = []
@@ -70,7 +70,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(seen).toEqual(['ping', 'end'])
   })
 
-  test('stop on a membership event: failures$ is told of the same failure', async () => {
+  test('stop on a membership event: failures$ still emits the failure', async () => {
     const { a, b } = await cluster.pair()
     a.membership$.subscribe(() => void a.stop())
     const failures = record(a.failures$, ({ peer }) => peer)
@@ -79,7 +79,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(failures).toEqual(['b', 'end'])
   })
 
-  test('before the start too: every subscriber receives one report before the next, and before the end', () => {
+  test('before start, every subscriber receives the diagnostics in order', () => {
     const node = cluster.make('a', { schema: { load: t.number } })
     const load = node.sink('load')
     node.diagnostics$.pipe(take(1)).subscribe(() => {
@@ -92,7 +92,7 @@ describe('a subscriber that calls the node during an emission', () => {
     expect(seen).toEqual(['sooner', 'later', 'end'])
   })
 
-  test('leave: the others see it leave, not fail', async () => {
+  test('leave: peers report the node as left, not as failed', async () => {
     const { a, b } = await cluster.pair()
     const events = record(b.membership$, ({ kind, peer }) => `${kind} ${peer}`)
     a.updates$.subscribe(() => void a.leave())
@@ -243,7 +243,7 @@ describe('a subscriber of pressure$, while the writes from before the start exce
 })
 
 describe('a subscriber that throws', () => {
-  test('breaks neither the node nor the other subscribers; what it throws is not swallowed', async () => {
+  test('affects neither the node nor other subscribers, and RxJS reports its error', async () => {
     const { a, b } = await cluster.pair()
     const seen = record(b.updates$, ({ value }) => value)
     const unhandled = await unhandledDuring(() => {

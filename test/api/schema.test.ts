@@ -128,7 +128,7 @@ describe("a peer's value that does not fit the schema", () => {
     expect(updates).toMatchObject([{ kind: 'set', value: 2, previous: undefined, version: 4 }])
   })
 
-  test('under a key that is not in the schema: a diagnostic of its own', async () => {
+  test('is reported as unknown-key if its key is not in the schema', async () => {
     const a = await cluster.start('a', { schema: numeric })
     const b = await cluster.start('b', { seeds: ['a:9000'] })
     cluster.run(5000)
@@ -196,7 +196,7 @@ describe('a codec that transforms', () => {
   const schema = { since: dateFromISO }
   const [y2k, later] = [new Date('2000-01-01T00:00:00.000Z'), new Date('2001-01-01T00:00:00.000Z')]
 
-  test('gives its values back everywhere, and travels as what it encodes to', async () => {
+  test('sends the encoded value, and every node reads the decoded value', async () => {
     const { a, b } = await cluster.pair({ schema })
     const plain = await cluster.start('c', { seeds: ['a:9000'] })
     const [updates, values] = [record(a.updates$), record(a.values$('since'))]
@@ -210,7 +210,7 @@ describe('a codec that transforms', () => {
     expect(plain.value('b', 'since')).toBe(later.toISOString())
   })
 
-  test('an equal value is compared as it travels: no update', async () => {
+  test('causes no update for a value whose encoded form is unchanged', async () => {
     const { a, b } = await cluster.pair({ schema })
     const updates = record(a.updates$)
     b.set('since', y2k)
@@ -219,7 +219,7 @@ describe('a codec that transforms', () => {
     expect(updates).toMatchObject([{ value: y2k, version: 1 }])
   })
 
-  test('what it encodes to must be JSON', async () => {
+  test('makes set throw if the encoded value is not JSON', async () => {
     const asDate = new t.Type<number, Date>('AsDate', t.number.is, t.number.validate, (ms) => new Date(ms))
     const a = await cluster.start('a', { schema: { at: asDate } })
     expect(() => a.set('at', 5)).toThrow('the value is not a plain object')

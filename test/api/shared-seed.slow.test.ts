@@ -47,7 +47,7 @@ describe.each([
       starts * 30_000,
     )
 
-    test('merge two groups once it stands for both', async () => {
+    test('merge two groups once the seed leads to both', async () => {
       let showsAll = false
       const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
       await allKnow(nodes, 1)

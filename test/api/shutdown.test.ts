@@ -47,7 +47,7 @@ test('a server with event streams, timers and a sink leaves, and ends within a s
   expect(events).toEqual(['joined', 'left'])
 }, 60_000)
 
-test('the documented recipe is the one that is tested', () => {
+test('the shutdown code in the documentation equals the tested code', () => {
   const [, recipe] = /\/\/ recipe:.*\n([\s\S]*?)\/\/ end of the recipe/.exec(read(fixture)) ?? []
   expect(recipe).toContain('SIGTERM')
   expect(read('docs/api.md')).toContain(recipe)

@@ -37,7 +37,7 @@ describe('sink', () => {
     expect(a.get('load')).toBe(3)
   })
 
-  test('reports a value at which the guard of the codec throws, as set refuses it', async () => {
+  test('reports a value for which the type guard of the codec throws', async () => {
     const everyText = (u: unknown): u is string[] => (u as unknown[]).every((part) => typeof part === 'string')
     const tags = new t.Type<string[]>('tags', everyText, t.array(t.string).validate, t.identity)
     const a = await cluster.start('a', { schema: { tags } })
@@ -48,7 +48,7 @@ describe('sink', () => {
     expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'tags', message }])
   })
 
-  test('reports a value that the codec cannot encode, though it is of the type, as set refuses it', async () => {
+  test('reports a value of the right type that the codec cannot encode', async () => {
     const date = new t.Type<Date, string>(
       'date',
       (value): value is Date => value instanceof Date,
@@ -94,7 +94,7 @@ describe('sink', () => {
     expect(a.get('load')).toBe(4)
   })
 
-  test('two subscribers of diagnostics$, the first of which causes another: both see them in order', async () => {
+  test('delivers diagnostics in order if a subscriber causes another one', async () => {
     const a = await cluster.start('a', { schema })
     const sink = a.sink('load')
     a.diagnostics$.subscribe(({ message }) => {

@@ -6,7 +6,7 @@ beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
 describe('status$', () => {
-  test('of the first node: joined at once', async () => {
+  test('emits joined at once for a node without seeds', async () => {
     const a = cluster.make('a')
     const kinds = record(a.status$, ({ kind }) => kind)
     expect(a.status).toEqual({ kind: 'idle' })
@@ -32,7 +32,7 @@ describe('status$', () => {
 })
 
 describe('joined', () => {
-  test('resolves when a newcomer knows everybody whom the cluster knows', async () => {
+  test('resolves when a new node knows all members of the cluster', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
     for (const name of names) await cluster.start(name, { seeds: ['n0:9000'] })
     cluster.run(5000)
@@ -49,7 +49,7 @@ describe('joined', () => {
     expect(a.peers.size).toBe(0)
   })
 
-  test('rejects when the node stops before, or has stopped', async () => {
+  test('rejects if the node stops before it joins, or has already stopped', async () => {
     const a = cluster.make('a', { seeds: ['b:9000'] })
     const started = a.start().catch((cause: unknown) => cause)
     const joined = a.joined()

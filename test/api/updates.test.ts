@@ -28,7 +28,7 @@ describe('updates$', () => {
     ])
   })
 
-  test('an expiring value: when, by the wall clock, and that it is gone', async () => {
+  test('emits the wall-clock expiry of a value, and later an expired update', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$)
     const expiresAt = cluster.nowMs + 8000
@@ -62,7 +62,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load {"x":[1,{"y":2}]}', '2 b set load {"x":[1,{"y":3}]}'])
   })
 
-  test('an equal value with an expiry is a write of its own', async () => {
+  test('emits an equal value again if it has an expiry', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, brief)
     for (const inMs of [20_000, 20_000]) {
@@ -84,7 +84,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['2 b set config {"limit":2}'])
   })
 
-  test('exactly once and in version order for each peer, however it came about', async () => {
+  test('emits the updates of each peer exactly once and in version order', async () => {
     const nodes = await Promise.all(
       ['a', 'b', 'c', 'd', 'e'].map((name) => cluster.start(name, { seeds: ['a:9000', 'b:9000'] })),
     )
@@ -110,7 +110,7 @@ describe('updates$', () => {
     expect(seen.some(({ kind }) => kind === 'expired')).toBe(true)
   })
 
-  test('set before start is published after it, the latest of each key, but for what expired meanwhile', async () => {
+  test('emits the latest value of each key that was set before start, unless it has expired', async () => {
     const a = await cluster.start('a')
     const updates = record(a.updates$, brief)
     const b = cluster.make('b', { seeds: ['a:9000'] })
@@ -127,7 +127,7 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load 2'])
   })
 
-  test('a value that runs out while the node starts does not keep it from starting', async () => {
+  test('a value that expires during start does not make start fail', async () => {
     for (let inMs = 1; inMs < 20; inMs++) {
       let nowMs = 1_700_000_000_000
       const clock = () => ({ monotonicMs: nowMs, wallMs: nowMs++ }) // each look takes a millisecond

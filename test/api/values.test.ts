@@ -17,7 +17,7 @@ const three = async () => {
 }
 
 describe('peers$', () => {
-  test('the latest to a late subscriber, then each change, then the end', async () => {
+  test('emits the current peers, then each change, and completes on stop', async () => {
     const { a, b } = await three()
     const statuses = record(a.peers$, (peers) =>
       [...peers.values()].map(({ name, status }) => `${name} ${status}`).sort(),
@@ -76,7 +76,7 @@ describe('values$', () => {
     expect(a.value('c', 'load')).toBe(2) // the last that was heard
   })
 
-  test('says nothing when nothing of it changed', async () => {
+  test('does not emit while the values of its key are unchanged', async () => {
     const { a, b } = await three()
     const values = record(a.values$('load'), (map) => Object.fromEntries(map))
     b.set('other', 1)
@@ -86,7 +86,7 @@ describe('values$', () => {
     expect(values).toEqual([{}])
   })
 
-  test('says nothing when a value is only renewed', async () => {
+  test('does not emit when a value is only renewed', async () => {
     const { a, b } = await three()
     const [values, updates] = [record(a.values$('lease'), (map) => Object.fromEntries(map)), record(a.updates$)]
     for (let i = 0; i < 3; i++) {
@@ -107,7 +107,7 @@ describe('values$', () => {
     expect(values).toEqual([undefined, { [name]: 1 }, { [name]: 2 }])
   })
 
-  test('an expired value goes at its time', async () => {
+  test('removes a value when it expires', async () => {
     const { a, b } = await three()
     const values = record(a.values$('lease'), (map) => Object.fromEntries(map))
     b.set('lease', 'me', cluster.nowMs + 6000)
@@ -119,7 +119,7 @@ describe('values$', () => {
 })
 
 describe('pressure$', () => {
-  test('falls silent some time after the last write', async () => {
+  test('stops emitting some time after the last write', async () => {
     const { a } = await three()
     const pressures = record(a.pressure$, ({ wantedPerSecond }) => wantedPerSecond)
     a.set('load', 1)
@@ -134,7 +134,7 @@ describe('pressure$', () => {
 })
 
 describe('reading', () => {
-  test('get, value and entries', async () => {
+  test('get, value and entries return the published values', async () => {
     const { a, b } = await three()
     b.set('load', 1)
     b.set('role', ['api'])
@@ -176,7 +176,7 @@ describe('reading', () => {
     expect(c.value('a', 'doc')).toEqual({ list: [3, 1, 2], at: { n: 2 } })
   })
 
-  test('what expired is gone at once, here and there', async () => {
+  test('returns no expired value, on its owner or on a peer', async () => {
     const { a, b } = await three()
     b.set('lease', 'me', cluster.nowMs + 6000)
     expect(b.get('lease')).toBe('me')

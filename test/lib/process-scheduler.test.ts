@@ -11,7 +11,7 @@ const timesDuring = (ms: number, schedule: (run: (name: string) => () => void) =
   return times
 }
 
-test('a short delay is exact', () => {
+test('the scheduler does not change a short delay', () => {
   const times = timesDuring(1000, (run) => {
     processScheduler.schedule(run('at once'))
     processScheduler.schedule(run('soon'), 20)
@@ -24,7 +24,7 @@ test('a delay is never negative, because newer Node versions would print a warni
   expect(toSlot(-2)).toBe(0)
 })
 
-test('long delays of different beginnings end together, at most half a slot from when they were due', () => {
+test('long timers that start at different times fire together, within half a slot of their deadlines', () => {
   const times = timesDuring(3000, (run) => {
     for (const [i, startMs] of [0, 7, 13, 21].entries()) {
       setTimeout(() => processScheduler.schedule(run(`node ${i}`), 1000), startMs)
@@ -45,7 +45,7 @@ test('an interval does not drift if it is rescheduled late', () => {
   expect(times).toEqual({ tick: [1000, 2000, 3000] })
 })
 
-test('work is done once, with its state, and is over then', () => {
+test('scheduled work runs once with its state, and its subscription then closes', () => {
   const work = jest.fn()
   const action = processScheduler.schedule(work, 500, 'state')
   jest.advanceTimersByTime(10_000)

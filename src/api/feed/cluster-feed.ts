@@ -16,9 +16,9 @@ import type { MembershipEvent } from '../../core/events.js'
 import type { ClusterFeedMessage, MemberView } from './message.js'
 import type { GossipInstance } from '../gossip.js'
 
-/** What a feed contains. */
+/** Selects the content of a feed. */
 export interface ClusterFeedOptions<V extends object> {
-  /** The keys whose values are sent. Default: all. Name them where the feed leaves your servers. */
+  /** The keys whose values are sent. Default: all. List them if the feed leaves your servers. */
   readonly keys?: readonly (keyof V & string)[]
 }
 
@@ -64,7 +64,7 @@ export function clusterFeed<V extends object>(
 const isEmpty = ({ kind, members, forgotten, events }: ClusterFeedMessage): boolean =>
   kind === 'changes' && members.length + forgotten.length + events.length === 0
 
-/** What has changed since the last message of one subscriber. */
+/** Finds the changes since the last message to one subscriber. */
 class Differences<V extends object> {
   /** Events since the last message. */
   readonly events: MembershipEvent[] = []

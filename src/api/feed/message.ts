@@ -22,6 +22,6 @@ export interface ClusterFeedMessage<V extends object = Record<string, Json>> {
   readonly members: readonly MemberView<V>[]
   /** Names of members that the cluster no longer remembers. */
   readonly forgotten: readonly string[]
-  /** What happened to members since the previous message. */
+  /** The membership events since the previous message. */
   readonly events: readonly MembershipEvent[]
 }

@@ -29,10 +29,10 @@ interface UnansweredDigest {
 }
 
 /**
- * Addresses each message to one run of one node. With keys no other run accepts it.
+ * Addresses each message to one generation of one node. With keys no other generation accepts it.
  *
- * The sender of a digest may not know that run: the address is a seed, or the peer has restarted. The receiver then refuses the
- * digest with the reason `receiver`. The refusal shows its run, and the sender repeats the digest for that run.
+ * The sender of a digest may not know that generation: the address is a seed, or the peer has restarted. The receiver then refuses the
+ * digest with the reason `receiver`. The refusal shows its generation, and the sender repeats the digest for that generation.
  */
 export class Handshake {
   /** The input for the state machine, without handshakes and replays. Replies are addressed to the sender. */
@@ -54,13 +54,13 @@ export class Handshake {
     )
   }
 
-  /** Sends a message to the run `receiver`. The default is the known peer at that address, if there is one. */
+  /** Sends a message to `receiver`. The default is the known peer at that address, if there is one. */
   send(to: Address, message: Message, receiver: Sender | undefined, route: Route | undefined): void {
     if (message.type === 'digest') this.#remember(message, receiver?.name)
-    this.transport.send(to, { ...message, receiver: receiver ?? this.#knownRunAt(formatAddress(to)) }, route)
+    this.transport.send(to, { ...message, receiver: receiver ?? this.#knownPeerAt(formatAddress(to)) }, route)
   }
 
-  #knownRunAt(address: string): Sender | undefined {
+  #knownPeerAt(address: string): Sender | undefined {
     const peer = this.node.peers.at(address)
     return peer && senderOf(peer)
   }
@@ -92,7 +92,7 @@ export class Handshake {
     return isHandshake
   }
 
-  /** Tells the sender of a digest which run listens here. */
+  /** Tells the sender of a digest which generation listens here. */
   #refuse({ digest, sentWallMs }: MisaddressedDigest, reply: Received['reply']): void {
     const { cluster, isObserver } = this.config.settings
     if (isObserver || this.#isAddressOfPeer(digest.to)) return

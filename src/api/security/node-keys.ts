@@ -39,17 +39,17 @@ export class NodeKeys {
 
   /** The keys in use; `undefined` for a node without keys. Throws a `ConfigError` if the first list has not arrived. */
   get keyring(): Keyring | undefined {
-    void this.#source?.open().catch(() => undefined) // in virtual time nothing waits for it
+    void this.#source?.open().catch(() => undefined) // a simulation starts synchronously, without `open`
     return this.#source?.keyring
   }
 
-  /** The node runs from now on. */
+  /** Publishes the key ids, now and after each change. */
   run(running: Running): void {
     this.#running = running
     this.#publish()
   }
 
-  /** Takes note if a peer has published other keys. */
+  /** Updates `otherKeys$` if the effect changes the key ids of a peer. */
   take(effect: Effect): void {
     if (effect.kind === 'update' && effect.update.key === keyIdsEntry) this.#changes.next()
   }

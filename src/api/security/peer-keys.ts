@@ -23,7 +23,7 @@ export const peersWithOtherKeys = (
   return others
 }
 
-/** Whether two answers are the same, so that only changes are emitted. */
+/** Compares two results of `peersWithOtherKeys`. */
 export const areSamePeers = (
   a: ReadonlyMap<PeerName, readonly KeyId[]>,
   b: ReadonlyMap<PeerName, readonly KeyId[]>,

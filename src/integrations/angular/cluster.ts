@@ -42,7 +42,7 @@ export interface Cluster<V extends object> {
 
 /** The server sends a message at least every 10 s; twice that and a margin means that the connection is dead. */
 const silenceMs = 25_000
-const mostEvents = 100
+const maxEvents = 100
 
 const CLUSTER = new InjectionToken<Cluster<Record<string, unknown>>>('the cluster of provideGossip')
 
@@ -71,7 +71,7 @@ const connect = <V extends object>({ url }: GossipFeedOptions): Cluster<V> => {
   const take = (message: ClusterFeedMessage<V>): void => {
     members.update((known) => apply(known, message))
     if (message.events.length === 0) return
-    events.update((past) => [...past, ...message.events].slice(-mostEvents))
+    events.update((past) => [...past, ...message.events].slice(-maxEvents))
     for (const event of message.events) eventSubject.next(event)
   }
   // A server that renders the page sends it without members; the browser fills them in.

@@ -20,13 +20,13 @@ export class PeerState {
   }
 }
 
-/** What listeners are told about the cluster. Peers are named `host:port`, IPv6 hosts in brackets. */
+/** The events about the cluster, with the arguments of their listeners. Peers are named `host:port`, IPv6 hosts in brackets. */
 export interface ClusterEvents {
   /** Another process set a key. `expiresAt` is Unix ms, or `undefined` for a value that lasts. */
   update: [peer: string, key: string, value: Json, expiresAt: number | undefined]
-  /** A key expired or was deleted, here or at another process. `value` and `expiresAt` are those that it had. */
+  /** A key expired or was deleted, here or at another process. `value` and `expiresAt` describe the removed entry. */
   expire: [peer: string, key: string, value: Json, expiresAt: number | undefined]
-  /** A peer was heard of for the first time. Not emitted for seeds: they are known from the start. */
+  /** This process discovered a peer. Not emitted for seeds: they are known from the start. */
   new_peer: [peer: PeerState]
   /** A peer failed or stopped. */
   peer_failed: [peer: string]

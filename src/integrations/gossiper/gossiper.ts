@@ -19,18 +19,18 @@ import { show, stackOf } from '../../lib/show.js'
 
 type AnyGossip = Gossip<Record<string, Json>>
 
-/** What listeners of a `Gossiper` are called with. */
+/** The events of a `Gossiper`, with the arguments of their listeners. */
 export interface GossiperEvents extends ClusterEvents {
   /** This process listens. */
   started: [gossiper: Gossiper]
 }
 
-/** A value that expires sooner than this reaches nobody, and is not sent. */
-const leastLifeMs = 10
+/** A value that expires sooner than this is not sent, because it would not reach a peer in time. */
+const minTtlMs = 10
 
 /**
- * The `Gossiper` of npm `grapevine` 1.x on this library. What behaves differently, and which stream replaces which event, is in
- * docs/migration.md.
+ * The `Gossiper` of npm `grapevine` 1.x on this library. docs/migration.md lists the differences, and the stream that
+ * replaces each event.
  *
  * @example
  * const gossiper = new Gossiper({ port: 9001, seeds: ['127.0.0.1:9000'] })
@@ -58,8 +58,8 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   /**
    * @param options A port, or an object with one.
-   * @throws `Error` 'must specify a port' (missing, 0, or no number) or 'cannot specify self as seed'. What else is wrong with the
-   *   options is reported by `start`.
+   * @throws `Error` 'must specify a port' (missing, 0, or not a number) or 'cannot specify self as seed'. `start` reports
+   *   all other invalid options.
    */
   constructor(options: number | GossiperOptions) {
     super({ captureRejections: true })
@@ -79,14 +79,14 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   }
 
   /**
-   * The node underneath, with all its streams. A node runs only once, so `stop` replaces it by a new one: subscribe again then.
+   * The underlying node, with all its streams. A node runs only once, so `stop` replaces it by a new one: subscribe again then.
    */
   get gossip(): Gossip<Record<string, Json>> {
     return this.#gossip
   }
 
   /**
-   * Listens, and looks for the others. The callback gets a `BindError` or a `ConfigError` when that fails; without a callback it
+   * Binds the port and contacts the seeds. The callback gets a `BindError` or a `ConfigError` when that fails; without a callback it
    * becomes a warning of the process.
    */
   start(callback?: (error: Error | undefined, gossiper?: Gossiper) => void): void {
@@ -102,7 +102,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     })
   }
 
-  /** Stops, and tells the others. The local state stays, for the next `start`. The callback is also called if nothing ran. */
+  /** Leaves the cluster. The local state stays, for the next `start`. The callback is also called if the process never started. */
   stop(callback?: () => void): void {
     if (this.#starting !== undefined) {
       this.#stopping = Promise.allSettled([this.#stopping, this.#gossip.leave()])
@@ -115,7 +115,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   /**
    * Publishes a value. It travels as JSON: `undefined` becomes `null`, a Date a string.
    *
-   * @param expiresAt Unix ms; then the value disappears here and everywhere. Left out: it lasts.
+   * @param expiresAt Unix ms; then the value disappears here and everywhere. By default it never expires.
    * @throws `TypeError` for cycles and bigints, `ValueError` for a value of more than 4 MiB.
    */
   setLocalState(key: string, value: unknown, expiresAt?: number): void {
@@ -124,12 +124,12 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     this.#legacy?.set(...entry)
   }
 
-  /** A value of this process; `undefined` where there is none. */
+  /** A value of this process; `undefined` if there is none. */
   getLocalState(key: string): Json | undefined {
     return this.#gossip.get(asKey(key))
   }
 
-  /** A value of a peer, or of this process under its own name; `undefined` where there is none. */
+  /** A value of a peer, or of this process under its own name; `undefined` if there is none. */
   peerValue(peer: string, key: string): Json | undefined {
     if (!peer) throw new Error('must specify a peer')
     if (!key) throw new Error('must specify a key')
@@ -164,7 +164,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     )
   }
 
-  /** Ends the old protocol for good, without a pause of the new one. Peers that speak no other count as failed. */
+  /** Turns the old protocol off permanently. The new one continues. Peers that speak only the old one count as failed. */
   stopLegacy(): void {
     this.#speaksLegacy = false
     this.#legacy?.stop()
@@ -226,8 +226,8 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   }
 
   readonly #publish = (key: string, value: Json, expiresAt: number | undefined): void => {
-    const isOver = expiresAt !== undefined && expiresAt < Date.now() + leastLifeMs
-    if (isOver) this.#gossip.delete(key)
+    const isExpired = expiresAt !== undefined && expiresAt < Date.now() + minTtlMs
+    if (isExpired) this.#gossip.delete(key)
     else this.#gossip.set(key, value, expiresAt)
     this.#local.set(key, value, expiresAt)
   }

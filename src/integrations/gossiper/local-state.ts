@@ -1,7 +1,7 @@
 import type { Json } from '../../index.js'
 
-/** `setTimeout` waits no longer. */
-const longestTimerMs = 2 ** 31 - 1
+/** The longest delay that `setTimeout` supports. */
+const maxTimerMs = 2 ** 31 - 1
 
 interface Entry {
   readonly value: Json
@@ -10,11 +10,11 @@ interface Entry {
   readonly timer: NodeJS.Timeout | undefined
 }
 
-/** What this process has set, until it expires. */
+/** The values of this process, each with a timer for its expiry. */
 export class LocalState {
   readonly #entries = new Map<string, Entry>()
 
-  /** @param expired Called when the time of a key has come. */
+  /** @param expired Called when a key expires. */
   constructor(private readonly expired: (key: string, value: Json, expiresAt: number) => void) {}
 
   keys(): string[] {
@@ -33,21 +33,21 @@ export class LocalState {
   }
 
   #wait(key: string, value: Json, expiresAt: number): NodeJS.Timeout {
-    const look = (): void => {
+    const expire = (): void => {
       if (Date.now() < expiresAt) return this.set(key, value, expiresAt)
       this.#entries.delete(key)
       this.expired(key, value, expiresAt)
     }
-    return setTimeout(look, Math.min(Math.max(0, expiresAt - Date.now()), longestTimerMs)).unref()
+    return setTimeout(expire, Math.min(Math.max(0, expiresAt - Date.now()), maxTimerMs)).unref()
   }
 }
 
-/** The old package took any key for what it is as a string. */
+/** The old package converts every key to a string. */
 export const asKey = (key: unknown): string => String(key)
 
 /** A value as it travels: `undefined` becomes `null`, a Date a string. Throws a `TypeError` on cycles and bigints. */
 export const asJson = (value: unknown): Json => (JSON.parse(JSON.stringify([value])) as [Json])[0]
 
-/** The old package took everything that is no number for "never expires". */
+/** The old package treats every expiry that is not a number as "never expires". */
 export const asExpiry = (expiresAt: unknown): number | undefined =>
   typeof expiresAt === 'number' && Number.isSafeInteger(Math.ceil(expiresAt)) ? expiresAt : undefined

@@ -1,7 +1,7 @@
 import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 
-/** What `new Gossiper` takes: the options of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
+/** The options of `new Gossiper`: those of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
 export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'name' | 'port' | 'schema'>> {
   /** The TCP port to listen on. Must be given, and not 0: it is a part of this process's name. */
   readonly port: number
@@ -21,10 +21,10 @@ export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'n
 const MiB = 1024 * 1024
 
 /**
- * What differs from the defaults of `createGossip`.
+ * The defaults that differ from those of `createGossip`.
  *
- * The old package has no limits, so these are as high as a process can bear. Its users run small clusters, where a write reaches
- * everybody by being pushed: rounds, which only repair what was lost, are rare, and cost less CPU than the old package needs.
+ * The old package has no limits, so these are as high as a process can bear. Its users run small clusters, where rumors carry a
+ * write to every peer. Rounds only repair losses, so they can be rare, which saves CPU.
  */
 const defaults = {
   cluster: 'grapevine',
@@ -75,11 +75,11 @@ export const requirePlainTraffic = ({ encryptionKeys: keys, admit }: GossiperOpt
 export const nameOf = ({ address = '127.0.0.1', port }: GossiperOptions): string =>
   formatAddress({ host: address, port })
 
-/** The seeds; none where they are no list, which `start` reports. */
+/** The seeds. Empty if the option is not an array; `start` reports that. */
 export const seedsOf = ({ seeds }: GossiperOptions): readonly string[] =>
   Array.isArray(seeds) ? (seeds as string[]) : []
 
-/** The same for `createGossip`. */
+/** Converts the options to those of `createGossip`. */
 export const gossipOptionsOf = ({ address, legacy: _, ...options }: GossiperOptions): GossipOptions => ({
   ...defaults,
   ...options,

@@ -4,7 +4,7 @@ import type { Gossip, Json } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { type Emit, PeerState } from './events.js'
 
-/** Over which protocol something was heard: that of this library, or that of npm `grapevine` 1.x. */
+/** The protocol that delivered an update: that of this library, or that of npm `grapevine` 1.x. */
 export type Protocol = 'gossip' | 'legacy'
 
 interface Entry {
@@ -17,7 +17,7 @@ interface Entry {
 interface Known {
   readonly state: PeerState
   readonly entries: Map<string, Entry>
-  /** Whether the peer is alive by each protocol over which it was heard of. */
+  /** Whether the peer is alive, according to each protocol that knows it. */
   readonly heard: { [P in Protocol]?: boolean }
   isAlive: boolean
 }
@@ -92,9 +92,9 @@ export class Peers {
     if (known === undefined) return
     const former = known.entries.get(key)
     known.entries.set(key, { value, expiresAt, protocol })
-    // What was told over one protocol is not told again when it arrives over the other.
-    const isTold = former !== undefined && former.protocol !== protocol && isDeepStrictEqual(former.value, value)
-    if (!isTold) this.emit('update', name, key, value, expiresAt)
+    // A value that arrives over both protocols causes one event.
+    const isDuplicate = former !== undefined && former.protocol !== protocol && isDeepStrictEqual(former.value, value)
+    if (!isDuplicate) this.emit('update', name, key, value, expiresAt)
   }
 
   /** A key of a peer expired or was deleted. */
@@ -111,7 +111,7 @@ export class Peers {
     this.#peers.get(name)?.entries.clear()
   }
 
-  /** A peer has been gone for long. */
+  /** Removes a peer that the node has forgotten. Seeds stay listed. */
   forget(name: string): void {
     const known = this.#peers.get(name)
     if (known?.heard.legacy === true) return
@@ -119,7 +119,7 @@ export class Peers {
     else this.#peers.delete(name)
   }
 
-  /** A protocol was switched off: nothing is known over it any more. */
+  /** A protocol was turned off. Peers that were alive only by that protocol fail. */
   end(protocol: Protocol): void {
     for (const [name, { heard }] of this.#peers) if (heard[protocol] === true) this.down(protocol, name)
   }
@@ -147,7 +147,7 @@ export class Peers {
   }
 }
 
-/** Tells `peers` what happens in the cluster, and emits the rounds. */
+/** Passes the membership events and updates of a node to `peers`, and emits the rounds. */
 export const follow = (gossip: Gossip<Record<string, Json>>, peers: Peers, emit: Emit): Subscription => {
   const following = gossip.membership$.subscribe(({ kind, peer }) => {
     if (kind === 'forgotten') peers.forget(peer)

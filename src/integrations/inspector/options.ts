@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client'
-import { ConfigError } from '../../index.js'
+import { ConfigError } from '../../lib/errors.js'
 import { isLoopback } from '../../lib/hosts.js'
 
 /** Where the inspector listens, and who may use it. */
@@ -20,11 +20,11 @@ export interface InspectorOptions {
   readonly registry?: Registry | undefined
 }
 
-/** What an HTTP header can carry in every client. */
+/** Printable ASCII without spaces, which every client can send in a header. */
 const usableToken = /^[!-~]{16,}$/
 const advice = 'at least 16 letters, digits and symbols, for example from: openssl rand -hex 16'
 
-/** Throws a `ConfigError` if the options would let strangers in. */
+/** Throws a `ConfigError` if the options would allow access from other machines without a strong token. */
 export const checkAccess = (host: string, token: string | undefined): void => {
   if (token === undefined && !isLoopback(host)) {
     throw new ConfigError(

@@ -1,7 +1,7 @@
 import { Inject, Injectable } from '@nestjs/common'
 import { GossipService } from './gossip.service.js'
 
-/** What `@nestjs/terminus` expects of a health indicator. */
+/** The result that `@nestjs/terminus` expects of a health indicator. */
 export type GossipHealth<K extends string> = Record<
   K,
   { readonly status: 'up' | 'down'; readonly node: string; readonly livePeers: number }

@@ -15,7 +15,6 @@ export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> & 
 /** Options that depend on other providers, a configuration service for example. */
 export interface GossipModuleAsyncOptions<S extends Schema = Schema> extends Pick<ModuleMetadata, 'imports'> {
   readonly inject?: FactoryProvider['inject']
-  // Nest resolves the arguments from `inject`, so their types are the application's to state.
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
   readonly useFactory: (...dependencies: any[]) => GossipModuleOptions<S> | Promise<GossipModuleOptions<S>>
 }

@@ -65,7 +65,7 @@ export class GossipHandlers implements OnModuleInit {
     if (kinds !== undefined) this.#subscribe(membership$.pipe(filter(({ kind }) => isIn(kinds, kind))), call, method)
   }
 
-  /** A handler that throws or rejects is logged. The next event reaches it all the same. */
+  /** A handler that throws or rejects is logged. It still receives later events. */
   #subscribe(events$: Observable<unknown>, call: (event: unknown) => Promise<void>, method: string): void {
     events$.subscribe((event) => {
       call(event).catch((cause: unknown) => {

@@ -7,7 +7,7 @@ import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '
 import { type Revalidation, SharedTags } from './shared-tags.js'
 import { messageOf } from '../../lib/show.js'
 
-/** What a cache handler of Next.js must have so that its tags can be shared. */
+/** The method of a Next.js cache handler that `shareTags` needs. */
 export interface TagHandler {
   updateTags(tags: string[], durations?: { expire?: number }): Promise<void>
 }
@@ -17,8 +17,8 @@ const nodeKey = Symbol.for('grapevine-rx/next')
 const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 
 /**
- * Wraps a cache handler of Next.js 16, so that `revalidateTag` and `updateTag` on one instance reach the caches of all instances. What
- * is cached stays where it is: only tags travel. During `next build` nothing is started.
+ * Wraps a cache handler of Next.js 16, so that `revalidateTag` and `updateTag` on one instance reach the caches of all instances. Only
+ * tags travel, not cache entries. During `next build` nothing is started.
  *
  * @example
  * // cache-handler.mjs, named in next.config as `cacheHandlers: { default: require.resolve('./cache-handler.mjs') }`

@@ -20,12 +20,12 @@ const twoNodes = () => {
 
 const shown = ({ kind, members }: ClusterFeedMessage) => [kind, ...members.map(({ name, values }) => [name, values])]
 
-it('begins with all members, with the values of the chosen keys', () => {
+it('the feed begins with all members and the values of the chosen keys', () => {
   const { messages } = twoNodes()
   expect(messages.map(shown)).toEqual([['all', ['a:7000', { load: 1 }], ['b:7000', { load: 2 }]]])
 })
 
-it('sends only what has changed, own values and membership events included', () => {
+it('the feed sends only changes, including local writes and membership events', () => {
   const { cluster, a, b, messages } = twoNodes()
   b.set('load', 3)
   b.set('secret', 'y')
@@ -42,13 +42,13 @@ it('sends only what has changed, own values and membership events included', () 
   expect(messages.at(-1)).toMatchObject({ members: [{ status: 'left' }], events: [{ kind: 'left', peer: 'b:7000' }] })
 })
 
-it('sends an empty message each 10 s of silence, so that the connection stays open', () => {
+it('the feed sends an empty message after each 10 s of silence, so that the connection stays open', () => {
   const { cluster, messages } = twoNodes()
   cluster.advanceBy(60_000)
   expect(messages.slice(1).map(shown)).toEqual(Array(5).fill(['changes']))
 })
 
-it('completes when the node stops', () => {
+it('the feed completes when the node stops', () => {
   const { cluster, a, isComplete } = twoNodes()
   void a.stop()
   cluster.advanceBy(200)

@@ -33,7 +33,7 @@ afterEach(async () => {
   await Promise.all(running.splice(0).map(stop))
 })
 
-test('the errors of the old package', () => {
+test('a Gossiper throws the errors of grapevine 1.x for invalid arguments', () => {
   for (const options of [undefined, {}, 0, { port: 0 }, { port: '9000' }]) {
     expect(() => new Gossiper(options as never)).toThrow('must specify a port')
   }
@@ -47,7 +47,7 @@ test('the errors of the old package', () => {
   expect(() => gossiper.peerKeys('')).toThrow('must specify a peer')
 })
 
-test('what made the old package crash or wait is told to the callback of start', async () => {
+test('start passes a BindError or ConfigError to its callback', async () => {
   const { port } = (await pair())[0]
   await expect(start(new Gossiper(port))).rejects.toThrow(BindError)
   await expect(start(new Gossiper({ port: 70_000 }))).rejects.toThrow(ConfigError)
@@ -63,7 +63,7 @@ test('without a callback, a failed start is a warning of the process', async () 
   emitWarning.mockRestore()
 })
 
-test('names, and what is known of unknown peers', () => {
+test('a Gossiper is named by its address, and returns no data for unknown peers', () => {
   const gossiper = new Gossiper({ port: 9000, address: '::1', seeds: ['[::1]:9002', '[::1]:9001'] })
   expect(gossiper.peer_name).toBe('[::1]:9000')
   expect(gossiper.allPeers()).toEqual(['[::1]:9002', '[::1]:9001'])
@@ -73,7 +73,7 @@ test('names, and what is known of unknown peers', () => {
   expect(gossiper.peerValue('127.0.0.1:1', 'key')).toBeUndefined()
 })
 
-test('start calls back before it emits started; both name the gossiper', async () => {
+test('start passes the Gossiper to its callback, and then to the listeners for started', async () => {
   const gossiper = await create()
   const told: unknown[] = []
   gossiper.on('started', (self) => told.push('started', self))
@@ -83,14 +83,14 @@ test('start calls back before it emits started; both name the gossiper', async (
   expect(gossiper.started).toBe(true)
 })
 
-test('stop calls back also if nothing ran, and needs no callback', async () => {
+test('stop calls its optional callback even if the Gossiper never started', async () => {
   const gossiper = await create()
   await stop(gossiper)
   gossiper.stop()
   expect(gossiper.started).toBe(false)
 })
 
-test('values travel as JSON; the own name can be asked for, too', async () => {
+test('values travel as JSON, and peerValue accepts the name of the local process', async () => {
   const [seed, other] = await pair()
   const updates: unknown[][] = []
   seed.on('update', (...update) => updates.push(update))
@@ -136,7 +136,7 @@ test('a key expires on every node, also at its owner', async () => {
   expect(other.getLocalState('lease')).toBeUndefined()
 })
 
-test('an expiry in the past is no error: the key is gone', async () => {
+test('an expiry in the past removes the key without an error', async () => {
   const gossiper = await create()
   gossiper.setLocalState('key', 1)
   gossiper.setLocalState('key', 2, Date.now() - 1)
@@ -144,7 +144,7 @@ test('an expiry in the past is no error: the key is gone', async () => {
   expect(gossiper.getLocalState('key')).toBeUndefined()
 })
 
-test('after stop and start the local state is still there, and the others see the peer fail and come back', async () => {
+test('a restarted Gossiper keeps its local state, and its peers emit peer_failed and peer_alive', async () => {
   const [seed, other] = await pair()
   const name = other.peer_name
   other.setLocalState('key', 'kept')
@@ -166,7 +166,7 @@ test('after stop and start the local state is still there, and the others see th
   expect(seed.livePeers()).toEqual([name])
 })
 
-test('each round says which peers were contacted', async () => {
+test('each round emits a gossip event for each contacted peer', async () => {
   const [seed, other] = await pair()
   const began = once(seed, 'gossip start')
   const [peer] = (await once(seed, 'gossip')) as [PeerState]
@@ -174,7 +174,7 @@ test('each round says which peers were contacted', async () => {
   expect([peer.port, peer.name, String(peer)]).toEqual([other.port, other.peer_name, other.peer_name])
 })
 
-test('the node underneath is there for its streams', async () => {
+test('the property gossip exposes the streams of the underlying node', async () => {
   const [seed, other] = await pair()
   other.gossip.set('key', 'by the new API')
   expect(await once(seed, 'update')).toEqual([other.peer_name, 'key', 'by the new API', undefined])

@@ -26,7 +26,7 @@ const open = async (url: string): Promise<{ page: Page; errors: string[] }> => {
   return { page, errors }
 }
 
-it('shows values and a failure with its reasons on a phone, and returns after a restart of the server', async () => {
+it('the dashboard shows values and the reasons of a failure on a phone, and reconnects after a server restart', async () => {
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
   await ada.start()
@@ -71,7 +71,7 @@ it('shows values and a failure with its reasons on a phone, and returns after a 
   await page.close()
 }, 240_000)
 
-it('stays responsive with 300 peers', async () => {
+it('the dashboard stays responsive with 300 peers', async () => {
   const cluster = new SimulatedCluster({
     seed: 1,
     options: { tuning: { roundIntervalMs: 5000, heartbeatIntervalMs: 5000 } },

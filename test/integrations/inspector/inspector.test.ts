@@ -73,7 +73,7 @@ describe('/metrics', () => {
     }
   })
 
-  it('leaves the default registry alone, and serves that of the application on request', async () => {
+  it('uses the registry that the application passes, and never the default registry', async () => {
     const registry = new Registry()
     const { gossip, inspector } = await inspected({ registry })
     expect(register.getMetricsAsArray()).toEqual([])
@@ -84,7 +84,7 @@ describe('/metrics', () => {
   })
 })
 
-it('tells orchestrators whether the node takes part', async () => {
+it('/health/ready answers 503 until the node has joined, while /health/live answers 200', async () => {
   const gossip = create('ada')
   const { url } = await inspect(gossip)
   const answers = async () => {
@@ -97,7 +97,7 @@ it('tells orchestrators whether the node takes part', async () => {
   expect(await answers()).toEqual([200, 200])
 })
 
-it('streams the cluster', async () => {
+it('/events streams the members and their values until the inspector closes', async () => {
   const { gossip, inspector } = await inspected()
   gossip.set('load', 0.5)
   const response = await fetch(`${inspector.url}events`)
@@ -109,7 +109,7 @@ it('streams the cluster', async () => {
   while (!(await chunks.next()).done); // closing ends the stream
 })
 
-describe('changes', () => {
+describe('a client of the inspector', () => {
   it('sets and deletes values, and lets the node leave', async () => {
     const { gossip, inspector } = await inspected({ token })
     const send = (method: string, path: string, body?: string) =>
@@ -137,20 +137,20 @@ describe('changes', () => {
     ['a login in a browser, which other sites can use', login, 200, 401],
     ['a wrong password', { authorization: `Basic ${btoa('anybody:wrong')}` }, 401, 401],
     ['the token', bearer, 200, 204],
-  ])('with %s', async (_, headers, read, write) => {
+  ])('that sends %s gets only the matching access', async (_, headers, read, write) => {
     const { inspector } = await inspected({ token })
     expect((await fetch(`${inspector.url}metrics`, { headers })).status).toBe(read)
     expect((await fetch(`${inspector.url}values/a`, { method: 'PUT', body: '1', headers })).status).toBe(write)
     expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
   })
 
-  it('needs a token, also on this machine', async () => {
+  it('needs a token to write, even on loopback', async () => {
     const { inspector } = await inspected()
     expect((await fetch(`${inspector.url}leave`, { method: 'POST' })).status).toBe(403)
   })
 })
 
-it('without a token, answers no website that took the address of this machine', async () => {
+it('an inspector without a token refuses a foreign Host header, which prevents DNS rebinding', async () => {
   const { inspector } = await inspected()
   const statusFor = async (host: string) => {
     const sent = request(`${inspector.url}metrics`, { headers: { host } }).end()
@@ -163,7 +163,7 @@ it('without a token, answers no website that took the address of this machine', 
   expect(await statusFor('[::1]:9100')).toBe(200)
 })
 
-describe('refuses', () => {
+describe('inspect refuses', () => {
   it('to listen for other machines without a token', async () => {
     const gossip = create('ada')
     await expect(inspect(gossip, { host: '0.0.0.0' })).rejects.toThrow(ConfigError)
@@ -171,7 +171,7 @@ describe('refuses', () => {
     await expect(inspect(gossip, { host: '0.0.0.0', token })).resolves.toHaveProperty('url')
   })
 
-  it('a port in use, and goes on without a trace', async () => {
+  it('a port in use, and removes its metrics from the registry', async () => {
     const { gossip, inspector } = await inspected()
     const registry = new Registry()
     const port = Number(new URL(inspector.url).port)
@@ -200,7 +200,7 @@ describe('refuses', () => {
   })
 })
 
-it('closes when the node stops', async () => {
+it('the inspector closes when the node stops', async () => {
   const { gossip, inspector } = await inspected()
   await gossip.stop()
   await inspector.close() // the same end

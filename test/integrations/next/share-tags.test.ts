@@ -37,7 +37,7 @@ test('an instance that was cut off catches up, and a busy tag displaces no other
   ])
 })
 
-test('nothing starts during a build', () => {
+test('shareTags starts no node during next build', () => {
   const environment = jest.replaceProperty(process, 'env', { NEXT_PHASE: 'phase-production-build' })
   const handler: TagHandler = { updateTags: () => Promise.resolve() }
   expect(shareTags(handler, { cluster: 'shop' })).toBe(handler)

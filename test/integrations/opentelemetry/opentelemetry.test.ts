@@ -11,7 +11,7 @@ class Reader extends MetricReader {
 
 const unitNames: Readonly<Record<string, string>> = { s: '_seconds', By: '_bytes' }
 
-it('reports the same metrics to OpenTelemetry as to Prometheus, until the node stops', async () => {
+it('observe reports the same metrics as the inspector until the node stops', async () => {
   const reader = new Reader()
   const meter = new MeterProvider({ readers: [reader] }).getMeter('test')
   const collect = async () => (await reader.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics)

@@ -11,7 +11,7 @@ test.each<[string, Admit]>([
   ['refuses it', ({ name }) => name !== 'b'],
   ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
-])('a node that "admit" %s stays outside, and both sides say why', async (_, admit) => {
+])('a node cannot join if "admit" %s, and both sides report why', async (_, admit) => {
   const a = await cluster.start('a', { admit })
   const b = cluster.make('b', { seeds: ['a:9000'] })
   const diagnostics: Diagnostic[] = []
@@ -26,7 +26,7 @@ test.each<[string, Admit]>([
   )
 })
 
-test('it is given the IP address in the form that a net.BlockList takes', async () => {
+test('"admit" receives the IP address in the form that net.BlockList takes', async () => {
   const blocked = new BlockList()
   blocked.addSubnet('10.1.0.0', 16)
   const seen: string[] = []

@@ -46,7 +46,7 @@ const attacks: readonly (readonly [string, (scene: Scene) => void])[] = [
   ],
 ]
 
-describe.each(attacks)('somebody on the network who %s', (_, attack) => {
+describe.each(attacks)('an attacker on the network who %s', (_, attack) => {
   test.each([
     ['succeeds without keys: the control', undefined, false],
     ['fails with a key', [generateKey()], true],
@@ -62,7 +62,7 @@ describe.each(attacks)('somebody on the network who %s', (_, attack) => {
 test.each([
   ['stops nodes without keys: the control', undefined, false],
   ['fails with a key', [generateKey()], true],
-])('somebody who claims a later run of every name, and answers for it, %s', (_, keys, isUnharmed) => {
+])('an attacker who claims a later generation of every peer and answers for it %s', (_, keys, isUnharmed) => {
   const scene = new Scene(keys)
   const claimed = names.map((host) => {
     const { name, generation } = scene.sender(host)

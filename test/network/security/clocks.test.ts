@@ -13,7 +13,7 @@ beforeEach(() => {
   cluster.advanceBy(5000)
 })
 
-test('a second process under a live name loses although its clock is ahead', () => {
+test('a second process with the name of a live node stops, although its clock is ahead', () => {
   cluster.start('copy', { clockOffsetMs: hourMs, options: { name: 'b:7000' } })
   cluster.advanceBy(30_000)
   expect(cluster.names).toEqual(['a', 'b'])
@@ -37,7 +37,7 @@ test('a node with a slow clock and a wrong advertised address reports its seed, 
   expect(reported).toEqual([])
 })
 
-test('a node whose clock is a day behind joins a cluster with keys, and is joined', () => {
+test('a node whose clock is a day behind joins a cluster with keys, and other nodes can join it', () => {
   cluster.advanceBy(60_000)
   const late = cluster.start('c', { clockOffsetMs: -86_400_000 })
   expect(cluster.runUntil(() => late.peers.size === 2, 5000)).toBeDefined()

@@ -50,14 +50,14 @@ describe('a stream of key lists', () => {
     expect(inspect(error, { depth: 10 })).not.toContain(tooShort)
   })
 
-  test('that has not begun holds start() back, until stop()', async () => {
+  test('that has not emitted delays start(), which rejects on stop()', async () => {
     const node = cluster.make('a', { encryptionKeys: NEVER })
     const started = expect(node.start()).rejects.toThrow(LifecycleError)
     await node.stop()
     await started
   })
 
-  test('that goes wrong later changes nothing, and is reported without quoting it', async () => {
+  test('that later fails or emits an invalid list is reported without its content', async () => {
     const keys = new Subject<KeyTexts>()
     const node = cluster.make('a', { encryptionKeys: keys })
     const diagnostics: Diagnostic[] = []
@@ -95,7 +95,7 @@ describe('messages that are not encrypted', () => {
 
   test('are reported once on a network', async () => expect(await diagnosticsAt('0.0.0.0')).toEqual(['unencrypted']))
 
-  test.each([['plain'], [key]])('are not where the keys say so', async (...keys) =>
+  test.each([['plain'], [key]])('are not reported if "encryptionKeys" is set', async (...keys) =>
     expect(await diagnosticsAt('0.0.0.0', keys)).toEqual([]),
   )
 })

@@ -3,7 +3,7 @@ import type { Encoded } from '../../../src/core/protocol/codec.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { attacker, nameOf, names, Scene } from './scene.js'
 
-describe('somebody who records messages and repeats them', () => {
+describe('an attacker who replays recorded messages', () => {
   test('has no effect and gets no answer, however often', () => {
     const scene = new Scene([generateKey()])
     const answers: unknown[] = []
@@ -63,7 +63,7 @@ describe('somebody who records messages and repeats them', () => {
     )
   })
 
-  test('reaches the state machine without keys: the control', () => {
+  test('does reach the state machine of a node without keys', () => {
     const scene = new Scene(undefined)
     scene.send(scene.recorded[0]!.encoded)
     scene.cluster.advanceBy(100)
@@ -81,7 +81,7 @@ describe('somebody who records messages and repeats them', () => {
     expect(a.peers.size).toBe(0)
   })
 
-  test('cannot stop such a node by showing it the heartbeats of its earlier run, one at a time', () => {
+  test('cannot stop a restarted node by replaying the heartbeats of its earlier generation one at a time', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     const byHeartbeat = new Map<number, Encoded>()
@@ -132,7 +132,7 @@ describe('somebody who records messages and repeats them', () => {
     expect(counts).toMatchObject({ refusals: 5, repeats: 3 })
   })
 
-  test('cannot help a second process to a live name by reflecting its probes', () => {
+  test('cannot make a second process take the name of a live node by reflecting its probes', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     cluster.network.tap((_, from, to, encoded) => {

@@ -54,7 +54,7 @@ describe('changing the keys of a running cluster', () => {
     },
   )
 
-  test('each node tells which live peers have not taken the step yet', () => {
+  test('each node lists the live peers whose keys differ from its own', () => {
     const { cluster, keysOf, gossips } = start([oldKey])
     const told: unknown[] = []
     gossips[0]!.otherKeys$.subscribe((others) => told.push(Object.fromEntries(others)))
@@ -67,7 +67,7 @@ describe('changing the keys of a running cluster', () => {
     expect(told.at(-1)).toEqual({})
   })
 
-  test('nothing is encrypted with the old key, or not at all, once a node has left it', () => {
+  test('a node sends only under its new first key once the list has changed', () => {
     const { cluster, keysOf } = start(['plain', oldKey])
     const sent: (string | undefined)[] = []
     for (const name of names) keysOf.get(name)!.next([oldKey, 'plain'])

@@ -26,7 +26,7 @@ const startNode = async (options: object, transport: Transport): Promise<Gossip<
 describe.each<[string, Proxy, () => Transport]>([
   ['TCP', tcpProxy, () => nssocketTransport()],
   ['UDP', udpProxy, () => udpTransport({ refusalWaitMs: 0 })],
-])('somebody who listens to the network over %s', (_, tap, transport) => {
+])('an eavesdropper on %s', (_, tap, transport) => {
   test.each([
     ['reads everything without keys: the control', undefined],
     ['finds neither names nor values with a key', [generateKey()]],

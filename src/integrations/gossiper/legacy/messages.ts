@@ -15,14 +15,14 @@ export interface Request {
   readonly digest: Readonly<Record<string, { readonly maxVersionSeen: number }>>
 }
 
-/** What the sender of a request lacks; and which peers the answering side lacks, from which version on. */
+/** The updates that the initiator lacks, and the versions from which the responder wants updates. */
 export interface Answer {
   readonly type: 1
   readonly request_digest: Readonly<Record<string, number>>
   readonly updates: readonly Update[]
 }
 
-/** What the answering side asked for. Ends the exchange. */
+/** The updates that the responder requested. Ends the exchange. */
 export interface Completion {
   readonly type: 2
   readonly updates: readonly Update[]
@@ -34,10 +34,10 @@ export type Message = Request | Answer | Completion
 /** The key under which a peer counts its heartbeats. */
 export const heartbeatKey = '__heartbeat__'
 
-/** What each line begins with; the lines of the new protocol begin otherwise. */
+/** The start of each line. No line of the new protocol starts like this. */
 export const linePrefix = '["msg",'
 
-/** Values may nest as deeply as in the new protocol. What nests much deeper could be read, but not sent on. */
+/** Values may nest as deeply as in the new protocol. A much deeper value could not be relayed. */
 const maxDepth = 500
 
 const refined = <T>(name: string, is: (input: unknown) => boolean): t.Type<T> =>
@@ -48,7 +48,7 @@ const refined = <T>(name: string, is: (input: unknown) => boolean): t.Type<T> =>
     t.identity,
   )
 
-/** Far above the time in ms, at which versions begin here, and far below where whole numbers end. */
+/** Far above the time in ms, at which versions begin here, and far below `Number.MAX_SAFE_INTEGER`. */
 const maxVersion = 1e15
 
 const version = refined<number>(
@@ -68,13 +68,13 @@ const line = t.tuple([
   ]),
 ])
 
-/** What came in is no message of the old protocol. */
+/** The input is not a valid message of the old protocol. */
 export class MalformedError extends Error {}
 
-/** The line for a message, with its end. */
+/** The line for a message, with its newline. */
 export const encode = (message: Message): string => `${linePrefix}${JSON.stringify(message)}]\n`
 
-/** Reads a line; throws a `MalformedError` where it is no message. */
+/** Reads a line; throws a `MalformedError` if it is not a valid message. */
 export const decode = (text: string): Message => {
   const decoded = line.decode(parse(text))
   if (isLeft(decoded)) throw new MalformedError('a line that is no message of npm grapevine 1.x')

@@ -8,15 +8,15 @@ import { Replica } from './replica.js'
  * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
  * process to the next at the same address, and a heartbeat tells whether its process speaks the new protocol.
  */
-const leastOfNew = 1e12
+const minNewVersion = 1e12
 
-/** A peer without a new heartbeat for so many ticks has failed. Old nodes take about 20. */
+/** A peer without a new heartbeat for this many ticks has failed. Old nodes take about 20. */
 const silentTicks = 30
 
-/** For so many ticks after its start a node asks others for the values of the old process that it replaces. */
+/** For this many ticks after its start a node asks others for the values of the old process that it replaces. */
 const inheritingTicks = 10
 
-/** No more peers are taken in. */
+/** Peers above this limit are ignored. */
 const maxPeers = 16_384
 
 interface Other {
@@ -28,8 +28,8 @@ interface Other {
 }
 
 /**
- * A node of the old protocol without its sockets. It answers messages as npm `grapevine` 1.x does, and tells `peers` what it
- * learns. It is to be ticked once a second.
+ * A node of the old protocol without its sockets. It answers messages as npm `grapevine` 1.x does, and passes updates to
+ * `peers`. Call `tick` once a second.
  */
 export class LegacyNode {
   readonly #own: Replica
@@ -73,7 +73,7 @@ export class LegacyNode {
     this.#own.write(key, value, expiresAt)
   }
 
-  /** A second has passed. Silence is counted in ticks, so that a pause of this process counts against nobody. */
+  /** A second has passed. Silence is counted in ticks, so that a pause of this process does not make a peer fail. */
   tick(nowMs: number): void {
     this.#ticks += 1
     this.#beat()
@@ -101,7 +101,7 @@ export class LegacyNode {
     return { type: 0, digest: { [this.#own.name]: { maxVersionSeen: 0 } } }
   }
 
-  /** Takes a message in; returns what is to be sent back. */
+  /** Applies a message, and returns the reply if there is one. */
   reply(message: Message, nowMs: number): Message | undefined {
     if (message.type === 0) return this.#answer(message)
     for (const update of message.updates) if (!isExpired(update, nowMs)) this.#learn(update)
@@ -134,13 +134,13 @@ export class LegacyNode {
     other.replica.take(key, { value, version, expiresAt })
     if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
     other.silentFor = 0
-    other.speaksNew = typeof value === 'number' && value >= leastOfNew
+    other.speaksNew = typeof value === 'number' && value >= minNewVersion
     this.peers.up('legacy', name)
   }
 
-  /** Takes over what the old process had set last, unless this one has set the key itself. */
+  /** Inherits the latest value of the old process, unless this one has set the key itself. */
   #inheritFrom([, key, value, version, expiresAt]: Update): void {
-    if (key === heartbeatKey || version >= leastOfNew) return
+    if (key === heartbeatKey || version >= minNewVersion) return
     const isFree = !this.#own.entries.has(key) || (this.#inherited.get(key) ?? Infinity) < version
     if (!isFree) return
     this.inherit(key, value, expiresAt ?? undefined)
@@ -152,7 +152,7 @@ export class LegacyNode {
     return name === this.#own.name ? this.#own : this.#others.get(name)?.replica
   }
 
-  /** Takes in a peer that another node knows, if its name is an address. */
+  /** Adds a peer that another node knows, if its name is an address. */
   #meet(name: string): Replica | undefined {
     const address = parseAddress(name)
     if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined

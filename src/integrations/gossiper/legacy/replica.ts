@@ -34,7 +34,7 @@ export class Replica {
     for (const [key, { value, expiresAt }] of this.entries) this.write(key, value, expiresAt)
   }
 
-  /** What is newer than a version, in the order of versions: old nodes ignore what comes after a higher one. */
+  /** The entries above a version, in ascending order. Old nodes ignore an entry that follows a higher version. */
   after(version: number): Update[] {
     return [...this.entries]
       .filter(([, entry]) => entry.version > version)
@@ -42,7 +42,7 @@ export class Replica {
       .map(([key, entry]) => [this.name, key, entry.value, entry.version, entry.expiresAt])
   }
 
-  /** Takes the expired entries out and returns their keys. */
+  /** Removes the expired entries and returns their keys. */
   expire(nowMs: number): string[] {
     const expired = [...this.entries].flatMap(([key, { expiresAt }]) =>
       expiresAt !== null && expiresAt <= nowMs ? [key] : [],

@@ -1,9 +1,10 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createHash, timingSafeEqual } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
 import { isLoopback } from '../../../lib/hosts.js'
+import { RequestError } from './commands.js'
 
 /**
- * What the sender of a request may do.
+ * The permissions of a request.
  *
  * - `none`: nothing.
  * - `read`: see everything.
@@ -11,8 +12,30 @@ import { isLoopback } from '../../../lib/hosts.js'
  */
 export type Access = 'none' | 'read' | 'write'
 
+/** Throws a `RequestError` with status 401 or 403 unless the request has the access that its route needs. */
+export const authorize = (
+  needs: Access,
+  request: IncomingMessage,
+  response: ServerResponse,
+  token: string | undefined,
+): void => {
+  if (needs === 'none') return
+  const access = accessOf(request, token)
+  if (access === 'write' || access === needs) return
+  if (token === undefined) {
+    throw new RequestError(
+      403,
+      needs === 'write'
+        ? 'start the inspector with a "token" to change something through it'
+        : 'open the inspector as localhost, or start it with a "token"',
+    )
+  }
+  if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
+  throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')
+}
+
 /**
- * Checks a request.
+ * The access that a request has.
  *
  * With a token, browsers send it as the password of a login, which they also attach to requests that other sites cause. So a login
  * may only read, and writing takes the `Authorization: Bearer` header.
@@ -20,8 +43,8 @@ export type Access = 'none' | 'read' | 'write'
  * Without a token, the server only listens on loopback. A website can give its own name the address 127.0.0.1 and so make the
  * browser read this server, but the `Host` header then contains that name.
  */
-export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
-  if (token === undefined) return isLoopback(hostName(headers.host ?? '')) ? 'read' : 'none'
+const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
+  if (token === undefined) return isLoopbackHeader(headers.host ?? '') ? 'read' : 'none'
   const [scheme = '', credentials = ''] = (headers.authorization ?? '').split(' ')
   switch (scheme.toLowerCase()) {
     case 'bearer':
@@ -33,15 +56,15 @@ export const accessOf = ({ headers }: IncomingMessage, token: string | undefined
   }
 }
 
-const hostName = (host: string): string => {
+const isLoopbackHeader = (host: string): boolean => {
   const url = `http://${host}/`
-  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, '') : 'unknown'
+  return URL.canParse(url) && isLoopback(new URL(url).hostname.replace(/[[\]]/g, ''))
 }
 
-const passwordOf = (credentials: string): string =>
-  Buffer.from(credentials, 'base64')
-    .toString()
-    .replace(/^[^:]*:/, '')
+const passwordOf = (credentials: string): string => {
+  const login = Buffer.from(credentials, 'base64').toString()
+  return login.slice(login.indexOf(':') + 1)
+}
 
 /** Takes the same time for every wrong token: the comparison is between hashes, which have equal lengths. */
 const isEqual = (given: string, token: string): boolean => timingSafeEqual(hash(given), hash(token))

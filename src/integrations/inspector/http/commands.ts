@@ -1,5 +1,6 @@
 import type { IncomingMessage } from 'node:http'
-import { type Gossip, UnknownKeyError, ValueError } from '../../../index.js'
+import type { Gossip } from '../../../index.js'
+import { UnknownKeyError, ValueError } from '../../../lib/errors.js'
 
 /** A request that the client has to change. */
 export class RequestError extends Error {
@@ -12,18 +13,18 @@ export class RequestError extends Error {
 }
 
 /** No value of a node is longer: the option `maxEntryBytes` is at most this. */
-const longestValueBytes = 4 * 1024 * 1024
+const maxValueBytes = 4 * 1024 * 1024
 
 /** Publishes the JSON in the body of a request. `?ttlMs=` lets the value expire. */
 export const setValue = async (gossip: Gossip, key: string, ttlMs: string | null, body: IncomingMessage) => {
   const value = parse(await textOf(body))
-  explained(() => gossip.set(key, value as never, ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }))
+  orBadRequest(() => gossip.set(key, value as never, ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }))
 }
 
-export const deleteValue = (gossip: Gossip, key: string): void => explained(() => gossip.delete(key))
+export const deleteValue = (gossip: Gossip, key: string): void => orBadRequest(() => gossip.delete(key))
 
-/** What the node refuses is the fault of the request. */
-const explained = (write: () => void): void => {
+/** Answers a write that the node refuses with status 400. */
+const orBadRequest = (write: () => void): void => {
   try {
     write()
   } catch (cause) {
@@ -45,7 +46,7 @@ const textOf = async (body: IncomingMessage): Promise<string> => {
   let bytes = 0
   for await (const chunk of body as AsyncIterable<Buffer>) {
     bytes += chunk.length
-    if (bytes > longestValueBytes) throw new RequestError(413, `a value has at most ${longestValueBytes} bytes`)
+    if (bytes > maxValueBytes) throw new RequestError(413, `a value has at most ${maxValueBytes} bytes`)
     chunks.push(chunk)
   }
   return Buffer.concat(chunks).toString()

@@ -6,7 +6,7 @@ import type { Measurements } from './measurements.js'
 /** A browser that reads more slowly is disconnected. It connects again and then gets the current state. */
 const maxQueuedBytes = 16 * 1024 * 1024
 
-/** Answers with server-sent events, one for each message, until the stream completes or the client goes. */
+/** Answers with server-sent events, one for each message, until the stream completes or the client disconnects. */
 export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
   // The connection ends with the stream: an idle one would delay the end of the server.
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
@@ -23,7 +23,7 @@ export const sendEvents = (response: ServerResponse, messages$: Observable<objec
 
 const intervalMs = 1000
 
-/** Measures a node each second while somebody subscribes. */
+/** Measures a node each second while the stream has a subscriber. */
 export function measure(gossip: Gossip): Observable<Measurements> {
   return defer(() => {
     const contacted = new Set<string>()

@@ -1,6 +1,6 @@
 import type { Pressure } from '../../../core/events.js'
 
-/** What the dashboard draws over time; the inspector sends it each second. In a file of its own, because browsers get this type, too. */
+/** One sample for the charts of the dashboard; the inspector sends it each second. In a file of its own, because browsers get this type, too. */
 export interface Measurements {
   /** The name of the inspected node. */
   readonly node: string

@@ -2,13 +2,13 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import { type Observable, takeUntil } from 'rxjs'
 import { clusterFeed, type Gossip } from '../../../index.js'
-import { type Access, accessOf } from './access.js'
+import { type Access, authorize } from './access.js'
 import { deleteValue, RequestError, setValue } from './commands.js'
 import { sendDashboard } from './dashboard.js'
 import { measure, sendEvents } from './event-stream.js'
 import { messageOf } from '../../../lib/show.js'
 
-/** What the routes work with. */
+/** The state that all routes share. */
 export interface Inspected {
   readonly gossip: Gossip
   readonly registry: Registry
@@ -114,7 +114,7 @@ export const answer = async (
   try {
     const url = new URL(request.url ?? '/', 'http://inspector')
     const { route, key } = find(request.method, url.pathname)
-    if (route.needs !== 'none') authorize(route, request, response, inspected.token)
+    authorize(route.needs, request, response, inspected.token)
     await route.answer(inspected, { request, response, url, key })
   } catch (error) {
     const [status, message] =
@@ -139,26 +139,6 @@ const decode = (text: string): string => {
   } catch {
     throw new RequestError(400, 'the key is not encoded as a part of a URL')
   }
-}
-
-const authorize = (
-  { needs }: Route,
-  request: IncomingMessage,
-  response: ServerResponse,
-  token: string | undefined,
-): void => {
-  const access = accessOf(request, token)
-  if (access === 'write' || access === needs) return
-  if (token === undefined) {
-    throw new RequestError(
-      403,
-      needs === 'write'
-        ? 'start the inspector with a "token" to change something through it'
-        : 'open the inspector as localhost, or start it with a "token"',
-    )
-  }
-  if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
-  throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')
 }
 
 const sendJson = (response: ServerResponse, status: number, body: object): void =>

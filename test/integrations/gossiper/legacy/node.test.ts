@@ -49,7 +49,7 @@ const theirs =
   (message) =>
     old.handleMessage(message)
 
-test('the messages of an exchange have the form of those that old nodes send to each other', () => {
+test('a legacy exchange has the same message format as grapevine 1.x', () => {
   const [old, third] = [new OldGossiper({ port: 7300 }), new OldGossiper({ port: 7300 })]
   const other = new OldGossiper({ port: 7301, seeds: [oldName] })
   for (const each of [old, third, other]) each.my_state.beatHeart()
@@ -72,7 +72,7 @@ const shape = (message: Message): unknown => {
   return { type: message.type, keys: Object.keys(message).sort(), updates: [...new Set(updates)], requests }
 }
 
-test('whatever is written at an old and a new node, both know it after two exchanges, whichever begins them', () => {
+test('an old and a new node agree on all writes after two exchanges, whichever node starts them', () => {
   const write = fc.record({
     atOld: fc.boolean(),
     key: fc.constantFrom('a', 'b', 'c'),
@@ -104,7 +104,7 @@ test('whatever is written at an old and a new node, both know it after two excha
   )
 })
 
-test('a new process takes over what the old one at its address had set, but for what it sets itself', () => {
+test('a new process inherits the values of the old process at its address, except for keys that it sets itself', () => {
   const former = new OldGossiper({ port: 7301, seeds: [oldName] })
   const old = new OldGossiper({ port: 7300 })
   former.setLocalState('once', 'by the old process')
@@ -170,7 +170,7 @@ test('a heartbeat tells whether its process also speaks the new protocol', () =>
   expect(our.node.newSpeakers()).toEqual(['127.0.0.1:7302'])
 })
 
-test('names that cannot be dialled are passed over', () => {
+test('a legacy node ignores peers whose names are not dialable addresses', () => {
   const our = node(newName, [])
   const digest = {
     'localhost:NaN': { maxVersionSeen: 3 },
@@ -190,6 +190,6 @@ test.each([
     'a value that nests too deeply',
     `["msg",{"type":2,"updates":[["a:1","key",${'['.repeat(600)}${']'.repeat(600)},1,null]]}]`,
   ],
-])('refuses a line with %s', (_, line) => {
+])('the legacy decoder refuses a line with %s', (_, line) => {
   expect(() => decode(line)).toThrow('a line that is no message of npm grapevine 1.x')
 })
