@@ -1,4 +1,6 @@
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { Lab } from '../../core/support/lab.js'
+import { hosts, observed } from '../support.js'
 
 const names = Array.from({ length: 200 }, (_, i) => `n${i}`)
 
@@ -27,4 +29,72 @@ describe.each([0, 0.25])('digests that hold a tenth of the peers, where %d of th
     expect(new Set(held)).toEqual(new Set([20])) // an unreadable digest would cause one with sections that covers all peers
     expect(failed).toEqual([])
   })
+})
+
+/** Room for about twenty rows in a digest. */
+const maxMessageBytes = 2048
+const size = 32
+
+describe('a cluster above the row limit', () => {
+  const lab = new Lab({ maxMessageBytes })
+  const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
+
+  it('is found as a whole by everybody', () => {
+    nodes.forEach((node, i) => lab.set(node, 'i', i))
+    lab.run(25_000)
+    for (const node of nodes) expect(Object.keys(node.statuses)).toHaveLength(size - 1)
+    const digests = lab.sent.flatMap(({ message }) => (message.type === 'digest' && !message.complete ? [message] : []))
+    expect(digests.length).toBeGreaterThan(size)
+    expect(Math.max(...digests.map(({ rows }) => rows.length))).toBeLessThan(size)
+  })
+
+  it('is found as a whole by a newcomer, which does not stall just above the limit', () => {
+    const newcomer = lab.add('newcomer', { seeds: ['n0'] })
+    lab.run(20_000)
+    expect(Object.keys(newcomer.statuses)).toHaveLength(size)
+    nodes.forEach(({ name }, i) => expect(newcomer.map(name)).toEqual({ i }))
+  })
+
+  it('declares no peer failed for it', () => {
+    for (const node of lab.nodes) expect(node.events.filter(({ kind }) => kind === 'failed')).toEqual([])
+  })
+})
+
+test('with tiny digests, phi stays finite and a crash is detected', () => {
+  const lab = new Lab({ maxDigestBytes: 128, rumorFanout: 3 })
+  const nodes = lab.cluster(...Array.from({ length: 30 }, (_, i) => `n${i}`))
+  lab.run(30_000)
+  const writeForMs = (ms: number): void => {
+    for (let passedMs = 0; passedMs < ms; passedMs += 500) {
+      for (const node of nodes.slice(0, 6)) lab.set(node, 'k', passedMs)
+      lab.run(500)
+    }
+  }
+  writeForMs(20_000)
+  expect(nodes.flatMap(({ node }) => [...node.phis().values()]).filter((phi) => Number.isNaN(phi))).toEqual([])
+  nodes.at(-1)!.stop()
+  writeForMs(150_000)
+  for (const node of nodes.slice(0, -1)) expect(node.eventsOf('n29')).toContain('failed')
+})
+
+/** Room for about twenty rows in a digest. */
+const options = { maxMessageBytes: 2048, maxEntryBytes: 512 }
+const largeSize = 64
+/** Rounds within which a newcomer must know everybody: it asks for some twenty names in each. */
+const boundMs = 20_000
+
+test('a newcomer learns of more peers than a digest has rows for, with their maps', () => {
+  const { cluster, of, settlesWithin } = observed(options, { checked: false })
+  const nodes = cluster.startMany(hosts(largeSize))
+  nodes.forEach((node, i) => node.set('i', i))
+  expect(settlesWithin(60_000)).toBeDefined()
+  const complete: boolean[] = []
+  cluster.network.tap((message) => message.type === 'digest' && complete.push(message.complete))
+  const newcomer = cluster.start('newcomer')
+  const knowsAll = () =>
+    newcomer.peers.size === largeSize && nodes.every(({ name }, i) => newcomer.value(name, 'i') === i)
+  expect(cluster.runUntil(knowsAll, boundMs, 100)).toBeDefined()
+  expect(settlesWithin(boundMs)).toBeDefined()
+  expect(complete).toContain(false)
+  expect(of('failed')).toEqual([])
 })

@@ -1,6 +1,7 @@
 import { delay, filter, map, type Observable, Subject, take } from 'rxjs'
 import type { Input } from '../../../src/core/step.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
 import { delta, digestFrom, heard, rumorFrom, refusalFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
@@ -151,4 +152,26 @@ describe('seeds', () => {
       const { diagnostics$ } = play(time, nodeA({ ...pace, seeds: ['10.0.0.1:9000'] }), { rounds, received })
       time.expectObservable(diagnostics$, '20s !').toBe('')
     }))
+})
+
+test('a seed is asked again after the peer at its address has moved', () => {
+  const cluster = new SimulatedCluster()
+  cluster.start('seed', { options: { name: 'a' } })
+  const b = cluster.start('b')
+  cluster.advanceBy(5000)
+  cluster.crash('seed')
+  cluster.start('elsewhere', { seeds: ['b'], options: { name: 'a' } })
+  cluster.advanceBy(5000)
+  cluster.start('seed', { seeds: [], options: { name: 'c' } })
+  expect(cluster.runUntil(() => b.peers.has('c'), 10_000)).toBeDefined()
+})
+
+test('a seed that starts under the name of a live node stops, even if its clock is behind', () => {
+  const cluster = new SimulatedCluster()
+  cluster.start('b')
+  cluster.start('a', { seeds: ['b', 'seed'], options: { name: 'a' } })
+  cluster.advanceBy(5000)
+  cluster.start('seed', { seeds: [], options: { name: 'a' }, clockOffsetMs: -60_000 })
+  cluster.advanceBy(10_000)
+  expect(cluster.names).toEqual(['b', 'a'])
 })

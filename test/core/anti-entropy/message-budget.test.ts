@@ -1,7 +1,8 @@
-import { longestAddress, MessageBudget } from '../../../src/core/anti-entropy/message-budget.js'
+import { longestAddress, MessageBudget, RowList } from '../../../src/core/anti-entropy/message-budget.js'
 import { senderOf } from '../../../src/core/state/peer-state.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { Parts } from '../support/context.js'
+import { row } from '../support/make.js'
 
 const roomOf = (settings: { readonly maxMessageBytes: number; readonly maxDigestBytes: number }) => {
   const { context, own } = new Parts(settings)
@@ -19,5 +20,24 @@ describe('the budget of a digest', () => {
     const { room } = roomOf({ maxMessageBytes: 65_536, maxDigestBytes: 1234 })
     expect(room.digestBytes).toBe(1234)
     expect(room.bytes).toBeGreaterThan(60_000)
+  })
+})
+
+const bytes = jsonSizes.row(row())
+
+describe('rows of a message', () => {
+  it('are taken all or none', () => {
+    const list = new RowList(jsonSizes)
+    expect(list.addWhole([row(), row()], 2 * bytes - 1)).toBe(false)
+    expect([list.rows.length, list.bytes]).toEqual([0, 0])
+    expect(list.addWhole([row(), row()], 2 * bytes)).toBe(true)
+    expect([list.rows.length, list.bytes]).toEqual([2, 2 * bytes])
+  })
+
+  it('do not fit into an exhausted budget, even if the list is empty', () => {
+    const list = new RowList(jsonSizes)
+    expect([0, -1].map((budget) => list.addWhole([], budget))).toEqual([true, false])
+    list.add(row(), bytes)
+    expect(list.addWhole([], bytes - 1)).toBe(false)
   })
 })

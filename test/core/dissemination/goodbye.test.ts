@@ -1,6 +1,8 @@
+import { merge } from 'rxjs'
 import type { Settings } from '../../../src/core/settings.js'
-import { Lab } from '../support/lab.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
 import type { LabNode } from '../support/lab-node.js'
+import { Lab } from '../support/lab.js'
 import { delta } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
@@ -120,4 +122,19 @@ describe('a goodbye with more than fits', () => {
     expect(eventsOf).toEqual(['joined', 'left'])
     expect(b.map('a')).toEqual({})
   })
+})
+
+test('the writes in a goodbye arrive before the peer is reported as left', () => {
+  const cluster = new SimulatedCluster()
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(5000)
+  const { updates$, membership$ } = cluster.gossip('a')
+  const kinds: string[] = []
+  merge(updates$, membership$).subscribe(({ kind }) => kinds.push(kind))
+
+  cluster.gossip('b').set('state', 'draining')
+  cluster.leave('b')
+  cluster.advanceBy(5000)
+
+  expect(kinds).toEqual(['set', 'left'])
 })

@@ -1,8 +1,8 @@
 import type { Message } from '../../../src/core/protocol/message.js'
-import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { delta } from '../../support/messages.js'
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { wideBounds } from '../../network/wire/arbitraries.js'
+import { delta } from '../../support/messages.js'
 
 describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
   test.each(['stranger', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {

@@ -1,11 +1,14 @@
 import fc from 'fast-check'
-import type { WholeListDigest } from '../../../../src/core/protocol/message.js'
-import { withVersions } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
-import { resolvePositions } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
 import { HeartbeatChecksum } from '../../../../src/core/anti-entropy/positional/checksums.js'
 import {
   base,
   codeOf,
+  digitAt,
+  gapCode,
+  HeartbeatIncrements,
+  incrementAt,
+  maxIncrement,
+  maxWideIncrement,
   restore,
   restoreHeartbeats,
   textOf,
@@ -14,7 +17,27 @@ import {
   truncationWindow,
   wideWindow,
 } from '../../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
+import { resolvePositions } from '../../../../src/core/anti-entropy/positional/positional-digest-reader.js'
+import { withVersions } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
+import type { WholeListDigest } from '../../../../src/core/protocol/message.js'
 import { Parts } from '../../support/context.js'
+
+const digits = Array.from({ length: base }, (_, digit) => digit)
+
+describe('digits', () => {
+  it('are a printable character each, that JSON does not escape', () => {
+    const text = textOf(Buffer.from([gapCode, ...digits.map(codeOf)]))
+    expect(new Set(text).size).toBe(base + 1)
+    expect(text).toMatch(/^[!-~]+$/)
+    expect(JSON.stringify(text)).toHaveLength(base + 3)
+  })
+
+  it('are read as they were written, and gapCode as none', () => {
+    const text = textOf(Buffer.from([...digits.map(codeOf), gapCode]))
+    expect(digits.map((digit) => digitAt(text, digit))).toEqual(digits)
+    expect(digitAt(text, base)).toBeLessThan(0)
+  })
+})
 
 const heartbeat = fc.oneof(fc.integer({ min: 1, max: 1000 }), fc.integer({ min: 1, max: 2 ** 52 }))
 const nearby = fc.integer({ min: -truncationWindow, max: truncationWindow })
@@ -126,5 +149,52 @@ describe('lists of truncated heartbeats', () => {
     const { sent } = withVersions.encode(parts.context, parts.peers, true, 10_000)!
     const columns = { ...sent.digest, firstPosition: inOrder.length }
     expect(resolvePositions(columns, parts.peers.store.membershipList, parts.peers.digestView)).toBeUndefined()
+  })
+})
+
+const lengthOf = ({ heartbeatIncrements, upperDigits }: HeartbeatIncrements['texts']): number =>
+  heartbeatIncrements.length + (upperDigits === undefined ? 0 : 1 + upperDigits.length)
+
+describe('heartbeat increments', () => {
+  it.each([
+    ['one digit', false, maxIncrement],
+    ['two digits', true, maxWideIncrement],
+  ])('of %s round-trip, up to the maximum increment and the budget', (_, isWide, greatest) => {
+    const leads = fc.array(fc.oneof(fc.constant(0), fc.nat(200), fc.nat(10_000)), { maxLength: 40 })
+    fc.assert(
+      fc.property(leads, fc.nat(50), (all, most) => {
+        const written = new HeartbeatIncrements(most, isWide)
+        all.forEach((lead, place) => lead > 0 && written.set(place, lead))
+        const read = all.map((_, place) => incrementAt(written.texts, place))
+        const said = written.texts.upperDigits === undefined ? maxIncrement : greatest
+        expect(written.max).toBe(greatest)
+        expect(read).toEqual(all.map((lead, place) => (place < most ? Math.min(lead, said) : 0)))
+        expect(written.length).toBe(lengthOf(written.texts))
+        expect(written.length).toBeLessThanOrEqual(isWide ? 1 + 2 * most : most)
+        expect(written.texts.upperDigits?.length ?? 0).toBeLessThanOrEqual(written.texts.heartbeatIncrements.length)
+      }),
+    )
+  })
+
+  it('leave out zeros at the end, and second digits where there are none', () => {
+    const leads = new HeartbeatIncrements(Infinity, true)
+    expect(leads.texts).toEqual({ heartbeatIncrements: '' })
+    leads.set(0, 91)
+    leads.set(2, 1)
+    expect(leads.texts).toEqual({ heartbeatIncrements: '##$', upperDigits: '$' })
+    leads.set(3, 91)
+    leads.set(5, 1)
+    expect(leads.texts).toEqual({ heartbeatIncrements: '##$##$', upperDigits: '$##$' })
+  })
+
+  it('use two digits if more than a sixth needs them, and are capped otherwise', () => {
+    const upperOf = (far: number): string | undefined => {
+      const leads = new HeartbeatIncrements(Infinity, true)
+      for (let place = 0; place < 16; place++) leads.set(place, place < far ? 100 : 10)
+      expect(incrementAt(leads.texts, 0)).toBe(leads.texts.upperDigits === undefined ? 90 : 100)
+      expect(incrementAt(leads.texts, 15)).toBe(10)
+      return leads.texts.upperDigits
+    }
+    expect([2, 3].map(upperOf)).toEqual([undefined, '$$$'])
   })
 })

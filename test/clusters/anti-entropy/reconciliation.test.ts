@@ -1,6 +1,7 @@
 import type { Message } from '../../../src/core/protocol/message.js'
-import { Lab } from '../../core/support/lab.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
 import type { LabNode } from '../../core/support/lab-node.js'
+import { Lab } from '../../core/support/lab.js'
 import { addressOf, delta, row } from '../../core/support/make.js'
 import { generationAt } from '../../core/support/settings.js'
 
@@ -135,4 +136,18 @@ test('a step with two membership changes emits one `peers` effect, at the end', 
   lab.say(b, a, { type: 'rumor', cluster: 'test', sender: teller, deltas: [wrong] })
   const effects = lab.say(b, a, { type: 'rumor', ...envelope(b), deltas: [delta({ name: 'p' })] })
   expect(effects.map(({ kind }) => kind)).toEqual(['membership', 'peers'])
+})
+
+test('a restarted node uses other exchange numbers, so a late refusal for its predecessor cannot stop it', () => {
+  const cluster = new SimulatedCluster()
+  const numbers: number[] = []
+  cluster.network.tap((message, from) => {
+    if (message.type === 'digest' && from.host === 'b') numbers.push(message.exchange)
+  })
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(5000)
+  cluster.restart('b')
+  cluster.advanceBy(5000)
+  expect(numbers.length).toBeGreaterThan(8)
+  expect(new Set(numbers).size).toBe(numbers.length)
 })

@@ -1,9 +1,9 @@
-import { formatAddress } from '../../../src/core/lib/address.js'
-import { ActiveView } from '../../../src/core/membership/active-view.js'
-import { Seeds } from '../../../src/core/membership/seeds.js'
-import { selectContacts } from '../../../src/core/periodic.js'
-import { addressOf } from '../support/make.js'
-import { Parts } from '../support/context.js'
+import { formatAddress } from '../../src/core/lib/address.js'
+import { ActiveView } from '../../src/core/membership/active-view.js'
+import { Seeds } from '../../src/core/membership/seeds.js'
+import { selectContacts } from '../../src/core/periodic.js'
+import { Parts } from './support/context.js'
+import { addressOf } from './support/make.js'
 
 interface Cluster {
   readonly live: number

@@ -1,0 +1,149 @@
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import type { LabNode } from '../../core/support/lab-node.js'
+import { Lab } from '../../core/support/lab.js'
+import { messagesWithin } from '../../support/messages-within.js'
+import { hosts, observed } from '../support.js'
+
+const names = hosts(8)
+const observeFor = 180_000
+
+/** Runs a settled cluster for three minutes with these one-way cuts. */
+const withCuts = (cuts: readonly (readonly [string, string])[]) => {
+  const { cluster, of, violations } = observed()
+  const nodes = cluster.startMany(names)
+  cluster.advanceBy(15_000)
+  for (const [from, to] of cuts) cluster.network.cut(from, to)
+  for (const node of nodes) node.set('k', 1)
+  cluster.advanceBy(observeFor)
+  expect(violations).toEqual([])
+  return { cluster, failures: of('failed') }
+}
+
+/** Whether everybody has what everybody wrote after the cut. */
+const expectWhole = (cluster: SimulatedCluster): void => {
+  for (const observer of names) {
+    const missing = names.filter((o) => o !== observer && cluster.gossip(observer).value(`${o}:7000`, 'k') !== 1)
+    expect([observer, missing]).toEqual([observer, []])
+  }
+}
+
+test('a link of which only one direction works makes nobody fail', () => {
+  const { cluster, failures } = withCuts([['n1', 'n2']])
+  expect(failures).toEqual([])
+  expectWhole(cluster)
+})
+
+test('several one-way links cause no failure', () => {
+  const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
+  expect(failures).toEqual([])
+  expectWhole(cluster)
+})
+
+const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
+
+// Few heartbeats pass such links, so false failures can occur. They must all involve this node.
+test.each([
+  ['hears all and reaches but one other', farFrom.map((other) => ['n3', other] as const)],
+  ['reaches all and hears but one other', farFrom.map((other) => [other, 'n3'] as const)],
+])('a node that %s stays in the cluster, and causes no failure of other nodes', (_, cuts) => {
+  const { cluster, failures } = withCuts(cuts)
+  expectWhole(cluster)
+  expect(failures.filter(({ at, peer }) => at !== 'n3' && peer !== 'n3')).toEqual([])
+})
+
+test('two that cannot reach each other at all learn from the others what each of them writes', () => {
+  const { cluster, failures } = withCuts([
+    ['n1', 'n2'],
+    ['n2', 'n1'],
+  ])
+  expectWhole(cluster)
+  expect(failures.filter(({ at, peer }) => !['n1', 'n2'].includes(at) || !['n1', 'n2'].includes(peer))).toEqual([])
+})
+
+/** A cluster with small digests. The last node can dial all others, but cannot be dialled. */
+const behindFirewall = (seed: number) => {
+  const lab = new Lab({ rumorFanout: 3, maxDigestPeers: 3 }, seed)
+  const nodes = lab.cluster(...hosts(16))
+  lab.run(20_000)
+  const [last] = nodes.slice(-1) as [LabNode]
+  lab.reaches = (_, to, isAnswer) => to !== last || isAnswer
+  const before = lab.sent.length
+  const suspected = (): number =>
+    lab.sent.slice(before).filter(({ message }) => message.type === 'rumor' && (message.suspicions?.length ?? 0) > 0)
+      .length
+  return { lab, nodes, last, suspected }
+}
+
+describe.each([1, 100, 200])('a node that nobody can reach, and that reaches others (%d)', (seed) => {
+  it('learns of suspicions through replies, and is never declared failed', () => {
+    const { lab, nodes, suspected } = behindFirewall(seed)
+    lab.run(180_000)
+    expect(suspected()).toBeGreaterThan(0)
+    for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
+  })
+
+  it('is declared failed by all within a minute once it says nothing any more', () => {
+    const { lab, nodes, last } = behindFirewall(seed)
+    lab.run(30_000)
+    last.stop()
+    lab.run(60_000)
+    for (const node of nodes.slice(0, -1)) expect(node.statuses[last.name]).toBe('failed')
+  })
+})
+
+/** Counts the messages of one minute with this share of the links cut. */
+const messagesWithCuts = (share: number): number => {
+  const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
+  cluster.startMany(hosts(40))
+  cluster.advanceBy(20_000)
+  for (const from of hosts(40)) for (const to of hosts(40)) if (cluster.random() < share) cluster.network.cut(from, to)
+  cluster.advanceBy(10_000)
+  return messagesWithin(cluster, 60_000)
+}
+
+// Each suspicion of a live peer, and its refutation, goes to all nodes. The backoff keeps them rare.
+test('messages grow less than 1.5 times with a tenth of the links cut, and less than 6 times with three tenths', () => {
+  const all = messagesWithCuts(0)
+  expect(messagesWithCuts(0.1) / all).toBeLessThan(1.5)
+  expect(messagesWithCuts(0.3) / all).toBeLessThan(6)
+})
+
+/** Counts false failures in a star of eight nodes that write in bursts. */
+const falseFailuresInStar = (): number => {
+  const cluster = new SimulatedCluster({ seed: 5, link: { latencyMs: 2, jitterMs: 2 } })
+  const nodes = cluster.startMany(names)
+  let falseFailures = 0
+  for (const node of nodes) node.failures$.subscribe(() => (falseFailures += 1))
+  cluster.advanceBy(20_000)
+  for (const from of names.slice(1)) for (const to of names.slice(1)) if (from !== to) cluster.network.cut(from, to)
+  for (let second = 0; second < 180; second++) {
+    if (second % 45 < 25) for (const node of nodes) node.set('second', second)
+    cluster.advanceBy(1000)
+  }
+  return falseFailures
+}
+
+// Rumors carry heartbeats. When the writes pause, all peers seem silent at once.
+test('nodes that are connected through a single node see no failure when writes pause', () => {
+  expect(falseFailuresInStar()).toBe(0)
+})
+
+/** Splits a few nodes off a cluster of 100. Returns how many peers of the other side they still call alive, on average. */
+const unnoticedAfter = (ms: number, few: number): number => {
+  const cluster = new SimulatedCluster({ seed: 1 })
+  cluster.startMany(Array.from({ length: 100 }, (_, i) => `n${i}`))
+  cluster.introduce()
+  cluster.advanceBy(15_000)
+  const side = cluster.names.slice(0, few)
+  cluster.network.partition(side)
+  cluster.advanceBy(ms)
+  return side.reduce((sum, name) => sum + cluster.node(name).peers.live.size - (few - 1), 0) / few
+}
+
+test('an isolated node reports all its 99 peers within 20 s', () => {
+  expect(unnoticedAfter(20_000, 1)).toBe(0)
+})
+
+test('ten nodes that are split off report most of the other 90 within 10 s', () => {
+  expect(unnoticedAfter(10_000, 10)).toBeLessThan(10)
+})
