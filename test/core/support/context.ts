@@ -24,11 +24,12 @@ export const makeIdentity = (context: Context): Identity => new Identity(context
 /** What the parts of a node share, around a clock that the test sets. */
 export class Parts {
   readonly effects: Effect[] = []
-  readonly own = new OwnPeer('me', addressOf('me'), generationAt(0), new Deadlines(), jsonSizes)
+  readonly own: OwnPeer
   readonly context: Context & { now: Instant }
   readonly peers: PeerTable
 
-  constructor(changed: Partial<Settings> = {}, seed = 0xabcdef1) {
+  constructor(changed: Partial<Settings> = {}, seed = 0xabcdef1, name = 'me') {
+    this.own = new OwnPeer(name, addressOf(name), generationAt(0), new Deadlines(), jsonSizes)
     const settings = { ...testSettings, ...changed }
     const emit = (effect: Effect): void => void this.effects.push(effect)
     this.context = {

@@ -1,3 +1,26 @@
+/**
+ * Positional digests leave out the names. Nodes that know the same peers put them in the same order (`MembershipList`), so a
+ * position identifies a peer.
+ *
+ * Worked example: in a cluster of four, ada starts an exchange with bob. (By default, nodes use this form from eight nodes on.)
+ *
+ * ```
+ *                                        dan  cleo   bob   ada     sent as
+ * 1. position, by hash                     0     1     2     3     one fingerprint of the list
+ * 2. heartbeats that ada knows           500    93   180   100     one checksum
+ * 3. digest: line 2 modulo 91             45     2    89     9     P%},
+ * 4. heartbeats that bob knows           502    90   183    98
+ * 5. bob restores line 2                 500    93   180   100
+ * 6. reply: how far bob is ahead           2     0     3     0     %#&
+ * 7. heartbeats that both know now       502    93   183   100
+ * ```
+ *
+ * Line 5 takes the candidate nearest to line 4. For cleo, the digit 2 may mean 2, 93, 184 and so on, and 93 is nearest to 90.
+ * Line 6 leaves out the zero at its end.
+ *
+ * If bob knew only 454 for dan, he would restore 409. The checksum would not match, so he would use none of the heartbeats, and
+ * ada would repeat the digest with names.
+ */
 import type { PeerTable } from '../../membership/peer-table.js'
 import { pickSome, randomBelow } from '../../lib/random.js'
 import { digestRowOf } from '../../state/peer-state.js'
