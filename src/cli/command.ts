@@ -1,18 +1,79 @@
-import type { ProgressBar, Terminal } from './simulate/progress-bar.js'
+import { readFileSync } from 'node:fs'
+import { type Command, InvalidArgumentError } from 'commander'
+import { fromEvent, type Observable, of, take } from 'rxjs'
+import type { Json } from '../index.js'
 
-/** What a command works with. */
+/** A terminal, a pipe or a file. Only a terminal has a size. */
+export interface Output {
+  readonly isTTY?: boolean
+  readonly columns?: number
+  readonly rows?: number
+  write(text: string): unknown
+}
+
+/** The parts of the process that commands use. */
 export interface CommandEnvironment {
   /** The version of the package. */
   readonly version: string
   readonly stdin?: NodeJS.ReadStream
-  readonly stdout: Terminal
-  readonly stderr: Terminal
-  /** Aborts when the user presses Ctrl-C or the process is told to end. */
+  readonly stdout: Output
+  readonly stderr: Output
+  /** Aborts on Ctrl-C and SIGTERM. */
   readonly signal: AbortSignal
+  /** Runs the command line in a new process with these flags of Node, and adopts its exit status. */
+  readonly restartWith?: (nodeFlags: readonly string[]) => Promise<void>
 }
 
-/** One command. It gets the arguments after its name, and throws a `UsageError` if they make no sense. */
-export type Command = (
-  argv: readonly string[],
-  environment: CommandEnvironment & { readonly progress: ProgressBar },
-) => Promise<void> | void
+/** Adds one command, with its flags and its action, to the program. */
+export type AddCommand = (program: Command, environment: CommandEnvironment) => Command
+
+/** An invalid command line. The message says how to correct it. */
+export class UsageError extends Error {
+  override name = 'UsageError'
+}
+
+/** Emits once when the signal aborts; at once if it already has. */
+export function whenAborted(signal: AbortSignal): Observable<unknown> {
+  return signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))
+}
+
+/** Returns the parser of a flag that takes a number from `min` to `max`. */
+export const numberIn =
+  (min: number, max: number, { whole = false } = {}) =>
+  (text: string): number => {
+    const value = text.trim() === '' ? NaN : Number(text)
+    if (value >= min && value <= max && (!whole || Number.isInteger(value))) return value
+    throw new InvalidArgumentError(`It must be a ${whole ? 'whole ' : ''}number from ${min} to ${max}.`)
+  }
+
+export const integerIn = (min: number, max: number) => numberIn(min, max, { whole: true })
+
+/** The parser of a flag that may be repeated. */
+export const collect = (text: string, earlier: readonly string[] = []): string[] => [...earlier, text]
+
+const rejectOverflow = (_key: string, value: unknown): unknown => {
+  if (typeof value === 'number' && !Number.isFinite(value)) throw new RangeError('the number is too large')
+  return value
+}
+
+/** Reads `KEY=VALUE`. A value that is not JSON is a text. So is one whose number overflows, such as the commit hash `12e4567`. */
+export const parseAssignment = (text: string): [key: string, value: Json] => {
+  const end = text.indexOf('=')
+  if (end < 1) throw new UsageError(`expected KEY=VALUE, not "${text}"`)
+  const [key, value] = [text.slice(0, end), text.slice(end + 1)]
+  try {
+    return [key, JSON.parse(value, rejectOverflow) as Json]
+  } catch {
+    return [key, value]
+  }
+}
+
+/** A secret comes from a file or an environment variable: all users of a machine can read a command line. */
+export const readSecret = (flag: string, file: string | undefined, variable: string): string | undefined => {
+  if (file === undefined) return process.env[variable] || undefined
+  try {
+    return readFileSync(file, 'utf8').trim()
+  } catch (cause) {
+    throw new Error(`${flag}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'})`, { cause })
+  }
+}

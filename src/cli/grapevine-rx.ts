@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import manifest from '../../package.json' with { type: 'json' }
-import { runCommand } from './run-command.js'
-import { missingFlags, respawn } from './simulate/index.js'
+import { runProgram } from './program.js'
+import { respawn } from './simulate/memory.js'
 
 const interruption = new AbortController()
 
@@ -14,15 +14,18 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
 })
 process.stderr.on('error', () => undefined) // there is no other place to report it
 
-/** The first signal lets the command end cleanly: an agent leaves its cluster. A second one does not wait for it. */
-const run = (argv: readonly string[]): Promise<number> => {
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interruption.abort())
-  const { stdin, stdout, stderr } = process
-  return runCommand(argv, { version: manifest.version, stdin, stdout, stderr, signal: interruption.signal })
-}
+// The first signal lets the command end cleanly: an agent leaves its cluster. A second signal ends the process at once.
+for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interruption.abort())
 
-const argv = process.argv.slice(2)
-const flags = missingFlags(argv)
-void (flags.length === 0 ? run(argv) : respawn(flags)).then((status) => {
+void runProgram(process.argv.slice(2), {
+  version: manifest.version,
+  stdin: process.stdin,
+  stdout: process.stdout,
+  stderr: process.stderr,
+  signal: interruption.signal,
+  restartWith: async (nodeFlags) => {
+    process.exitCode = await respawn(nodeFlags)
+  },
+}).then((status) => {
   process.exitCode ??= status
 })

@@ -1,11 +1,12 @@
+import { Command } from 'commander'
 import { parseFlags } from '../../bench/flags.js'
-import { parseCommand } from '../../src/cli/simulate/args.js'
+import { setupOf, withSimulationFlags } from '../../src/cli/commands/simulate.js'
 import { campaignMain } from '../storms/campaign/index.js'
 import { pages, read } from './support.js'
 
 /** Reads flags as the command would, without running it; throws when they are wrong. */
 const parsers: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
-  simulate: parseCommand,
+  simulate: (args) => setupOf(withSimulationFlags(new Command().exitOverride()).parse(args, { from: 'user' }).opts()),
   bench: parseFlags,
   campaign: (args) => {
     const said: string[] = []

@@ -4,10 +4,9 @@ import type { SimulationSetup } from './setup.js'
 export interface Measures {
   /** From the start of all nodes at once until each knows all. */
   readonly allKnowAllMs: readonly Sample[]
-  /** From a write until half, 99 %, 99.99 % and all of the nodes have it; its writer has it at once. */
+  /** From a write until half, 99 % and all of the nodes have it; its writer has it at once. */
   readonly writeHalfMs: readonly Sample[]
   readonly write99Ms: readonly Sample[]
-  readonly write9999Ms: readonly Sample[]
   readonly writeAllMs: readonly Sample[]
   /** From the start of a new node until half and all of the others know it. */
   readonly newPeerHalfMs: readonly Sample[]
@@ -19,9 +18,9 @@ export interface Measures {
   readonly healHalfMs: readonly Sample[]
   readonly healAllMs: readonly Sample[]
   /** From a crash until the first, half and all of the others have called the peer failed. */
-  readonly deathFirstMs: readonly Sample[]
-  readonly deathMedianMs: readonly Sample[]
-  readonly deathAllMs: readonly Sample[]
+  readonly crashFirstMs: readonly Sample[]
+  readonly crashHalfMs: readonly Sample[]
+  readonly crashAllMs: readonly Sample[]
   /** The bytes of all rumors about these writes. */
   readonly rumorBytes: number
   /** Writes times nodes. */
@@ -31,12 +30,12 @@ export interface Measures {
   /** The node-hours in which false failures were counted. */
   readonly nodeHours: number
   /** The idle traffic, and the node-seconds in which it was counted. */
-  readonly restBytes: number
-  readonly restMessages: number
-  readonly restNodeSeconds: number
+  readonly idleBytes: number
+  readonly idleMessages: number
+  readonly idleNodeSeconds: number
   /** The simulated CPU time in that period. */
-  readonly restBusyMs: number
-  readonly restLargestBytes: number
+  readonly idleBusyMs: number
+  readonly idleLargestBytes: number
   /** The largest message of the whole run, which is usually one of the start. */
   readonly largestBytes: number
 }
@@ -52,7 +51,6 @@ export const sampledMeasures = [
   'allKnowAllMs',
   'writeHalfMs',
   'write99Ms',
-  'write9999Ms',
   'writeAllMs',
   'newPeerHalfMs',
   'newPeerAllMs',
@@ -60,29 +58,29 @@ export const sampledMeasures = [
   'splitAllMs',
   'healHalfMs',
   'healAllMs',
-  'deathFirstMs',
-  'deathMedianMs',
-  'deathAllMs',
+  'crashFirstMs',
+  'crashHalfMs',
+  'crashAllMs',
 ] as const satisfies readonly SampledMeasure[]
 
-/** The measures of several runs as if they had been one. */
-export const joined = (runs: readonly Measures[]): Measures => {
+/** Combines the measures of several runs. */
+export const combine = (runs: readonly Measures[]): Measures => {
   const entries = sampledMeasures.map((measure) => [measure, runs.flatMap((run) => run[measure])] as const)
   const samples = Object.fromEntries(entries) as unknown as Pick<Measures, SampledMeasure>
   const sum = (of: (run: Measures) => number): number => runs.reduce((total, run) => total + of(run), 0)
-  const most = (of: (run: Measures) => number): number => Math.max(0, ...runs.map(of))
+  const max = (of: (run: Measures) => number): number => Math.max(0, ...runs.map(of))
   return {
     ...samples,
     rumorBytes: sum((run) => run.rumorBytes),
     rumorNodeWrites: sum((run) => run.rumorNodeWrites),
     falseFailures: sum((run) => run.falseFailures),
     nodeHours: sum((run) => run.nodeHours),
-    restBytes: sum((run) => run.restBytes),
-    restMessages: sum((run) => run.restMessages),
-    restNodeSeconds: sum((run) => run.restNodeSeconds),
-    restBusyMs: sum((run) => run.restBusyMs),
-    restLargestBytes: most((run) => run.restLargestBytes),
-    largestBytes: most((run) => run.largestBytes),
+    idleBytes: sum((run) => run.idleBytes),
+    idleMessages: sum((run) => run.idleMessages),
+    idleNodeSeconds: sum((run) => run.idleNodeSeconds),
+    idleBusyMs: sum((run) => run.idleBusyMs),
+    idleLargestBytes: max((run) => run.idleLargestBytes),
+    largestBytes: max((run) => run.largestBytes),
   }
 }
 
@@ -98,8 +96,8 @@ export const median = (samples: readonly Sample[]): Sample => quantile(samples, 
 /** The idle utilization of the shared core, from 0 to 1. */
 export const coreShare = (
   { nodes }: Pick<SimulationSetup, 'nodes'>,
-  { restBusyMs, restNodeSeconds }: Pick<Measures, 'restBusyMs' | 'restNodeSeconds'>,
-): number => restBusyMs / ((1000 * restNodeSeconds) / nodes)
+  { idleBusyMs, idleNodeSeconds }: Pick<Measures, 'idleBusyMs' | 'idleNodeSeconds'>,
+): number => idleBusyMs / ((1000 * idleNodeSeconds) / nodes)
 
 /** False failures per node-hour. `atMost` is the upper bound with 95 % confidence. */
 export const falseFailureRate = ({
@@ -111,3 +109,23 @@ export const falseFailureRate = ({
   atMost:
     nodeHours === 0 ? Infinity : (falseFailures === 0 ? 3 : falseFailures + 2 * Math.sqrt(falseFailures)) / nodeHours,
 })
+
+/** The CPU time of idle nodes. It is not part of `Measures`, because it is not reproducible. */
+export class CpuCost {
+  #ms = 0
+  #nodeSeconds = 0
+
+  /** CPU time per node and virtual second, including the simulator. `undefined` before the first measurement. */
+  get msPerNodeSecond(): number | undefined {
+    return this.#nodeSeconds === 0 ? undefined : this.#ms / this.#nodeSeconds
+  }
+
+  /** Runs the work, and records its CPU time. */
+  async of(nodeSeconds: number, work: () => Promise<void>): Promise<void> {
+    const before = process.cpuUsage()
+    await work()
+    const { user, system } = process.cpuUsage(before)
+    this.#ms += (user + system) / 1000
+    this.#nodeSeconds += nodeSeconds
+  }
+}

@@ -1,9 +1,7 @@
 import { pickOne, pickSome, randomBelow } from '../../core/lib/random.js'
 import { SimulatedCluster, simulatedPort } from '../../testing/simulated-cluster.js'
-import { CpuCost } from './cpu-cost.js'
-import type { Measures, Sample } from './measures.js'
+import { combine, CpuCost, type Measures, type Sample } from './measures.js'
 import { TimeDriver, type Progress } from './time-driver.js'
-import { type Quantiles, quantilesOf } from './quantiles.js'
 import type { SimulationSetup } from './setup.js'
 import { splitAndHeal } from './split.js'
 import { type Sightings, Watcher } from './watcher.js'
@@ -14,8 +12,36 @@ const survivorsPerVictim = 100
 /** Nodes keep pushing a rumor for up to this time after all have it. */
 const echoMs = 1000
 
-/** One simulated cluster, and what is measured on it. */
-export class SimulationRun {
+/** Lets the caller watch and interrupt a simulation. */
+export interface SimulationControl {
+  readonly progress?: Progress
+  /** Ends the simulation, which then rejects with `Interrupted`. */
+  readonly signal?: AbortSignal
+  /** Receives the CPU time of the idle phase. */
+  readonly idleCpu?: CpuCost
+}
+
+/**
+ * Runs simulated clusters and measures them: as many as `repeats` says, each with the next seed.
+ *
+ * @example
+ * const measures = await runSimulation({ ...defaultSetup, nodes: 300, link: { latencyMs: 20, loss: 0.05 } })
+ * console.log(median(measures.writeAllMs), quantile(measures.crashAllMs, 1))
+ */
+export const runSimulation = async (
+  setup: SimulationSetup,
+  { progress = () => undefined, signal, idleCpu }: SimulationControl = {},
+): Promise<Measures> => {
+  const runs: Measures[] = []
+  for (let i = 0; i < setup.repeats; i++) {
+    const within: Progress = (share, phase) => progress((i + share) / setup.repeats, phase)
+    runs.push(await new SimulationRun({ ...setup, seed: setup.seed + i }, within, signal, idleCpu).measure())
+  }
+  return combine(runs)
+}
+
+/** Runs the experiments on one simulated cluster. */
+class SimulationRun {
   readonly #cluster: SimulatedCluster
   readonly #watcher: Watcher
   readonly #driver: TimeDriver
@@ -24,13 +50,13 @@ export class SimulationRun {
 
   constructor(
     private readonly setup: SimulationSetup,
-    progress: Progress = () => undefined,
+    progress: Progress,
     signal?: AbortSignal,
-    private readonly cpuAtRest = new CpuCost(),
+    private readonly idleCpu = new CpuCost(),
   ) {
     this.#watcher = new Watcher(() => this.#nowMs)
     const { seed, link, inputCostMs, options } = setup
-    this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, settings: options, watch: this.#watcher.watch })
+    this.#cluster = new SimulatedCluster({ seed, link, inputCostMs, options, watch: this.#watcher.watch })
     this.#driver = new TimeDriver(this.#cluster.scheduler, progress, signal)
   }
 
@@ -39,26 +65,25 @@ export class SimulationRun {
     const { traffic } = this.#cluster.network
     const allKnowAllMs = await this.#start()
     const startLargestBytes = traffic.largestBytes
-    const rest = await this.#rest()
-    const { found: writes, ...news } = await this.#writes()
+    const idle = await this.#idle()
+    const { found: writes, ...rumors } = await this.#writes()
     const newcomers = await this.#newcomers()
     const splits = await splitAndHeal(this.setup, this.#cluster, this.#watcher, this.#driver)
-    const deaths = await this.#deaths()
+    const crashes = await this.#crashes()
     this.#countNodeTime()
     return {
       allKnowAllMs,
-      ...rest,
-      ...news,
+      ...idle,
+      ...rumors,
       writeHalfMs: writes.map((seen) => seen(0.5)),
       write99Ms: writes.map((seen) => seen(0.99)),
-      write9999Ms: writes.map((seen) => seen(0.9999)),
       writeAllMs: writes.map((seen) => seen(1)),
       newPeerHalfMs: newcomers.map((seen) => seen(0.5)),
       newPeerAllMs: newcomers.map((seen) => seen(1)),
       ...splits,
-      deathFirstMs: deaths.map((seen) => seen(0)),
-      deathMedianMs: deaths.map((seen) => seen(0.5)),
-      deathAllMs: deaths.map((seen) => seen(1)),
+      crashFirstMs: crashes.map((seen) => seen(0)),
+      crashHalfMs: crashes.map((seen) => seen(0.5)),
+      crashAllMs: crashes.map((seen) => seen(1)),
       falseFailures: this.#watcher.falseFailures,
       nodeHours: this.#nodeMs / hourMs,
       largestBytes: Math.max(startLargestBytes, traffic.largestBytes),
@@ -84,21 +109,21 @@ export class SimulationRun {
     return settled ? [] : [convergedMs]
   }
 
-  async #rest(): Promise<RestMeasures> {
-    const { nodes, restMs } = this.setup
+  async #idle(): Promise<IdleMeasures> {
+    const { nodes, idleMs } = this.setup
     const { core, network } = this.#cluster
     const { traffic } = network
     const { bytes, messages } = traffic
     const { busyMs } = core
     traffic.largestBytes = 0
-    const restNodeSeconds = (nodes * restMs) / 1000
-    await this.cpuAtRest.of(restNodeSeconds, () => this.#driver.pass(restMs, 'at rest', [0.3, 0.7]))
+    const idleNodeSeconds = (nodes * idleMs) / 1000
+    await this.idleCpu.of(idleNodeSeconds, () => this.#driver.pass(idleMs, 'idle', [0.3, 0.7]))
     return {
-      restBytes: traffic.bytes - bytes,
-      restMessages: traffic.messages - messages,
-      restNodeSeconds,
-      restBusyMs: core.busyMs - busyMs,
-      restLargestBytes: traffic.largestBytes,
+      idleBytes: traffic.bytes - bytes,
+      idleMessages: traffic.messages - messages,
+      idleNodeSeconds,
+      idleBusyMs: core.busyMs - busyMs,
+      idleLargestBytes: traffic.largestBytes,
     }
   }
 
@@ -110,7 +135,7 @@ export class SimulationRun {
     for (let i = 0; i < writes; i++) {
       const key = `write-${i}`
       const writer = pickOne(this.#cluster.random, this.#cluster.names) as string
-      await this.#driver.pass(this.#somePhase(), 'writes', [0.7, 0.7])
+      await this.#driver.pass(this.#randomDelayMs(), 'writes', [0.7, 0.7])
       const seen = this.#watcher.ofWrite(key)
       const nodeCount = this.#cluster.names.length
       const atMs = this.#nowMs
@@ -127,7 +152,7 @@ export class SimulationRun {
     const { newcomers, withinMs } = this.setup
     const found: Quantiles[] = []
     for (let i = 0; i < newcomers; i++) {
-      await this.#driver.pass(this.#somePhase(), 'newcomers', [0.75, 0.75])
+      await this.#driver.pass(this.#randomDelayMs(), 'newcomers', [0.75, 0.75])
       this.#countNodeTime()
       const nodeCount = this.#cluster.names.length
       const seen = this.#watcher.ofNewcomer(`new${i}:${simulatedPort}`)
@@ -139,30 +164,30 @@ export class SimulationRun {
     return found
   }
 
-  async #deaths(): Promise<Quantiles[]> {
-    const { victims, withinMs, nodes } = this.setup
+  async #crashes(): Promise<Quantiles[]> {
+    const { crashes, withinMs, nodes } = this.setup
     const found: Quantiles[] = []
     const allVictims = pickSome(
       this.#cluster.random,
       this.#cluster.names.slice(1),
-      Math.min(victims, Math.ceil(nodes / 5)),
+      Math.min(crashes, Math.ceil(nodes / 5)),
     )
     const atOnce = Math.max(1, Math.floor(nodes / survivorsPerVictim))
     for (let done = 0; done < allVictims.length; done += atOnce) {
       const group = allVictims.slice(done, done + atOnce)
       const sightings: (readonly [Sightings, number])[] = []
       for (const victim of group) {
-        await this.#driver.pass(this.#somePhase(), 'deaths', [0.8, 0.8])
+        await this.#driver.pass(this.#randomDelayMs(), 'crashes', [0.8, 0.8])
         this.#countNodeTime()
-        sightings.push([this.#watcher.dies(`${victim}:${simulatedPort}`), this.#nowMs])
+        sightings.push([this.#watcher.recordCrash(`${victim}:${simulatedPort}`), this.#nowMs])
         this.#cluster.crash(victim)
       }
       const nodeCount = this.#cluster.names.length
       const share = 0.8 + (0.2 * done) / allVictims.length
       const seen = (): number => Math.min(...sightings.map(([{ size }]) => size)) / nodeCount
-      await this.#driver.until(seen, withinMs, 'deaths', [share, share + (0.2 * group.length) / allVictims.length])
+      await this.#driver.until(seen, withinMs, 'crashes', [share, share + (0.2 * group.length) / allVictims.length])
       for (const [sighting, atMs] of sightings) {
-        for (const victim of group) sighting.delete(`${victim}:${simulatedPort}`) // what they saw before their own end
+        for (const victim of group) sighting.delete(`${victim}:${simulatedPort}`) // only survivors count
         found.push(quantilesOf(sighting, nodeCount, atMs))
       }
     }
@@ -174,20 +199,32 @@ export class SimulationRun {
   }
 
   /** A random delay of less than one round, in milliseconds. */
-  #somePhase(): number {
-    return randomBelow(this.#cluster.random, this.setup.options.roundIntervalMs ?? 1000)
+  #randomDelayMs(): number {
+    return randomBelow(this.#cluster.random, this.setup.options.tuning?.roundIntervalMs ?? 1000)
   }
 
   #startNode(name: string): void {
-    this.#watcher.runs(`${name}:${simulatedPort}`)
+    this.#watcher.recordStart(`${name}:${simulatedPort}`)
     this.#cluster.start(name)
   }
 
-  /** To be called before the number of nodes changes. */
+  /** Adds up the node-hours. Call it before the number of nodes changes. */
   #countNodeTime(): void {
     this.#nodeMs += this.#cluster.names.length * (this.#nowMs - this.#calmSinceMs)
     this.#calmSinceMs = this.#nowMs
   }
 }
 
-type RestMeasures = Pick<Measures, 'restBytes' | 'restMessages' | 'restNodeSeconds' | 'restBusyMs' | 'restLargestBytes'>
+type IdleMeasures = Pick<Measures, 'idleBytes' | 'idleMessages' | 'idleNodeSeconds' | 'idleBusyMs' | 'idleLargestBytes'>
+
+/** The time until a share of the nodes had seen an event. Share 0 means the first node. */
+type Quantiles = (share: number) => Sample
+
+/** The quantiles for an event at `sinceMs`. */
+const quantilesOf = (seen: Sightings, nodeCount: number, sinceMs: number): Quantiles => {
+  const times = [...seen.values()].sort((a, b) => a - b)
+  return (share) => {
+    const at = times[Math.max(0, Math.ceil(share * nodeCount) - 1)]
+    return at === undefined ? undefined : at - sinceMs
+  }
+}

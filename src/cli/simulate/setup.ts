@@ -1,5 +1,8 @@
-import type { Limits, Tuning } from '../../api/options/options.js'
+import type { GossipOptions } from '../../api/options/options.js'
 import type { LinkRule } from '../../testing/link.js'
+
+/** The options that apply to all nodes alike. The simulator chooses names, addresses and seeds itself. */
+export const simulatedOptions = ['pauseToleranceMs', 'limits', 'tuning'] as const
 
 /** The cluster, the network and the experiments of a simulation. */
 export interface SimulationSetup {
@@ -10,11 +13,11 @@ export interface SimulationSetup {
   /** The CPU time of each message and timer, on one shared core. */
   readonly inputCostMs: number
   /** The configuration of every node. */
-  readonly options: Limits & Tuning
+  readonly options: Pick<GossipOptions, (typeof simulatedOptions)[number]>
   /** Skips the join phase. */
   readonly settled: boolean
   /** For how long traffic and false failures are counted while nothing else happens. */
-  readonly restMs: number
+  readonly idleMs: number
   /** Whole runs, each with the next seed. */
   readonly repeats: number
   /** Writes, one after the other, in each run. */
@@ -26,7 +29,7 @@ export interface SimulationSetup {
   /** The share of the nodes on one side of the split. Each side has at least one node. */
   readonly splitShare: number
   /** Nodes that are killed in each run; never more than a fifth of all. */
-  readonly victims: number
+  readonly crashes: number
   /** The time limit of each measurement. */
   readonly withinMs: number
 }
@@ -38,12 +41,35 @@ export const defaultSetup: SimulationSetup = {
   inputCostMs: 0,
   options: {},
   settled: false,
-  restMs: 60_000,
+  idleMs: 60_000,
   repeats: 1,
   writes: 5,
   newcomers: 5,
   splitMs: 0,
   splitShare: 0.5,
-  victims: 5,
+  crashes: 5,
   withinMs: 60_000,
 }
+
+/** Describes the setup in one line. Default options are left out. */
+export const describeSetup = (setup: SimulationSetup): string => {
+  const { nodes, link, inputCostMs, options, seed, repeats, splitMs, splitShare } = setup
+  const { latencyMs = 1, jitterMs = 0, loss = 0, duplication = 0, reordering = 0, bytesPerSecond } = link
+  const sides = splitShare === defaultSetup.splitShare ? '' : ` into ${percent(splitShare)} and the rest`
+  const parts = [
+    `${nodes} nodes`,
+    `${latencyMs} ms latency`,
+    jitterMs > 0 && `${jitterMs} ms jitter`,
+    `${percent(loss)} loss`,
+    duplication > 0 && `${percent(duplication)} duplication`,
+    reordering > 0 && `${percent(reordering)} reordering`,
+    bytesPerSecond !== undefined && `${bytesPerSecond} bytes/s`,
+    inputCostMs > 0 && `${inputCostMs} ms per input`,
+    ...Object.entries(options).map(([name, value]) => `${name} ${JSON.stringify(value)}`),
+    repeats === 1 ? `seed ${seed}` : `seeds ${seed} to ${seed + repeats - 1}`,
+    splitMs > 0 && `split for ${splitMs / 1000} s${sides}`,
+  ]
+  return parts.filter((part) => part !== false).join(', ')
+}
+
+const percent = (share: number): string => `${Number((share * 100).toPrecision(3))} %`

@@ -27,21 +27,21 @@ export const splitAndHeal = async (
   const whole = watcher.pairsAcross
 
   const splitAtMs = scheduler.now()
-  const split = new Reached(() => scheduler.now() - splitAtMs)
-  watcher.splits(sides.map((names) => names.map(peerName)))
+  const split = new Milestones(() => scheduler.now() - splitAtMs)
+  watcher.recordSplit(sides.map((names) => names.map(peerName)))
   network.partition(...sides)
   const passed = (): number => {
-    split.look((whole - watcher.pairsAcross) / whole)
+    split.record((whole - watcher.pairsAcross) / whole)
     return (scheduler.now() - splitAtMs) / splitMs
   }
   await driver.until(passed, splitMs, 'a split', [0.8, 0.8])
 
   const apart = whole - watcher.pairsAcross
   const healedAtMs = scheduler.now()
-  const healed = new Reached(() => scheduler.now() - healedAtMs)
-  watcher.heals()
+  const healed = new Milestones(() => scheduler.now() - healedAtMs)
+  watcher.recordHeal()
   network.heal()
-  const together = (): number => healed.look(apart === 0 ? 1 : 1 - (whole - watcher.pairsAcross) / apart)
+  const together = (): number => healed.record(apart === 0 ? 1 : 1 - (whole - watcher.pairsAcross) / apart)
   await driver.until(together, withinMs, 'healing', [0.8, 0.8])
   await driver.pass(aftermathMs, 'after the split', [0.8, 0.8])
   return {
@@ -67,13 +67,13 @@ const pairsAcross = (
 }
 
 /** Records when a share reaches one half, and one. */
-class Reached {
+class Milestones {
   halfMs: Sample
   allMs: Sample
 
   constructor(private readonly passedMs: () => number) {}
 
-  look(share: number): number {
+  record(share: number): number {
     if (share >= 0.5) this.halfMs ??= this.passedMs()
     if (share >= 1) this.allMs ??= this.passedMs()
     return share

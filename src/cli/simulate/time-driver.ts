@@ -2,9 +2,9 @@ import { setImmediate } from 'node:timers/promises'
 import type { VirtualScheduler } from '../../testing/virtual-scheduler.js'
 
 /** Receives the progress, from 0 to 1, and the current phase. */
-export type Progress = (share: number, doing: string) => void
+export type Progress = (share: number, phase: string) => void
 
-/** The user wants the simulation to end. */
+/** The user has interrupted the simulation. */
 export class Interrupted extends Error {
   override name = 'Interrupted'
   constructor() {
@@ -19,7 +19,7 @@ const yieldIntervalMs = 50
 
 /** Advances virtual time without blocking the event loop. */
 export class TimeDriver {
-  #lookedUpAt = performance.now()
+  #yieldedAtMs = performance.now()
 
   constructor(
     private readonly scheduler: VirtualScheduler,
@@ -28,37 +28,37 @@ export class TimeDriver {
   ) {}
 
   /**
-   * Advances time until the condition holds, or for `withinMs`. This phase is `share` of the total progress. The
-   * condition may return its own progress instead of a boolean.
+   * Advances time until `done` returns 1, or for `withinMs`. `done` returns the progress of this phase, and `share` is the
+   * range of the total progress that the phase covers.
    */
-  async until(done: () => number, withinMs: number, doing: string, share: readonly [number, number]): Promise<void> {
+  async until(done: () => number, withinMs: number, phase: string, share: readonly [number, number]): Promise<void> {
     const startMs = this.scheduler.now()
     const [from, to] = share
     for (;;) {
       const part = Math.min(1, done())
       const passed = this.scheduler.now() - startMs
-      await this.yieldIfDue(from + (to - from) * part, doing)
+      await this.yieldIfDue(from + (to - from) * part, phase)
       if (part >= 1 || passed >= withinMs) return
       this.scheduler.advanceBy(Math.min(sliceMs, withinMs - passed))
     }
   }
 
-  async pass(ms: number, doing: string, share: readonly [number, number]): Promise<void> {
+  async pass(ms: number, phase: string, share: readonly [number, number]): Promise<void> {
     const startMs = this.scheduler.now()
-    await this.until(() => (this.scheduler.now() - startMs) / Math.max(1, ms), ms, doing, share)
+    await this.until(() => (this.scheduler.now() - startMs) / Math.max(1, ms), ms, phase, share)
   }
 
   /** Runs the steps of an iterator without advancing time. */
-  async through(pieces: Iterator<unknown>, doing: string): Promise<void> {
-    while (pieces.next().done !== true) await this.yieldIfDue(0, doing)
+  async through(pieces: Iterator<unknown>, phase: string): Promise<void> {
+    while (pieces.next().done !== true) await this.yieldIfDue(0, phase)
   }
 
   /** Yields to the event loop if that is due. */
-  async yieldIfDue(share: number, doing: string): Promise<void> {
-    if (performance.now() - this.#lookedUpAt < yieldIntervalMs) return
-    this.progress(share, doing)
+  async yieldIfDue(share: number, phase: string): Promise<void> {
+    if (performance.now() - this.#yieldedAtMs < yieldIntervalMs) return
+    this.progress(share, phase)
     await setImmediate()
     if (this.signal?.aborted === true) throw new Interrupted()
-    this.#lookedUpAt = performance.now()
+    this.#yieldedAtMs = performance.now()
   }
 }

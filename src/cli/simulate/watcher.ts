@@ -15,7 +15,7 @@ export class Watcher {
   readonly #running = new Set<string>()
   readonly #writes = new Map<string, Sightings>()
   readonly #arrivals = new Map<string, Sightings>()
-  readonly #deaths = new Map<string, Sightings>()
+  readonly #crashes = new Map<string, Sightings>()
   /** The side of each node in the last split. */
   #sides: ReadonlyMap<string, number> = new Map()
   #isSplit = false
@@ -30,24 +30,24 @@ export class Watcher {
     }
   }
 
-  runs(name: string): void {
+  recordStart(name: string): void {
     this.#running.add(name)
   }
 
   /** Records a crash. The result fills with the times at which the other nodes detect it. */
-  dies(name: string): Sightings {
+  recordCrash(name: string): Sightings {
     this.#running.delete(name)
-    return sightings(this.#deaths, name)
+    return sightings(this.#crashes, name)
   }
 
   /** Records a split. Failures across it do not count as false. */
-  splits(sides: readonly (readonly string[])[]): void {
+  recordSplit(sides: readonly (readonly string[])[]): void {
     this.#sides = new Map(sides.flatMap((names, side) => names.map((name) => [name, side] as const)))
     this.#isSplit = true
   }
 
   /** Records the end of the split. */
-  heals(): void {
+  recordHeal(): void {
     this.#isSplit = false
   }
 
@@ -68,13 +68,13 @@ export class Watcher {
       this.knownPairs += 1
       if (isAcross) this.pairsAcross += 1
       this.#see(this.#arrivals, peer, observer)
-      this.#deaths.get(peer)?.delete(observer)
+      this.#crashes.get(peer)?.delete(observer)
     } else if (kind === 'failed' || kind === 'left') {
       this.knownPairs -= 1
       if (isAcross) this.pairsAcross -= 1
       const isTrue = !this.#running.has(peer) || (isAcross && this.#isSplit)
       if (kind === 'failed' && !isTrue) this.falseFailures += 1
-      this.#see(this.#deaths, peer, observer)
+      this.#see(this.#crashes, peer, observer)
     }
   }
 

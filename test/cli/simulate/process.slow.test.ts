@@ -15,37 +15,37 @@ const version = jest.requireActual<{ version: string }>('../../../package.json')
 
 test.each([
   ['--version', `${version}\n`],
-  ['--help', expect.stringMatching(/^grapevine-rx: gossip[\s\S]*--version/)],
-])('the program says %s', async (flag, words) => {
+  ['--help', expect.stringMatching(/^Usage: grapevine-rx[\s\S]*--version/)],
+])('the program answers %s on its standard output', async (flag, words) => {
   const program = run('src/cli/grapevine-rx.ts', flag)
   expect(await text(program.stdout)).toEqual(words)
 })
 
-test('a closed pipe ends it with one sentence', async () => {
+test('a closed pipe ends the program with one sentence', async () => {
   const program = run('src/cli/grapevine-rx.ts', 'simulate', '--help')
   program.stdout.destroy()
   const [complaint, status] = await Promise.all([text(program.stderr!), statusOf(program)])
   expect({ status, complaint }).toEqual({ status: 1, complaint: 'grapevine-rx: the reader closed the output\n' })
 })
 
-describe('with another process for more memory', () => {
+describe('after a restart with more memory', () => {
   let other: number | undefined
-  afterEach(() => endForSure(other))
+  afterEach(() => killIfRunning(other))
 
-  test.each(['SIGHUP', 'SIGTERM', 'SIGINT'] as const)('%s ends both', async (signal) => {
+  test.each(['SIGHUP', 'SIGTERM', 'SIGINT'] as const)('%s ends the parent and the child process', async (signal) => {
     const program = run('test/cli/simulate/fixtures/respawns.ts')
     const [pid] = (await once(program.stdout, 'data')) as [Buffer]
     other = Number(pid.toString())
     program.kill(signal)
-    // closed once nobody holds its output any more: neither of the two
+    // The output closes only when both processes have ended.
     expect(await statusOf(program)).toBe(128 + constants.signals[signal])
   })
 })
 
-const endForSure = (pid: number | undefined): void => {
+const killIfRunning = (pid: number | undefined): void => {
   try {
     if (pid !== undefined) process.kill(pid, 'SIGKILL')
   } catch {
-    // it is gone, as it should be
+    // the process has already ended
   }
 }

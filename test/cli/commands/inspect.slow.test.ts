@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom } from 'rxjs'
-import { runCommand } from '../../../src/cli/run-command.js'
+import { runProgram } from '../../../src/cli/program.js'
 import { createGossip, type Gossip, udpTransport } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -45,7 +45,7 @@ const run = async (argv: readonly string[], { until, columns = 0, stdin, onStder
     written.out += text
     if (until?.test(written.out) === true) interruption.abort()
   }
-  const status = await runCommand(argv, {
+  const status = await runProgram(argv, {
     version: '1.2.3',
     stdin: stdin as unknown as NodeJS.ReadStream,
     stdout: { isTTY: columns > 0, columns, rows: 12, write },
@@ -89,7 +89,7 @@ test('members prints names, addresses and values, and no member sees the command
   expect([...bob.members.keys()]).toEqual(['ada', 'bob'])
 })
 
-test('get prints one value or all, and says what there is instead', async () => {
+test('get prints one value or all, and reports an unknown member or key', async () => {
   const { flags } = await twoNodes()
   expect(await run(['get', 'bob', 'role', ...flags])).toEqual({ status: 0, out: '"api"\n', err: '' })
   expect(JSON.parse((await run(['get', 'bob', ...flags])).out)).toEqual({ role: 'api' })
@@ -164,7 +164,7 @@ test('why asks its question again after the handshake of a cluster with a key', 
   expect(out).toContain('It was silent')
 })
 
-test('reads a cluster with a key over UDP', async () => {
+test('get reads a cluster with a key over UDP', async () => {
   const key = (await run(['key'])).out
   await using ada = createGossip(
     { cluster: 'shop', name: 'ada', encryptionKeys: [key.trim()] },
@@ -198,12 +198,14 @@ test('set and leave change a node through its inspector', async () => {
   expect(ada.status.kind).toBe('stopped')
 })
 
-describe('says in one sentence what is wrong', () => {
+describe('a command explains a problem', () => {
   test('with the flags', async () => {
-    expect((await run(['members'])).err).toMatch(/--cluster NAME is missing/)
-    expect((await run(['members', '-c', 'shop'])).err).toMatch(/--seed HOST:PORT is missing/)
-    expect((await run(['members', '--sead', 'x'])).err).toMatch(/unknown option '--sead'; see --help/)
-    expect((await run(['list'])).err).toMatch(/there is no command "list"/)
+    expect((await run(['members'])).err).toMatch(/'-c, --cluster <name>' not specified/)
+    expect((await run(['members', '-c', 'shop'])).err).toMatch(/--seed <host:port> is missing/)
+    expect((await run(['members', '-c', 'shop', '--sead', 'x'])).err).toMatch(
+      /unknown option '--sead'\n\(Did you mean --seed/,
+    )
+    expect((await run(['list'])).err).toMatch(/unknown command 'list'/)
     await expectSentence(['members', '-c', 'shop', '-s', 'x:1', '-k', '/nowhere'], 'cannot read that file (ENOENT)')
   })
 
@@ -211,7 +213,7 @@ describe('says in one sentence what is wrong', () => {
   test.each([
     ['is not "host:port"', ['members', '-c', 'shop', '-s', 'http://x:1']],
     ['65535', ['agent', '-c', 'shop', '--port', '99999']],
-    ['--ttl-ms must be', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
+    ['must be a whole number from 1', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
     ['the token must be one line', ['leave', '--token', fileWith('lines', 'a\nb'), ...admin]],
   ])('with the value of a flag, and exits with 2: %s', async (words, argv) => {
     expect(await run(argv)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })

@@ -1,5 +1,5 @@
-import type { Member } from '../../../src/cli/inspect/members.js'
-import { TopView } from '../../../src/cli/inspect/top-view.js'
+import type { Member } from '../../../src/cli/commands/inspect.js'
+import { TopView } from '../../../src/cli/commands/top.js'
 
 const members = ['ada', 'bob', 'cem', 'dan'].map((name): Member => {
   const status = name === 'cem' ? 'failed' : 'alive'

@@ -1,0 +1,158 @@
+import type { Command } from 'commander'
+import { isRight } from 'fp-ts/lib/Either.js'
+import {
+  filter,
+  firstValueFrom,
+  map,
+  merge,
+  type Observable,
+  scan,
+  startWith,
+  Subject,
+  switchMap,
+  tap,
+  timer,
+} from 'rxjs'
+import { createGossip, nssocketTransport, udpTransport } from '../index.js'
+import type { Diagnostic, Gossip, Message, PeerName, Transport } from '../index.js'
+import { collect, readSecret, UsageError, whenAborted } from './command.js'
+
+/** The flags with which a command finds a cluster. */
+export interface ClusterFlags {
+  readonly cluster: string
+  readonly seed?: readonly string[]
+  readonly key?: string
+  readonly udp?: boolean
+}
+
+/** Adds a command that has the `ClusterFlags`. */
+export const clusterCommand = (program: Command, nameAndArguments: string): Command =>
+  program
+    .command(nameAndArguments)
+    .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
+    .option('-s, --seed <host:port>', 'a node of the cluster; repeat it for several', collect)
+    .option('-k, --key <file>', "file with the cluster's key (default: $GOSSIP_KEY)")
+    .option('--udp', 'the nodes use udpTransport()')
+
+/** The options of a node that finds this cluster. */
+export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
+  const secret = readSecret('--key', key, 'GOSSIP_KEY')
+  return {
+    cluster,
+    seeds: seed.flatMap((seeds) => seeds.split(',')),
+    encryptionKeys: secret === undefined ? undefined : [secret],
+  }
+}
+
+/** The transport that the nodes of this cluster use. */
+export const transportOf = ({ udp }: ClusterFlags): Transport => (udp === true ? udpTransport() : nssocketTransport())
+
+/** How long a command waits for a reply. An exchange takes a few milliseconds; a lost message costs a second. */
+export const replyTimeoutMs = 3500
+
+/** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
+const anyState = { maxKeyBytes: 4096, maxDepth: 500, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
+const overTcp = { maxMessageBytes: 2 ** 24, maxEntryBytes: 2 ** 22 }
+/** The digests fit the smallest `maxMessageBytes`. */
+const overUdp = { maxEntryBytes: 2 ** 14, maxDigestBytes: 512 }
+
+/**
+ * Calls `use` with a node that observes the cluster and already knows its members. Stops the node afterwards.
+ *
+ * Throws an error with the most helpful reason if the cluster is not found.
+ */
+export const observe = async (
+  flags: ClusterFlags & { readonly why?: string },
+  signal: AbortSignal,
+  use: (gossip: Gossip, source: Source) => Promise<void> | void,
+): Promise<void> => {
+  const { seeds, ...options } = nodeOptions(flags)
+  if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
+  const source = new Source(transportOf(flags), flags.why)
+  // Nobody connects to an observer. Only the replies over UDP need an address that other machines reach.
+  const host = flags.udp === true ? '0.0.0.0' : undefined
+  const limits = { ...anyState, ...(flags.udp === true ? overUdp : overTcp) }
+  const gossip = createGossip(
+    { ...options, host, limits, seeds, observer: true, advertise: '127.0.0.1' },
+    { transport: source.transport },
+  )
+  const problems: Diagnostic[] = []
+  const allSeedsFailed$ = gossip.diagnostics$.pipe(
+    filter(({ kind }) => kind in advice),
+    scan((_, problem) => problems.push(problem), 0),
+    // A DNS name may stand for other nodes, which the next rounds try.
+    filter((count) => count >= seeds.length && seeds.every((seed) => /^(\[|[\d.]+:)/.test(seed))),
+  )
+  const silence$ = source.replies$.pipe(
+    startWith(undefined),
+    switchMap(() => timer(replyTimeoutMs)),
+  )
+  try {
+    const joined = gossip.start().then(() => gossip.joined())
+    await firstValueFrom(merge(joined, allSeedsFailed$, silence$, whenAborted(signal)), { defaultValue: undefined })
+    if (signal.aborted) return
+    if (gossip.status.kind !== 'joined') {
+      throw new Error(`found no node of cluster "${options.cluster}" at ${seeds.join(', ')}: ${reasonOf(problems)}`)
+    }
+    await use(gossip, source)
+  } finally {
+    await gossip.stop()
+  }
+}
+
+/** The advice for each kind of problem. The most specific kind comes first. */
+const advice = {
+  'refused-by-peer': 'check --cluster and --key',
+  'other-key': 'check --key',
+  'refused-message': 'another program listens there',
+  unreachable: 'check the address, and whether the nodes need --udp',
+} satisfies Partial<Record<Diagnostic['kind'], string>>
+
+const reasonOf = (problems: readonly Diagnostic[]): string => {
+  for (const [kind, check] of Object.entries(advice)) {
+    const problem = problems.find((candidate) => candidate.kind === kind)
+    // A diagnostic ends with advice about options, which a command does not have.
+    if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
+  }
+  return 'nobody answers; check that this is the gossip port, and check --key and --udp (with a key, also the clock)'
+}
+
+/** The member that answers an observer, as its replies show it. */
+export class Source {
+  name: PeerName = ''
+  /** The member's explanation of the last failure of the peer `why`. */
+  explanation: string | undefined
+  readonly replies$: Observable<void>
+  /** The transport for the observer. */
+  readonly transport: Transport
+  #repliedMs = performance.now()
+
+  /** @param why The first digest asks about this peer, so that the question needs no exchange of its own. */
+  constructor(inner: Transport, why: PeerName | undefined) {
+    const replies = new Subject<void>()
+    const asking = (message: Message): Message =>
+      message.type === 'digest' && this.name === '' ? { ...message, why } : message
+    this.replies$ = replies.asObservable()
+    this.transport = {
+      listen: (codec, bind) => inner.listen(codec, bind),
+      close: (flushMs) => inner.close(flushMs),
+      send: (to, message, route) => inner.send(to, asking(message), route),
+      problems$: inner.problems$,
+      received$: inner.received$.pipe(
+        tap(({ content }) => {
+          if (!isRight(content) || content.right.type !== 'reply') return
+          if (this.explanation === undefined) this.name = content.right.sender.name
+          this.explanation ??= content.right.why
+          this.#repliedMs = performance.now()
+          replies.next()
+        }),
+        // After a handshake, the observer repeats its digest as a reply.
+        map((received) => ({ ...received, reply: (message) => received.reply(asking(message)) })),
+      ),
+    }
+  }
+
+  get silentForMs(): number {
+    return performance.now() - this.#repliedMs
+  }
+}

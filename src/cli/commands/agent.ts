@@ -1,0 +1,61 @@
+import { createInterface } from 'node:readline'
+import { merge, takeUntil } from 'rxjs'
+import { formatAddress } from '../../core/lib/address.js'
+import { createGossip, type Gossip } from '../../index.js'
+import { clusterCommand, type ClusterFlags, nodeOptions, transportOf } from '../cluster.js'
+import { type AddCommand, collect, integerIn, type Output, parseAssignment, whenAborted } from '../command.js'
+import { lineOf } from '../text.js'
+
+interface AgentFlags extends ClusterFlags {
+  readonly name?: string
+  readonly host?: string
+  readonly port?: number
+  readonly advertise?: string
+  readonly set?: readonly string[]
+  readonly stdin?: boolean
+  readonly json?: boolean
+}
+
+export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
+  clusterCommand(program, 'agent')
+    .summary('run a standalone node')
+    .description(
+      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes. ' +
+        'A program in another language starts it with --stdin and --json.',
+    )
+    .option('--name <name>', 'name of the node (default: its address)')
+    .option('--host <address>', 'address to listen on (default: 127.0.0.1)')
+    .option('--port <port>', 'port to listen on (default: a free one)', integerIn(0, 65_535))
+    .option('--advertise <host>', 'address under which other nodes reach this one')
+    .option('--set <key=value>', 'publish a value, as JSON or text; repeat it for several', collect)
+    .option('--stdin', 'publish each input line KEY=VALUE; leave when the input ends')
+    .option('--json', 'print one JSON object per line')
+    .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
+      const options = { ...nodeOptions(flags), name, host, advertise, port }
+      const gossip = createGossip(options, { transport: transportOf(flags) })
+      gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
+      for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))
+      const events = merge(gossip.updates$, gossip.membership$)
+        .pipe(takeUntil(whenAborted(signal)))
+        .forEach((event) => void stdout.write(`${flags.json ? JSON.stringify(event) : lineOf(event, new Date())}\n`))
+      await gossip.start()
+      if (!flags.json) stdout.write(`${gossip.name} listens on ${formatAddress(gossip.address)}\n`)
+      if (flags.stdin && stdin !== undefined) publishLines(gossip, stdin, stderr)
+      await events
+      if (flags.stdin) stdin?.destroy()
+      await gossip.leave()
+      if (gossip.status.reason !== undefined) throw gossip.status.reason
+    })
+
+/** The input ends when the parent process does, so the node does not outlive it. */
+const publishLines = (gossip: Gossip, input: NodeJS.ReadableStream, stderr: Output): void => {
+  const lines = createInterface({ input })
+  lines.on('close', () => void gossip.leave())
+  lines.on('line', (line) => {
+    try {
+      gossip.set(...parseAssignment(line))
+    } catch (cause) {
+      stderr.write(`error: ${(cause as Error).message}\n`)
+    }
+  })
+}

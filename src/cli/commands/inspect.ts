@@ -1,0 +1,120 @@
+import { debounceTime, merge, startWith, takeUntil } from 'rxjs'
+import { generationStartMs } from '../../core/generation.js'
+import { formatAddress } from '../../core/lib/address.js'
+import { formatDuration } from '../../core/lib/clock.js'
+import type { Gossip, Peer } from '../../index.js'
+import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
+import { type AddCommand, whenAborted } from '../command.js'
+import { columns, keyText, lineOf, valueText } from '../text.js'
+
+type Flags = ClusterFlags & { readonly json?: boolean }
+
+export const members: AddCommand = (program, { stdout, signal }) =>
+  clusterCommand(program, 'members')
+    .summary('print the members')
+    .description(
+      'Prints the members of a running cluster as the seed sees them. The command does not join the cluster: no application sees it.',
+    )
+    .option('--values', 'print the values of each member, too')
+    .option('--json', 'print JSON')
+    .addHelpText('after', `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --json | jq -r '.[].address'`)
+    .action(async ({ values = false, ...flags }: Flags & { readonly values?: boolean }) => {
+      await observe(flags, signal, (gossip) => {
+        const list = membersOf(gossip, Date.now())
+        const lines = flags.json ? [JSON.stringify(list, null, 2)] : memberTable(list, { address: true, values })
+        stdout.write(`${lines.join('\n')}\n`)
+      })
+    })
+
+export const watch: AddCommand = (program, { stdout, stderr, signal }) =>
+  clusterCommand(program, 'watch')
+    .summary('print updates and membership changes as they happen')
+    .description('Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second.')
+    .option('--json', 'print one JSON object per line')
+    .action(async (flags: Flags) => {
+      await observe(flags, signal, async ({ members, updates$, membership$ }, source) => {
+        stderr.write(`watching ${members.size} member${members.size === 1 ? '' : 's'} through ${source.name}\n`)
+        source.replies$
+          .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(signal)))
+          .subscribe(() => void stderr.write('no node answers; still trying\n'))
+        await merge(updates$, membership$)
+          .pipe(takeUntil(whenAborted(signal)))
+          .forEach((event) => {
+            // An observer has no evidence of its own for a failure: `why` asks for it.
+            const json = { ...event, phi: undefined, silentForMs: undefined, evidence: undefined }
+            stdout.write(`${flags.json ? JSON.stringify(json) : lineOf(event, new Date())}\n`)
+          })
+      })
+    })
+
+export const get: AddCommand = (program, { stdout, signal }) =>
+  clusterCommand(program, 'get <member> [key]')
+    .summary('print the values of a member')
+    .description('Prints one value of a member, or all its values, as JSON.')
+    .option('--json', 'print JSON, which is the default')
+    .action(async (member: string, key: string | undefined, flags: Flags) => {
+      await observe(flags, signal, (gossip) => {
+        const values = gossip.entries(findMember(gossip, member).name)
+        if (key !== undefined && !values.has(key)) throw new Error(`${member} has published no "${key}"`)
+        const found = key === undefined ? Object.fromEntries(values) : values.get(key)
+        stdout.write(`${JSON.stringify(found, null, 2)}\n`)
+      })
+    })
+
+export const why: AddCommand = (program, { stdout, signal }) =>
+  clusterCommand(program, 'why <peer>')
+    .summary('explain the last failure of a peer')
+    .description(
+      'Explains the last failure of a peer: how long it was silent, its phi, and which nodes probed it and confirmed ' +
+        'the failure. The seed answers with its own evidence, also after the peer has recovered or restarted.',
+    )
+    .option('--json', 'print JSON')
+    .action(async (peer: string, flags: Flags) => {
+      await observe({ ...flags, why: peer }, signal, (gossip, { name: source, explanation = null }) => {
+        const { status, since } = findMember(gossip, peer)
+        if (flags.json) return void stdout.write(`${JSON.stringify({ peer, status, source, explanation }, null, 2)}\n`)
+        const state = {
+          alive: 'is alive',
+          failed: 'has failed',
+          left: `left ${formatDuration(Date.now() - since)} ago, which is no failure`,
+        }[status]
+        const unexplained =
+          source === peer || status === 'failed'
+            ? 'Name another --seed: only a peer that was running at the time of a failure can explain it.'
+            : `${source} has seen no failure of it.`
+        stdout.write(`${peer} ${state}, says ${source}.\n${explanation?.replaceAll('. ', '.\n') ?? unexplained}\n`)
+      })
+    })
+
+export type Member = ReturnType<typeof membersOf>[number]
+
+/** The members as the commands print them. */
+export const membersOf = (gossip: Gossip, nowMs: number) =>
+  [...gossip.members.values()].map(({ name, address, status, since, generation }) => ({
+    name,
+    address: formatAddress(address),
+    status,
+    /** Until now, or until the member failed or left. */
+    uptimeMs: (status === 'alive' ? nowMs : since) - generationStartMs(generation),
+    values: Object.fromEntries(gossip.entries(name)),
+  }))
+
+/** A heading, then one line for each member. */
+export const memberTable = (list: readonly Member[], shown: { address: boolean; values: boolean }): string[] => {
+  const rows = list.map(({ name, address, status, uptimeMs, values }) => {
+    const pairs = Object.entries(values).map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
+    return [name, address, status, formatDuration(uptimeMs), pairs.sort().join(' ')]
+  })
+  const isShown = [true, shown.address, true, true, shown.values]
+  const table = [['NAME', 'ADDRESS', 'STATUS', 'UPTIME', 'VALUES'], ...rows]
+  return columns(table.map((row) => row.filter((_, i) => isShown[i])))
+}
+
+/** Throws an error that names some members if none has this name. */
+const findMember = ({ members }: Gossip, name: string): Peer => {
+  const member = members.get(name)
+  if (member !== undefined) return member
+  const some = [...members.keys()].slice(0, 5)
+  const more = members.size > some.length ? ` and ${members.size - some.length} more` : ''
+  throw new Error(`there is no member "${name}"; there are ${some.join(', ')}${more}`)
+}

@@ -1,0 +1,121 @@
+import type { Command } from 'commander'
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { parseOptions } from '../../api/options/parse.js'
+import { type AddCommand, collect, integerIn, numberIn, parseAssignment, UsageError } from '../command.js'
+import { CpuCost } from '../simulate/measures.js'
+import { checkMemory, missingNodeFlags } from '../simulate/memory.js'
+import { progressBar } from '../simulate/progress-bar.js'
+import { summaryOf, table } from '../simulate/report.js'
+import { runSimulation } from '../simulate/run.js'
+import { defaultSetup, simulatedOptions, type SimulationSetup } from '../simulate/setup.js'
+
+const description = `Runs a cluster in virtual time, over a network with your delays and losses. The same flags give the same result. It measures:
+- how long a write, a new node and a crash take to reach the other nodes;
+- how long both sides take to detect a split, and to recover from it;
+- how often a live node is reported as failed;
+- the messages, bytes and CPU time of an idle node.`
+
+const examples = `
+Examples:
+  grapevine-rx simulate --nodes 300 --loss 0.05
+  grapevine-rx simulate --nodes 50 --latency-ms 80 --jitter-ms 40 --repeats 10
+  grapevine-rx simulate --loss 0.25 --option pauseToleranceMs=10000
+  grapevine-rx simulate --nodes 300 --split-s 40 --split-share 0.1 --crashes 0`
+
+export const simulate: AddCommand = (program, { stdout, stderr, signal, restartWith }) =>
+  withSimulationFlags(program.command('simulate'))
+    .summary('try a configuration on a simulated cluster')
+    .description(description)
+    .addHelpText('after', examples)
+    .action(async (flags: SimulationFlags) => {
+      const setup = setupOf(flags)
+      checkMemory(setup.nodes)
+      const nodeFlags = missingNodeFlags(setup.nodes)
+      if (nodeFlags.length > 0 && restartWith !== undefined) return restartWith(nodeFlags)
+      const { show, clear } = progressBar(stderr)
+      const idleCpu = new CpuCost()
+      const measures = await runSimulation(setup, { progress: show, signal, idleCpu }).finally(clear)
+      stdout.write(
+        flags.json ? `${JSON.stringify(summaryOf(setup, measures), null, 2)}\n` : table(setup, measures, idleCpu),
+      )
+    })
+
+/** The setup as the command line has it: flat, and with long times in seconds. */
+type SimulationFlags = Omit<SimulationSetup, 'link' | 'options' | 'idleMs' | 'splitMs' | 'withinMs'> &
+  SimulationSetup['link'] & {
+    readonly durationS: number
+    readonly splitS: number
+    readonly withinS: number
+    readonly option?: readonly string[]
+    readonly json?: boolean
+  }
+
+/** Declares the flags that `setupOf` reads. */
+export const withSimulationFlags = (command: Command): Command => {
+  const { nodes, seed, repeats, idleMs, writes, newcomers, crashes, splitShare, withinMs, link } = defaultSetup
+  const [share, delayMs, seconds] = [numberIn(0, 1), numberIn(0, 60_000), numberIn(1, 1e6)]
+  return command
+    .option(
+      '-o, --option <name=value>',
+      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/api.md)',
+      collect,
+    )
+    .option('--json', 'print one JSON document instead of the table')
+    .optionsGroup('Simulation:')
+    .option('--nodes <n>', 'nodes in the cluster', integerIn(2, 16_000), nodes)
+    .option('--seed <n>', 'seed of the random numbers', integerIn(0, 2 ** 31), seed)
+    .option('--repeats <n>', 'whole runs, each with the next seed', integerIn(1, 10_000), repeats)
+    .option('--settled', 'start with nodes that know each other', false)
+    .option('--duration-s <s>', 'length of the idle phase', seconds, idleMs / 1000)
+    .option('--writes <n>', 'writes in each run', integerIn(0, 10_000), writes)
+    .option('--newcomers <n>', 'nodes that join in each run', integerIn(0, 1000), newcomers)
+    .option('--crashes <n>', 'nodes that crash in each run, at most a fifth of all', integerIn(0, 1000), crashes)
+    .option('--split-s <s>', 'split the network in two for this time', numberIn(0, 1e6), 0)
+    .option('--split-share <p>', 'share of the nodes on one side of the split', share, splitShare)
+    .option('--input-cost-ms <ms>', 'CPU time of each message and timer, on one shared core', numberIn(0, 1000), 0)
+    .option('--within-s <s>', 'time limit of each measurement', seconds, withinMs / 1000)
+    .optionsGroup('Network:')
+    .option('--latency-ms <ms>', 'delay of each message', delayMs, link.latencyMs)
+    .option('--jitter-ms <ms>', 'maximum additional random delay', delayMs, link.jitterMs)
+    .option('--loss <p>', 'probability that a message is lost', share)
+    .option('--duplication <p>', 'probability that a message arrives twice', share)
+    .option('--reordering <p>', 'probability that a message takes ten times as long', share)
+    .option('--bytes-per-second <n>', 'bandwidth of each link (default: unlimited)', numberIn(1, 1e12))
+}
+
+const linkFlags = ['latencyMs', 'jitterMs', 'loss', 'duplication', 'reordering', 'bytesPerSecond']
+
+/** Throws a `UsageError` if an `--option` is invalid. */
+export const setupOf = (flags: SimulationFlags): SimulationSetup => {
+  const { nodes, seed, repeats, settled, writes, newcomers, crashes, splitShare, inputCostMs } = flags
+  return {
+    nodes,
+    seed,
+    repeats,
+    settled,
+    writes,
+    newcomers,
+    crashes,
+    splitShare,
+    inputCostMs,
+    idleMs: flags.durationS * 1000,
+    splitMs: flags.splitS * 1000,
+    withinMs: flags.withinS * 1000,
+    link: Object.fromEntries(Object.entries(flags).filter(([name]) => linkFlags.includes(name))),
+    options: optionsOf(flags.option ?? []),
+  }
+}
+
+/** Turns `tuning.fanout=2` into `{ tuning: { fanout: 2 } }`. */
+const optionsOf = (assignments: readonly string[]): SimulationSetup['options'] => {
+  let options: Record<string, unknown> = {}
+  for (const [path, value] of assignments.map(parseAssignment)) {
+    const [name = '', nested] = path.split(/\.(.*)/)
+    options = { ...options, [name]: nested === undefined ? value : { ...(options[name] as object), [nested]: value } }
+  }
+  const checked = parseOptions({ cluster: 'simulation', ...options })
+  if (isLeft(checked)) throw new UsageError(checked.left)
+  const other = Object.keys(options).find((name) => !simulatedOptions.some((allowed) => allowed === name))
+  if (other !== undefined) throw new UsageError(`--option sets only ${simulatedOptions.join(', ')}; not "${other}"`)
+  return options
+}

@@ -1,0 +1,59 @@
+import { Command, CommanderError } from 'commander'
+import { ConfigError } from '../index.js'
+import { generateKey } from '../network/security/key.js'
+import { type AddCommand, type CommandEnvironment, UsageError } from './command.js'
+import { leave, set } from './commands/admin.js'
+import { agent } from './commands/agent.js'
+import { get, members, watch, why } from './commands/inspect.js'
+import { simulate } from './commands/simulate.js'
+import { top } from './commands/top.js'
+import { Interrupted } from './simulate/time-driver.js'
+
+const key: AddCommand = (program, { stdout }) =>
+  program
+    .command('key')
+    .summary('print a new encryption key')
+    .description(
+      'Prints a new key for the option "encryptionKeys" of createGossip: 32 random bytes in base64. Give the same key ' +
+        'to all nodes of a cluster, as a secret of your platform. docs/security.md shows how to rotate keys.',
+    )
+    .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
+    .action(() => void stdout.write(`${generateKey()}\n`))
+
+const commandGroups = {
+  'Look into a running cluster, from any machine that reaches a node:': [members, watch, get, why, top],
+  'Change a cluster:': [set, leave, agent],
+  'Prepare a cluster:': [key, simulate],
+}
+
+const createProgram = (environment: CommandEnvironment): Command => {
+  const { stdout, stderr, version } = environment
+  const program = new Command('grapevine-rx')
+    .description('Gossip between Node processes, as RxJS streams.')
+    .version(version)
+    .addHelpText('afterAll', '\nExit status: 0 success, 1 error, 2 wrong usage, 130 interrupted simulation.')
+    .exitOverride()
+    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .configureOutput({
+      writeOut: (text) => stdout.write(text),
+      writeErr: (text) => stderr.write(text),
+      outputError: (text, write) => write(text.replace(/^error:/, 'grapevine-rx:')),
+    })
+  for (const [heading, commands] of Object.entries(commandGroups)) {
+    for (const add of commands) add(program, environment).helpGroup(heading)
+  }
+  return program.commandsGroup('Get help:').helpCommand('help [command]', 'print the flags of a command')
+}
+
+/** Runs the command line `grapevine-rx ...`, and returns the exit status. */
+export const runProgram = async (argv: readonly string[], environment: CommandEnvironment): Promise<number> => {
+  try {
+    await createProgram(environment).parseAsync(argv, { from: 'user' })
+    return 0
+  } catch (cause) {
+    if (cause instanceof CommanderError) return cause.exitCode === 0 ? 0 : 2 // commander has printed its message
+    if (cause instanceof Interrupted) return 130
+    environment.stderr.write(`grapevine-rx: ${cause instanceof Error ? cause.message : String(cause)}\n`)
+    return cause instanceof UsageError || cause instanceof ConfigError ? 2 : 1
+  }
+}

@@ -1,2 +1,0 @@
-export { simulateCommand } from './command.js'
-export { missingFlags, respawn } from './respawn.js'

@@ -1,0 +1,123 @@
+import { columns } from '../text.js'
+import {
+  coreShare,
+  type CpuCost,
+  falseFailureRate,
+  type Measures,
+  median,
+  quantile,
+  type Sample,
+  type SampledMeasure,
+  sampledMeasures,
+} from './measures.js'
+import { describeSetup, type SimulationSetup } from './setup.js'
+
+const timedRows: readonly (readonly [SampledMeasure, string])[] = [
+  ['allKnowAllMs', 'start of all nodes -> all know all'],
+  ['writeHalfMs', 'write -> half have it'],
+  ['write99Ms', 'write -> 99 % have it'],
+  ['writeAllMs', 'write -> all have it'],
+  ['newPeerHalfMs', 'new node -> half know it'],
+  ['newPeerAllMs', 'new node -> all know it'],
+  ['splitHalfMs', 'split -> half of the pairs see it'],
+  ['splitAllMs', 'split -> all pairs see it'],
+  ['healHalfMs', 'end of split -> half see each other again'],
+  ['healAllMs', 'end of split -> all see each other again'],
+  ['crashFirstMs', 'crash -> the first sees it'],
+  ['crashHalfMs', 'crash -> half see it'],
+  ['crashAllMs', 'crash -> all see it'],
+]
+
+/** The results as a table. */
+export const table = (setup: SimulationSetup, measures: Measures, idleCpu?: CpuCost): string => {
+  const times = timedRows
+    .filter(([measure]) => measures[measure].length > 0)
+    .map(([measure, label]) => {
+      const samples = measures[measure]
+      const shown = [quantile(samples, 0), median(samples), quantile(samples, 1)].map(seconds)
+      return [label, ...shown, String(samples.length)]
+    })
+  const rows = [['', 'min', 'median', 'max', 'samples'], ...times]
+  return [
+    describeSetup(setup),
+    '',
+    ...columns(rows, { rightAligned: [1, 2, 3, 4] }),
+    '',
+    ...columns(counts(setup, measures, idleCpu?.msPerNodeSecond), { rightAligned: [1] }),
+    '',
+  ].join('\n')
+}
+
+const counts = (setup: SimulationSetup, measures: Measures, cpuMs: number | undefined): string[][] => {
+  const { idleBytes, idleMessages, idleNodeSeconds, idleLargestBytes, largestBytes } = measures
+  const { falseFailures, nodeHours, rumorBytes, rumorNodeWrites } = measures
+  const { perNodeHour, atMost } = falseFailureRate(measures)
+  const rate = falseFailures === 0 ? `0 (below ${brief(atMost)})` : brief(perNodeHour)
+  return [
+    ['false failures per node-hour', rate, `${falseFailures} in ${brief(nodeHours)} node-hours`],
+    ['messages per node-second', brief(idleMessages / idleNodeSeconds), `idle, for ${brief(setup.idleMs / 1000)} s`],
+    ['bytes per node-second', thousands(idleBytes / idleNodeSeconds), 'idle'],
+    ...(cpuMs === undefined ? [] : [['CPU per node-second', `${brief(cpuMs)} ms`, 'idle, simulator included']]),
+    ...(setup.inputCostMs === 0 ? [] : [['utilization of the shared core', brief(coreShare(setup, measures)), 'idle']]),
+    ...(rumorNodeWrites === 0
+      ? []
+      : [['bytes of rumors per node and write', thousands(rumorBytes / rumorNodeWrites), '']]),
+    ['largest message, bytes', thousands(idleLargestBytes), `idle; ${thousands(largestBytes)} in the whole run`],
+  ]
+}
+
+const seconds = (ms: Sample): string => (ms === undefined ? 'not in time' : `${(ms / 1000).toFixed(2)} s`)
+
+/** Rounds to three significant digits. */
+const brief = (value: number): string => (value >= 1000 ? thousands(value) : String(Number(value.toPrecision(3))))
+
+const thousands = (value: number): string => Math.round(value).toLocaleString('en')
+
+/** The samples of one time, in milliseconds. `null` stands for a timeout. */
+interface TimeSummary {
+  readonly samples: number
+  readonly min: number | null
+  readonly median: number | null
+  readonly max: number | null
+}
+
+/** The document that `--json` prints. */
+interface Summary {
+  readonly setup: SimulationSetup
+  readonly times: Readonly<Record<SampledMeasure, TimeSummary>>
+  readonly rumorBytesPerNodeAndWrite: number | null
+  readonly falseFailures: number
+  readonly nodeHours: number
+  readonly falseFailuresPerNodeHour: number
+  readonly idle: {
+    readonly messagesPerNodeSecond: number
+    readonly bytesPerNodeSecond: number
+    readonly largestMessageBytes: number
+    /** The utilization of the shared core, from 0 to 1. */
+    readonly coreShare: number
+  }
+  readonly largestMessageBytes: number
+}
+
+export const summaryOf = (setup: SimulationSetup, measures: Measures): Summary => ({
+  setup,
+  times: Object.fromEntries(sampledMeasures.map((name) => [name, timeSummary(measures[name])])) as Summary['times'],
+  rumorBytesPerNodeAndWrite: measures.rumorNodeWrites === 0 ? null : measures.rumorBytes / measures.rumorNodeWrites,
+  falseFailures: measures.falseFailures,
+  nodeHours: measures.nodeHours,
+  falseFailuresPerNodeHour: falseFailureRate(measures).perNodeHour,
+  idle: {
+    messagesPerNodeSecond: measures.idleMessages / measures.idleNodeSeconds,
+    bytesPerNodeSecond: measures.idleBytes / measures.idleNodeSeconds,
+    largestMessageBytes: measures.idleLargestBytes,
+    coreShare: coreShare(setup, measures),
+  },
+  largestMessageBytes: measures.largestBytes,
+})
+
+const timeSummary = (samples: Measures[SampledMeasure]): TimeSummary => ({
+  samples: samples.length,
+  min: quantile(samples, 0) ?? null,
+  median: median(samples) ?? null,
+  max: quantile(samples, 1) ?? null,
+})

@@ -1,0 +1,26 @@
+import type { AnyValues, MembershipEvent, Update } from '../index.js'
+
+/** Formats rows as lines with aligned columns. `rightAligned` lists the indexes of the columns that hold numbers. */
+export const columns = (
+  rows: readonly (readonly string[])[],
+  { rightAligned = [], separator = '  ' }: { rightAligned?: readonly number[]; separator?: string } = {},
+): string[] => {
+  const widths = rows.reduce<number[]>((max, row) => row.map((cell, i) => Math.max(max[i] ?? 0, cell.length)), [])
+  const pad = (cell: string, i: number): string =>
+    rightAligned.includes(i) ? cell.padStart(widths[i] ?? 0) : cell.padEnd(widths[i] ?? 0)
+  return rows.map((row) => row.map(pad).join(separator).trimEnd())
+}
+
+/** Values of other processes reach the terminal only as JSON, which has no control characters. */
+export const valueText = (value: unknown): string =>
+  JSON.stringify(value).replace(/[\u007f-\u009f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)
+
+/** A key may contain control characters, too. */
+export const keyText = (key: string): string => valueText(key).slice(1, -1)
+
+/** One event as a line of text. */
+export const lineOf = (event: Update<AnyValues> | MembershipEvent, now: Date): string => {
+  const start = `${now.toTimeString().slice(0, 8)}  ${event.peer} ${event.kind}`
+  if (!('key' in event)) return start
+  return `${start} ${keyText(event.key)}${event.kind === 'set' ? ` = ${valueText(event.value)}` : ''}`
+}

@@ -1,0 +1,142 @@
+import { runProgram } from '../../../src/cli/program.js'
+import { checkMemory, missingNodeFlags } from '../../../src/cli/simulate/memory.js'
+import { progressBar } from '../../../src/cli/simulate/progress-bar.js'
+
+const run = async (
+  line: string,
+  { isTTY = false, signal = new AbortController().signal, restartWith = jest.fn() } = {},
+) => {
+  const written = { out: '', err: '' }
+  const status = await runProgram(line.split(' ').filter(Boolean), {
+    version: '1.2.3',
+    stdout: { write: (text: string) => (written.out += text) },
+    stderr: { isTTY, columns: 60, write: (text: string) => (written.err += text) },
+    signal,
+    restartWith,
+  })
+  return { status, ...written }
+}
+const quick = 'simulate --nodes 8 --duration-s 5 --writes 1 --newcomers 1 --crashes 1 --seed 3'
+
+test('simulate prints the setup and a table of its measurements', async () => {
+  const { status, out, err } = await run(`${quick} --loss 0.05`)
+  expect({ status, err }).toEqual({ status: 0, err: '' })
+  expect(out.replace(/\d+([.,]\d+)?/g, '#').replace(/ +/g, ' ')).toBe(
+    `
+# nodes, # ms latency, # ms jitter, # % loss, seed #
+
+ min median max samples
+start of all nodes -> all know all # s # s # s #
+write -> half have it # s # s # s #
+write -> # % have it # s # s # s #
+write -> all have it # s # s # s #
+new node -> half know it # s # s # s #
+new node -> all know it # s # s # s #
+crash -> the first sees it # s # s # s #
+crash -> half see it # s # s # s #
+crash -> all see it # s # s # s #
+
+false failures per node-hour # (below #) # in # node-hours
+messages per node-second # idle, for # s
+bytes per node-second # idle
+CPU per node-second # ms idle, simulator included
+bytes of rumors per node and write #
+largest message, bytes # idle; # in the whole run
+`.trimStart(),
+  )
+})
+
+test('simulate --json prints the same document for the same flags', async () => {
+  const { out } = await run(`${quick} --json`)
+  expect(JSON.parse(out)).toMatchObject({
+    setup: { nodes: 8, seed: 3 },
+    times: { writeAllMs: { samples: 1 }, crashAllMs: { samples: 1, median: expect.any(Number) as number } },
+    falseFailures: 0,
+  })
+  expect((await run(`${quick} --json`)).out).toBe(out)
+})
+
+test('simulate passes its flags on to the simulation, the network and the nodes', async () => {
+  const { out } = await run(
+    `${quick} --json --loss 0.05 --latency-ms=20 --split-s 1 -o tuning.fanout=2 -o tuning.suspectPhi=4`,
+  )
+  expect(JSON.parse(out)).toMatchObject({
+    setup: {
+      idleMs: 5000,
+      splitMs: 1000,
+      link: { latencyMs: 20, jitterMs: 2, loss: 0.05 },
+      options: { tuning: { fanout: 2, suspectPhi: 4 } },
+    },
+  })
+})
+
+test.each([
+  ['--help', 'Prepare a cluster'],
+  ['simulate -h', '--loss <p>'],
+  ['help members', '--cluster <name>'],
+  ['--version', '1.2.3'],
+])('"grapevine-rx %s" prints "%s" and succeeds', async (line, words) => {
+  expect(await run(line)).toEqual({ status: 0, out: expect.stringContaining(words) as string, err: '' })
+})
+
+test.each([
+  ['', 'Usage: grapevine-rx'],
+  ['emulate', "grapevine-rx: unknown command 'emulate'"],
+  ['simulate --nods 3', 'Did you mean --nodes?'],
+  ['simulate --nodes', 'argument missing'],
+  ['simulate --nodes 1', 'a whole number from 2 to 16000'],
+  ['simulate --nodes 2.5', 'a whole number from 2 to 16000'],
+  ['simulate --loss 2', 'a number from 0 to 1'],
+  ['simulate --loss 5%', 'a number from 0 to 1'],
+  ['simulate --loss=', 'a number from 0 to 1'],
+  ['simulate -o fanout=2', 'tuning'],
+  ['simulate -o name=ada', 'not "name"'],
+  ['simulate 100', 'too many arguments'],
+  ['simulate -o fanout', 'expected KEY=VALUE'],
+  ['simulate -o tuning.fanout=0', 'a whole number from 1 to 64, not 0'],
+])('"grapevine-rx %s" exits with 2 and prints "%s"', async (line, words) => {
+  expect(await run(line)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
+})
+
+test('simulate restarts Node with more memory for a large cluster', async () => {
+  const restartWith = jest.fn()
+  expect(await run('simulate --nodes 300', { restartWith })).toEqual({ status: 0, out: '', err: '' })
+  expect(restartWith.mock.calls).toEqual([[['--max-semi-space-size=64']]])
+})
+
+test('an interrupted simulation clears its progress bar and exits with 130', async () => {
+  const signal = AbortSignal.abort()
+  const { status, out, err } = await run('simulate --nodes 60 --repeats 20', { isTTY: true, signal })
+  expect({ status, out }).toEqual({ status: 130, out: '' })
+  expect(err.endsWith('\r\u001b[2K')).toBe(true)
+})
+
+test('the progress bar shows the share, the elapsed time and the phase', () => {
+  const written: string[] = []
+  const terminal = { isTTY: true, columns: 60, write: (text: string) => written.push(text) }
+  let nowMs = 0
+  const bar = progressBar(terminal, () => nowMs)
+  nowMs = 65_000
+  bar.show(0.5, 'crashes')
+  expect(written.at(-1)).toBe(`\r\u001b[2K${'█'.repeat(12)}${'░'.repeat(12)}  50 %  1:05  crashes`)
+})
+
+describe('memory', () => {
+  const gigabyte = 1e9
+
+  test('a cluster that is too large for the machine is refused at once', () => {
+    expect(() => checkMemory(1000, 16 * gigabyte)).not.toThrow()
+    expect(() => checkMemory(10_000, 24 * gigabyte)).not.toThrow()
+    expect(() => checkMemory(20_000, 24 * gigabyte)).toThrow(
+      /^20000 nodes take about 72 GB of memory, as each of them knows all others; this machine has 24 GB, enough for 11\d{3} nodes$/,
+    )
+  })
+
+  test('a large simulation asks for the heap flags that Node lacks', () => {
+    const flags = (nodes: number, given: string[] = []) => missingNodeFlags(nodes, given, 4 * gigabyte, 24 * gigabyte)
+    expect(flags(100)).toEqual([])
+    expect(flags(1000)).toEqual(['--max-semi-space-size=64'])
+    expect(flags(10_000)).toEqual(['--max-old-space-size=12491', '--max-semi-space-size=64'])
+    expect(flags(1000, flags(1000) as string[])).toEqual([])
+  })
+})
