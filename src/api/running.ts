@@ -38,7 +38,7 @@ export class Running implements Stepper {
     const name = config.name ?? formatAddress(address)
     const seeds = otherSeeds(config, address)
     const generation = makeGeneration(now.wallMs, random)
-    // A late reply to an earlier run must not match an exchange of this one.
+    // A late reply to an earlier generation must not match an exchange of this one.
     const firstExchange = 1 + (generation % 2 ** 16)
     const identity = { name, address, generation, seeds, firstExchange }
     this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)

@@ -12,7 +12,10 @@ export interface Update {
   readonly value: Json | undefined
   /** The value that was visible before; `undefined` when there was none. */
   readonly previous: Json | undefined
-  /** The owner's version. Ascending for one peer, each once; `expired` repeats the version of its `set`. */
+  /**
+   * The owner's version of the write. Each peer's versions ascend without repetition, except that `expired` repeats the
+   * version of its `set`.
+   */
   readonly version: number
   /** When the value expires, Unix ms by this node's wall clock; `undefined` for never. */
   readonly expiresAt: number | undefined
@@ -42,9 +45,9 @@ export interface Failure extends PeerEvent {
     readonly witnesses: number
     /** Nodes that reported the suspicion, this one included: at most six. */
     readonly accusers: number
-    /** Those of them whose probes the peer did not answer. */
+    /** The reporting nodes whose probes the peer did not answer. */
     readonly unansweredBy: readonly PeerName[]
-    /** Those of them that could not connect to the peer. */
+    /** The reporting nodes that could not connect to the peer. */
     readonly unreachableFrom: readonly PeerName[]
   }
 }
@@ -68,7 +71,7 @@ export interface Diagnostic {
     | 'self-as-seed' // a seed leads to this node
     | 'address-unreachable' // no peer reaches this node at the address that it advertises
     | 'address-changed' // the automatically discovered address has changed
-    | 'outbid' // an earlier run of this node looks newer; this run takes a later generation
+    | 'outbid' // an earlier generation of this node looks newer, so the node raises its generation
     | 'name-conflict' // another process uses this name, and this one stops
     | 'far-future-generation' // a peer's clock is more than a year ahead; it is ignored
     | 'own-clock' // most peers are more than a year ahead: this node's clock is wrong
@@ -130,9 +133,9 @@ export interface Round {
 
 /** This node raised its heartbeat. */
 export interface Heartbeat {
-  /** The run of this node. */
+  /** The generation of this node. */
   readonly generation: Generation
-  /** A counter that starts at 1 in each run. */
+  /** A counter that starts at 1 in each generation. */
   readonly heartbeat: number
 }
 

@@ -135,7 +135,7 @@ export class Gate {
     emit({ kind: 'reply', channel, message })
   }
 
-  /** Returns false if it was reported before. */
+  /** Records a report about the sender's address. Returns false if there was one before. */
   #markReported(kind: string, { address }: Sender): boolean {
     const report = `${kind} ${formatAddress(address)}`
     if (this.#reported.has(report)) return false

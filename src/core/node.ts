@@ -82,7 +82,7 @@ export class GossipNode {
       expireDue(context, this.peers, deadlines)
       this.#handle(input)
       askNextSeed(this.#parts)
-      if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this run at once
+      if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this generation at once
       evaluations.follow(input.kind === 'evaluation')
       this.writes.publishDue()
       if (!isFromApplication(input) && !claim.isContested) dissemination.push()
@@ -96,7 +96,7 @@ export class GossipNode {
     return effects
   }
 
-  /** This node's own value under a key, also if no step has been taken since the machine was suspended. */
+  /** This node's own value of a key. Expiry accounts for a suspension of the machine since the last step. */
   ownValue(key: string, now: Instant): Json | undefined {
     return this.writes.value(key, now.monotonicMs + this.#suspendedTime.since(now))
   }
@@ -193,12 +193,12 @@ export class GossipNode {
   /** Publishes everything at once, because the node stops after this. */
   #leave(): void {
     const { context, claim, dissemination, exchange } = this.#parts
-    if (claim.isContested) return // the peers do not know this run, and another one may live under its name
+    if (claim.isContested) return // the peers do not know this generation, and another process may be using the name
     const { now, settings } = context
     const { maxVersion } = this.own
     this.writes.flush()
     this.own.leave(now.monotonicMs)
-    const { lastInitiator } = exchange // it may know this node although this node does not know it
+    const { lastInitiator } = exchange // the last initiator knows this node, even if this node has not added it as a peer
     dissemination.goodbye(maxVersion, settings.goodbyeFanout, lastInitiator === undefined ? [] : [lastInitiator])
   }
 }

@@ -34,7 +34,7 @@ export interface NodeIdentity {
   readonly name: PeerName
   /** The address that other nodes dial. */
   readonly address: Address
-  /** The number of this run: its start time in Unix ms x 1024 + 10 random bits. */
+  /** The start time of the node in Unix ms x 1024 + 10 random bits. */
   readonly generation: Generation
   /** The addresses of the seeds, without this node's own. */
   readonly seeds: readonly Address[]

@@ -22,7 +22,7 @@ export const statsBeforeStart: Stats = {
   stateBytes: 0,
 }
 
-/** A timer that is less late than this shows no pause. */
+/** A shorter delay of a timer does not count as a pause. */
 const minPauseMs = 50
 
 /** Collects the `Stats` of a node. It measures pauses at the heartbeats, because a timer of its own would wake an idle process. */

@@ -58,7 +58,7 @@ export type Effect =
       readonly kind: 'send'
       readonly to: Address
       readonly message: Message
-      /** The run that the message is for. A digest has none if it is for any node at the address. */
+      /** The generation that the message is for. A digest has none if it is for any node at the address. */
       readonly receiver?: Sender | undefined
       /** The address may stand for several nodes, and the message may go to any of them. */
       readonly route?: 'new' | undefined
@@ -102,6 +102,6 @@ export interface Context extends Environment {
   /** When the step happens. */
   readonly now: Instant
   readonly emit: (effect: Effect) => void
-  /** `about`: the peer, if its address differs each time. */
+  /** Emits a diagnostic. `about` identifies the peer for throttling, if its address differs each time. */
   readonly report: (diagnostic: Diagnostic, about?: string) => void
 }

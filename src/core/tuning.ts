@@ -85,15 +85,18 @@ export const maxPendingExchanges = 1024
 /** How many gaps a node remembers, so as not to request the same missing writes again and again. */
 export const maxGaps = 1024
 
-/** A node requests the missing writes of one gap at first after one timeout, and later only once in this many. */
+/** The longest wait between two requests for the same gap, in timeouts. The first wait is one timeout. */
 export const maxGapTimeouts = 32
 
 // Dissemination
 
-/** Status changes are collected for up to this many pauses: a suspicion and its refutation have seconds to spread. */
+/**
+ * Status changes are collected for up to this multiple of `rumorDelayMs`. A suspicion and its refutation have seconds
+ * to spread.
+ */
 export const maxStatusPauses = 10
 
-/** Each waiting rumor extends the collection time by this many pauses. */
+/** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */
 export const pausesPerRumor = 4
 
 /**

@@ -193,7 +193,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     this.#ended(name, process)
   }
 
-  /** Starts a node again under its name, as a new run with an empty map. `clockOffsetMs`: how its wall clock is off now. */
+  /** Starts a node again under its name, as a new generation with an empty map. `clockOffsetMs`: how its wall clock is off now. */
   restart(name: string, clockOffsetMs = 0): Gossip<ValuesOf<S>> {
     if (this.#running.has(name)) this.crash(name)
     const former = this.#gone.get(name) as NodeOptions<S> | undefined

@@ -73,7 +73,7 @@ describe('the gate', () => {
     ['not-json', 'find out which program connects to this port'],
     ['out-of-bounds', 'give all nodes the same limits'],
     ['unknown-version', 'give all nodes one version of the library'],
-  ] as const)('says what to do about a message that is %s', (kind, advice) => {
+  ] as const)('gives advice in the diagnostic for a message that is %s', (kind, advice) => {
     const { parts, gate } = make()
     gate.refuse({ kind, detail: 'so it was' }, channel)
     expect(parts.diagnostics[0]?.message).toBe(`${channel.from}: so it was; ${advice}`)

@@ -12,7 +12,7 @@ describe('the lab', () => {
     expect(c!.updatesOf('a')).toEqual(['set k@1'])
   })
 
-  it('repeats bit for bit', () => {
+  it('produces the same events for the same random seed', () => {
     const story = (seed: number): string => {
       const lab = new Lab({}, seed)
       const nodes = lab.cluster('a', 'b', 'c', 'd')

@@ -15,7 +15,7 @@ interface Cluster {
 
 const draws = 10_000
 
-/** Counts, over many rounds of such a cluster, who was contacted why. */
+/** Selects the contacts of many rounds, and counts their reasons. */
 const contacted = ({ live, failed = 0, left = 0, seeds = 0, fanout = 1 }: Cluster) => {
   const parts = new Parts({ fanout })
   const named = (kind: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${kind}${i}`)
@@ -35,8 +35,8 @@ const contacted = ({ live, failed = 0, left = 0, seeds = 0, fanout = 1 }: Cluste
   return { share, rounds }
 }
 
-describe('whom to gossip to', () => {
-  it('is one live peer, each as likely', () => {
+describe('a gossip round', () => {
+  it('contacts one live peer, each with the same probability', () => {
     const { rounds } = contacted({ live: 4 })
     expect(rounds.filter((round) => round.length !== 1)).toEqual([])
     for (const name of ['live0:1', 'live1:1', 'live2:1', 'live3:1']) {
@@ -44,35 +44,35 @@ describe('whom to gossip to', () => {
     }
   })
 
-  it('is `fanout` different ones, or all there are', () => {
+  it('contacts `fanout` different peers, or all if there are fewer', () => {
     const sizes = (cluster: Cluster) => new Set(contacted(cluster).rounds.map((round) => new Set(round).size))
     expect(sizes({ live: 5, fanout: 3 })).toEqual(new Set([3]))
     expect(sizes({ live: 2, fanout: 3 })).toEqual(new Set([2]))
   })
 
-  it('is nobody when nobody is known', () => {
+  it('contacts no node if all peers have left', () => {
     expect(contacted({ live: 0, left: 3 }).rounds.flat()).toEqual([])
   })
 
-  it('is a failed peer with probability failed / (live + 1), at most 1', () => {
+  it('contacts a failed peer with probability failed / (live + 1), at most 1', () => {
     expect(Math.abs(contacted({ live: 9, failed: 2 }).share('failed') - 0.2)).toBeLessThan(0.03)
     expect(contacted({ live: 1, failed: 5 }).share('failed')).toBe(1)
     expect(contacted({ live: 0, failed: 1 }).share('failed')).toBe(1)
     expect(contacted({ live: 9 }).share('failed')).toBe(0)
   })
 
-  it('is a seed with probability 1 / (live + failed), however many seeds there are', () => {
+  it('contacts a seed with probability 1 / (live + failed), however many seeds there are', () => {
     expect(Math.abs(contacted({ live: 8, failed: 2, seeds: 3 }).share('seed') - 0.1)).toBeLessThan(0.03)
     expect(contacted({ live: 0, seeds: 1 }).share('seed')).toBe(1)
     expect(contacted({ live: 8 }).share('seed')).toBe(0)
   })
 
-  it('is never a peer that has left', () => {
+  it('never contacts a peer that has left', () => {
     const { rounds } = contacted({ live: 2, left: 5, fanout: 5 })
     expect(new Set(rounds.flat())).toEqual(new Set(['live0:1', 'live1:1']))
   })
 
-  it('names each address once: a seed may be a live peer as well', () => {
+  it('contacts an address once, even if it is both a seed and a live peer', () => {
     const parts = new Parts()
     parts.meet('a')
     const seeds = new Seeds([addressOf('a'), addressOf('a')], 1, 1)

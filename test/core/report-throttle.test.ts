@@ -27,12 +27,12 @@ const admitted = (diagnostics: readonly Diagnostic[], stepMs = 1000, about?: str
 describe('a lasting problem is reported once a minute', () => {
   it.each<[string, readonly Diagnostic[], readonly boolean[]]>([
     [
-      'a sender that is refused for the same each time, over new connections',
+      'for a sender that repeats an error over new connections',
       [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41001', 'not JSON')],
       [true, false],
     ],
     [
-      'one that sends garbage, each time more of it',
+      'for a sender of invalid data of different sizes',
       [
         refused('10.0.0.1:41000', '5 characters that are not JSON'),
         refused('10.0.0.1:41000', '81 characters that are not JSON'),
@@ -40,18 +40,18 @@ describe('a lasting problem is reported once a minute', () => {
       [true, false],
     ],
     [
-      'one that is refused for something else',
+      'for each kind of error',
       [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.1:41000', 'too deep')],
       [true, true],
     ],
-    ['another sender', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.2:41000', 'not JSON')], [true, true]],
+    ['for each sender', [refused('10.0.0.1:41000', 'not JSON'), refused('10.0.0.2:41000', 'not JSON')], [true, true]],
     [
-      'that nothing can be sent, to each address',
+      'for each address to which sending fails',
       [unsent('a:1', 'EMFILE'), unsent('a:1', 'EMFILE'), unsent('a:2', 'EMFILE'), unsent('a:1', 'ENOBUFS')],
       [true, false, true, true],
     ],
     [
-      'that somebody does not read, however much waits',
+      'for a slow reader, however many bytes wait',
       [dropped('a:1', 'slow-reader: 70001 bytes wait'), dropped('a:1', 'slow-reader: 80002 bytes wait')],
       [true, false],
     ],

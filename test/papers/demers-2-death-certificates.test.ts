@@ -1,7 +1,7 @@
 import { Lab } from '../core/support/lab.js'
 
 describe('death certificates (Demers et al. 1987, section 2): a deleted value does not come back', () => {
-  it('at a swap: it expired here, and the sender of the new map still shows it', () => {
+  it('in a resync from a node on which it has not expired yet', () => {
     const lab = new Lab({ tombstoneGraceMs: 300 })
     const [owner, observer, slow] = [lab.add('owner'), lab.add('observer'), lab.add('slow')]
     lab.set(owner, 'k', 'short-lived', 1000)
@@ -12,7 +12,7 @@ describe('death certificates (Demers et al. 1987, section 2): a deleted value do
     lab.wire = []
     lab.exchange(observer, owner)
     lab.advance(900)
-    // the reply was 900 ms under way: to the slow node the value lives until 1900
+    // the reply took 900 ms, so on the slow node the value lasts until 1900 ms
     lab.say(owner, slow, late!.message)
     lab.wire = []
     lab.delete(owner, 'x')

@@ -5,7 +5,7 @@ import { Parts } from '../core/support/context.js'
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `p${i}`)
 
-/** A node that holds so many live peers, and what it contacts in as many rounds. */
+/** A node with `live` peers, and functions that return the contacts of its rounds. */
 const cluster = (live: number, settings: { readonly partners?: number; readonly fanout?: number } = {}) => {
   const parts = new Parts({ partners: 4, ...settings })
   for (const name of names(live)) parts.meet(name)
@@ -20,7 +20,7 @@ const strangers = (contacted: readonly string[]): number =>
   contacted.filter((name, i) => i >= 4 && !contacted.slice(i - 4, i).includes(name)).length / (contacted.length - 4)
 
 describe('the active view of HyParView (Leitão et al. 2007): its members', () => {
-  it('are contacted in turn; now and then another takes the place of the one whose turn it is', () => {
+  it('are contacted in turn, and one in `contactsPerReplacement` contacts replaces a member', () => {
     const contacted = cluster(100).rounds(10_000).flat()
     expect(Math.abs(strangers(contacted) - 1 / contactsPerReplacement)).toBeLessThan(0.01)
   })
@@ -59,7 +59,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
       const contacted = rounds(4).flat()
       ofThoseBefore += contacted.filter((name) => before.has(name)).length / contacted.length / runs
     }
-    // each of four stays with a probability of 0.1, and of those who come instead hardly one was there
+    // each of the four members stays with probability 0.1, and their replacements are almost always new
     expect(Math.abs(ofThoseBefore - 0.1)).toBeLessThan(0.04)
   })
 
@@ -71,8 +71,8 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     partners.contactedBy('newcomer')
     partners.contactedBy('p99')
     partners.contactedBy('unknown')
-    rounds(1) // of a growing cluster: with a stranger
-    Object.assign(parts.context, { random: () => 0.5 }) // nobody gives way
+    rounds(1) // the cluster grew, so this round contacts a random peer
+    Object.assign(parts.context, { random: () => 0.5 }) // no member is replaced
     const next = rounds(4).flat()
     expect(next).toContain('newcomer')
     expect(before).not.toContain('p99')
@@ -86,12 +86,12 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
       parts.meet(name)
       partners.contactedBy(name)
     }
-    rounds(1) // of a growing cluster: with a stranger
-    Object.assign(parts.context, { random: () => 0.5 }) // nobody gives way
+    rounds(1) // the cluster grew, so this round contacts a random peer
+    Object.assign(parts.context, { random: () => 0.5 }) // no member is replaced
     expect(new Set(rounds(20).flat()).size).toBe(4)
   })
 
-  it('are at least `fanout`, all different in a round', () => {
+  it('provide `fanout` different contacts in each round', () => {
     const { rounds } = cluster(20, { partners: 2, fanout: 5 })
     for (const round of rounds(200)) expect(new Set(round).size).toBe(5)
     expect(
@@ -108,7 +108,7 @@ describe('the active view of HyParView (Leitão et al. 2007): its members', () =
     expect(Math.abs(strangers(contacted) - 0.96)).toBeLessThan(0.01)
   })
 
-  it('are none without live peers', () => {
+  it('provide no contact if no peer is alive', () => {
     expect(cluster(0).rounds(3)).toEqual([[], [], []])
   })
 })

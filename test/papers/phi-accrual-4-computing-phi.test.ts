@@ -45,7 +45,7 @@ describe('phi of a normal distribution', () => {
     )
   })
 
-  it('goes over smoothly to where e^z would overflow', () => {
+  it('is continuous where the formula changes to avoid an overflow', () => {
     const beside = (z: number): number => normalPhi(z, 0, 1)
     for (let y = 5.5; y < 7; y += 0.01) expect(beside(y + 0.01) - beside(y)).toBeLessThan(0.1)
     expect(normalPhi(1e9, 0, 1)).toBeGreaterThan(1000)
@@ -53,7 +53,7 @@ describe('phi of a normal distribution', () => {
 })
 
 describe('phi of an exponential distribution', () => {
-  it.each([0, 500, 1000, 18_420, 100_000])('grows in proportion: %i ms', (silentMs) => {
+  it.each([0, 500, 1000, 18_420, 100_000])('is proportional to a silence of %i ms', (silentMs) => {
     expect(exponentialPhi(silentMs, 1000)).toBeCloseTo(silentMs / (1000 * Math.LN10), 10)
   })
 
@@ -64,13 +64,13 @@ describe('phi of an exponential distribution', () => {
 })
 
 describe('phi of a peer', () => {
-  it('is that of its own rhythm once it is known', () => {
+  it('follows the measured intervals after many heartbeats', () => {
     const window = beating(1000, 100, 1900)
     expect(phi(window, 4000, settings)).toBeCloseTo(normalPhi(4000, 1000, 900), 5)
     expect(phi(window, 3000, exponential)).toBeCloseTo(3000 / (1000 * Math.LN10), 5)
   })
 
-  it('is that of the assumed rhythm at first', () => {
+  it('follows the assumed intervals before the first heartbeat', () => {
     const unknown = new IntervalsOfOne(100, assumed, 0)
     expect(phi(unknown, 3000, settings)).toBeCloseTo(normalPhi(3000, 1000, 800), 10)
     expect(phi(unknown, 3000, exponential)).toBeCloseTo(exponentialPhi(3000, 1000), 10)
@@ -90,18 +90,18 @@ describe('phi of a peer', () => {
     expect(phiAt(1)).toBeCloseTo(normalPhi(3000, 1000, 750), 5)
   })
 
-  it.each([settings, exponential])('forgives the acceptable pause: $distribution', (base) => {
+  it.each([settings, exponential])('subtracts `acceptablePauseMs` from the silence: $distribution', (base) => {
     const window = beating(100, 950, 1050)
     expect(phi(window, 4200, { ...base, acceptablePauseMs: 3000 })).toBeCloseTo(phi(window, 1200, base), 8)
   })
 
-  it.each([settings, exponential])('is clamped: $distribution', (base) => {
+  it.each([settings, exponential])('stays between 0 and `maxPhi`: $distribution', (base) => {
     expect(phi(beating(100, 1000), 1e9, base)).toBe(maxPhi)
     expect(phi(beating(100, 1000), 0, base)).toBeGreaterThanOrEqual(0)
   })
 })
 
-describe.each(['normal', 'exponential'] as const)('a silence that reaches a phi under the %s law', (distribution) => {
+describe.each(['normal', 'exponential'] as const)('silenceReaching with the %s distribution', (distribution) => {
   const ms = (max: number): fc.Arbitrary<number> => fc.double({ min: 1, max, noNaN: true })
 
   it('is the inverse of phi', () => {

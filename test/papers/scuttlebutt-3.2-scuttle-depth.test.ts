@@ -14,12 +14,12 @@ const held = (name: string, keys: number): Replica => {
   return replicaOf(delta({ name, entries }))
 }
 
-/** The same, of which the other side has versions up to `from`. */
+/** The missing delta of a peer with `keys` keys, for a receiver that has the versions up to `from`. */
 const lack = (name: string, keys: number, { from: fromVersion = 0, whole: isWholeMap = false } = {}): MissingDelta => {
   return { peer: held(name, keys), fromVersion, isWholeMap }
 }
 
-/** The same, of a peer that the other side does not know. */
+/** The missing delta of a peer that the receiver does not know. */
 const unknown = (name: string, keys: number): MissingDelta => ({
   ...lack(name, keys, { whole: true }),
   isUnknownPeer: true,
@@ -36,19 +36,19 @@ const pack = (...args: Parameters<typeof packed>): readonly Delta[] => packed(..
 const shown = (deltas: readonly Delta[]): unknown => deltas.map(({ name, entries }) => [name, entries.length])
 
 describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
-  it('sends all that is lacking when it fits, complete up to the max', () => {
+  it('sends all missing writes if they fit', () => {
     const [only] = pack([lack('a', 5, { from: 2 })], 10_000)
     expect(only).toMatchObject({ fromVersion: 2, toVersion: 5, senderMaxVersion: 5 })
     expect(only!.entries.map(({ version }) => version)).toEqual([3, 4, 5])
   })
 
-  it('takes the most stale first, whatever their names (scuttle-depth)', () => {
+  it('starts with the peer that has the most missing writes', () => {
     const lacks = [lack('a', 2), lack('b', 9, { from: 8 }), lack('c', 5)]
     expect(shown(pack(lacks, 10_000))).toEqual([['c', 5], ['a', 2], ['b', 1]]) // prettier-ignore
     expect(shown(pack(lacks, header('c') + 4 * entryBytes))).toEqual([['c', 4]])
   })
 
-  it('gives whole maps half of the room while others wait, and room for one entry at least', () => {
+  it('gives whole maps half of the budget while recent writes wait, but at least one entry', () => {
     const whole = lack('whole', 20, { whole: true })
     const other = lack('other', 30) // a name of the same length
     const room = 2 * header('whole') + 10 * entryBytes
@@ -76,14 +76,14 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack(lacks, 10_000, none))).toEqual([['b', 1], ['a', 2]]) // prettier-ignore
   })
 
-  it('cuts at a version boundary, where the room ends', () => {
+  it('cuts a delta after the last entry that fits', () => {
     const [cut, ...others] = pack([lack('a', 9, { from: 3 })], header('a') + 3 * entryBytes + entryBytes - 1)
     expect(cut).toMatchObject({ fromVersion: 3, toVersion: 6, senderMaxVersion: 9 })
     expect(cut!.entries.map(({ version }) => version)).toEqual([4, 5, 6])
     expect(others).toEqual([])
   })
 
-  it('goes on with a smaller one behind an entry that does not fit', () => {
+  it('continues with the next peer if an entry does not fit', () => {
     const large: MissingDelta = {
       peer: replicaOf(delta({ name: 'large', entries: [set(1, 'k', 'x'.repeat(5000)), set(2, 'l')] })),
       fromVersion: 0,
@@ -112,7 +112,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(pack([lack('a', 3)], -500)).toEqual([])
   })
 
-  it('sends the remaining time, or a tombstone if it is over', () => {
+  it('sends the remaining time of a value, or a tombstone if it has expired', () => {
     const peer = replicaOf(delta({ entries: [set(1, 'a', 1, 100), set(2, 'b', 1, 300)] }))
     const [only] = pack([{ peer, fromVersion: 0, isWholeMap: true }], 1000, byDepth, 100)
     expect(only!.entries).toMatchObject([
@@ -125,20 +125,20 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
 describe('scuttle-depth: packing whole maps', () => {
   const budget = 4000
 
-  it('gives them at most half while others wait', () => {
+  it('uses at most half of the budget while recent writes wait', () => {
     const deltas = pack([lack('new', 100, { whole: true }), lack('busy', 100, { from: 10 })], budget)
     expect(bytes(deltas.filter(({ name }) => name === 'new'))).toBeLessThanOrEqual(budget / 2)
     expect(bytes(deltas.filter(({ name }) => name === 'busy'))).toBeGreaterThan(budget / 2 - 200)
   })
 
-  it('gives them all when nobody waits, and what others leave when little waits', () => {
+  it('fills the budget if few or no recent writes wait', () => {
     expect(bytes(pack([lack('new', 100, { whole: true })], budget))).toBeGreaterThan(budget - entryBytes)
     const deltas = pack([lack('new', 100, { whole: true }), lack('calm', 20, { from: 19 })], budget)
     expect(bytes(deltas)).toBeGreaterThan(budget - entryBytes)
     expect(deltas.find(({ name }) => name === 'calm')?.entries).toHaveLength(1)
   })
 
-  it('gives them the space that all recent writes leave', () => {
+  it('uses the space that the recent writes of several peers leave', () => {
     const waiting = [lack('a', 10, { from: 1 }), lack('b', 10, { from: 1 })]
     const deltas = pack([lack('new', 100, { whole: true }), ...waiting], budget)
     expect(shown(deltas.slice(1))).toEqual([['a', 9], ['b', 9]]) // prettier-ignore
@@ -147,12 +147,12 @@ describe('scuttle-depth: packing whole maps', () => {
 })
 
 describe('scuttle-depth: packing for a node that does not know all peers', () => {
-  it('introduces all before any map, the largest of which comes next', () => {
+  it('introduces all peers, and gives the remaining space to the largest map', () => {
     const room = 3 * header('a') + 5 * entryBytes
     expect(shown(pack([unknown('a', 3), unknown('b', 100), unknown('c', 50)], room))).toEqual([['b', 5], ['c', 0], ['a', 0]]) // prettier-ignore
   })
 
-  it('introduces as many as there is room for', () => {
+  it('introduces as many peers as fit', () => {
     const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
     const deltas = pack(all, 10.5 * header('a'))
     expect(deltas).toHaveLength(10)
@@ -183,13 +183,13 @@ describe('scuttle-depth: packing old writes', () => {
     return { peer, fromVersion: 10, isWholeMap: false }
   }
 
-  it('gives it at most half while others wait, as of a whole map', () => {
+  it('uses at most half of the budget while recent writes wait', () => {
     const deltas = pack([old('old'), lack('busy', 100, { from: 10 })], 4000)
     expect(bytes(deltas.filter(({ name }) => name === 'old'))).toBeLessThanOrEqual(2000)
     expect(bytes(deltas.filter(({ name }) => name === 'busy'))).toBeGreaterThan(2000 - 200)
   })
 
-  it('is cut without a sign of congestion', () => {
+  it('signals congestion only if recent writes are cut too', () => {
     expect(packed([old('old'), lack('calm', 20, { from: 19 })], 4000).isCut).toBe(false)
     expect(packed([old('old')], 4000, byDepth, longAgo).isCut).toBe(false)
     expect(packed([old('old'), lack('busy', 100, { from: 10 })], 4000).isCut).toBe(true)
@@ -200,7 +200,7 @@ describe('scuttle-depth: packing old writes', () => {
   })
 })
 
-describe('scuttle-depth: packing anything', () => {
+describe('scuttle-depth: packing random deltas', () => {
   const lacks = fc.array(
     fc.record({ keys: fc.nat(30), from: fc.nat(30), whole: fc.boolean(), isUnknown: fc.boolean() }),
     { maxLength: 6 },

@@ -2,7 +2,7 @@ import { initialWritesPerSecond } from '../../src/core/tuning.js'
 import fc from 'fast-check'
 import { toWriteRate, balancedLimit, WriteLimit } from '../../src/core/flow-control/write-limit.js'
 
-/** One that partners have brought to so many writes in a thousand seconds. */
+/** A write limit that was adjusted to `pace` writes per 1,000 seconds. */
 const limitOf = (pace: number, least = 0): WriteLimit => {
   const limit = new WriteLimit(least)
   const missing = (): number => pace - Math.round(limit.perSecond * 1000)
@@ -11,7 +11,7 @@ const limitOf = (pace: number, least = 0): WriteLimit => {
 }
 
 describe('flow control (Scuttlebutt, section 4): a write limit', () => {
-  it('is halved by congestion, once a round, and not below the least', () => {
+  it('is halved by congestion at most once per round, down to its minimum', () => {
     const limit = new WriteLimit(100)
     limit.congested()
     limit.congested()
@@ -49,7 +49,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     expect(limit.advertised(0)).toBeUndefined()
   })
 
-  it('does not grow back while partners take much of it: they meet congestion', () => {
+  it('does not recover while congested peers take large shares of it', () => {
     const limit = new WriteLimit(1)
     limit.congested()
     for (let round = 0; round < 200; round++) {
@@ -60,7 +60,7 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
     for (let round = 0; round < 10; round++) limit.round(0)
     expect(lowered).toBeLessThan(200)
     expect(limit.perSecond).toBe(lowered)
-    // little by little is levelling, not congestion
+    // small transfers are ordinary balancing, and do not signal congestion
     for (let round = 0; round < 10; round++) {
       limit.round(0)
       limit.adjust(-toWriteRate(limit.perSecond) / 10)
@@ -107,10 +107,10 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
   })
 
   it.each([
-    ['who says that it has nothing and wants everything', { limit: 0, wanted: 1e9 }, 1000],
-    ['who has as much and wants everything', { limit: 1_000_000, wanted: 1e9 }, 500],
-    ['who has everything and wants nothing', { limit: 1e9, wanted: 0 }, 2000],
-  ])('is at most halved or doubled by one partner: %s', (_, pace, expected) => {
+    ['with a limit of 0 and a huge demand', { limit: 0, wanted: 1e9 }, 1000],
+    ['with an equal limit and a huge demand', { limit: 1_000_000, wanted: 1e9 }, 500],
+    ['with a huge limit and no demand', { limit: 1e9, wanted: 0 }, 2000],
+  ])('is at most halved or doubled by a peer %s', (_, pace, expected) => {
     const limit = new WriteLimit(1)
     const before = limit.perSecond
     const given = limit.balance(0, pace)
@@ -121,13 +121,13 @@ describe('flow control (Scuttlebutt, section 4): a write limit', () => {
   it.each([
     [1e9, 2000],
     [-1e9, 500],
-  ])('is at most halved or doubled by one answer: %i', (shift, expected) => {
+  ])('is at most halved or doubled by a reply that changes it by %i', (shift, expected) => {
     const limit = new WriteLimit(1)
     limit.adjust(shift)
     expect(limit.perSecond).toBe(expected)
   })
 
-  it('moves to the only busy node within a few rounds', () => {
+  it('moves to the only busy node of 100 within 400 rounds', () => {
     const limits = Array.from({ length: 100 }, () => limitOf(40_000))
     const wanted = (i: number): number => (i === 0 ? 3500 : 0)
     for (let round = 0; round < 400; round++) {
@@ -144,11 +144,11 @@ describe('flow control (Scuttlebutt, section 4): balancing', () => {
   const pace = (limit: number, wanted: number) => ({ limit, wanted })
 
   it.each([
-    ['both get what they want and half of the rest', pace(100, 20), pace(100, 60), 80],
-    ['who wants less than half keeps that, and the other takes the rest', pace(100, 10), pace(100, 500), 10],
-    ['the same from the other side', pace(100, 500), pace(100, 10), 190],
-    ['half each, when both want more', pace(150, 500), pace(50, 400), 100],
-    ['idle partners end with the same', pace(300, 0), pace(100, 0), 200],
+    ['gives each node its demand and half of the surplus', pace(100, 20), pace(100, 60), 80],
+    ['gives a node its demand if that is less than half', pace(100, 10), pace(100, 500), 10],
+    ['gives a busy node all that the other node does not need', pace(100, 500), pace(100, 10), 190],
+    ['gives each node half if both want more', pace(150, 500), pace(50, 400), 100],
+    ['gives two idle nodes equal limits', pace(300, 0), pace(100, 0), 200],
   ])('%s', (_, ours, theirs, expected) => {
     expect(balancedLimit(ours, theirs)).toBe(expected)
   })

@@ -44,12 +44,12 @@ export class Comparison {
     if (isLifecycleNewer(peer, row)) this.newer.push(this.#rowOf(peer))
   }
 
-  /** Finds the peers that a complete digest does not list. `known`: how many of its rows are about peers that this node knows. */
+  /** Finds the peers that a complete digest does not list. `known` counts its rows about peers that this node knows. */
   compareAbsent(rows: readonly DigestRow[], known: number): void {
     if (known < this.peers.size + 1) this.compareAbsentAmong([this.context.own, ...this.peers.all()], rows)
   }
 
-  /** Finds the peers among `candidates` that are not in `rows`, which must list all of them that the other node knows. */
+  /** Finds the `candidates` that the other node does not know. `rows` must list every candidate that it knows. */
   compareAbsentAmong(candidates: readonly PeerState[], rows: readonly DigestRow[]): void {
     const listed = new Set(rows.map((row) => row.name))
     for (const peer of candidates) {
@@ -57,7 +57,7 @@ export class Comparison {
     }
   }
 
-  /** There may be capacity for a later run of a declined peer, so only the same run counts. */
+  /** Whether the other node declined this generation of the peer. A later generation may have a smaller state that fits. */
   #isDeclined({ name, generation }: PeerState, row: DigestRow | undefined): boolean {
     return this.declined.length > 0 && row?.generation === generation && this.declined.includes(name)
   }
@@ -68,26 +68,33 @@ export class Comparison {
 }
 
 /**
- * An empty delta that tells the initiator of an exchange about an earlier run of its own, which looks newer than the current one.
+ * An empty delta that tells the initiator of an exchange about a generation under its name that outranks its current
+ * one.
  *
- * This happens after its clock went back, or after its machine returned to a snapshot. This node remembers the run, although it does
- * not gossip it any more, and would ignore the current one. When the initiator learns of it, it takes a later generation.
+ * This happens after its clock went back, or after its machine was restored from a snapshot. This node no longer
+ * gossips the old generation, but remembers it and would ignore the current one. The delta makes the initiator raise
+ * its generation.
  *
- * In the same way, a process that starts under the name of a live peer learns where that peer is, and can ask it (`NameClaim`).
+ * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it
+ * (`NameClaim`).
  */
-export const rememberedRun = ({ sender, rows }: DigestMessage, peers: PeerTable, wallMs: number): Delta | undefined => {
+export const rememberedGeneration = (
+  { sender, rows }: DigestMessage,
+  peers: PeerTable,
+  wallMs: number,
+): Delta | undefined => {
   const { name, generation } = sender
   const known = peers.get(name)
   if (known !== undefined && isNamesake(known, sender)) return withoutEntries(known, 'alive')
   const hidden = known !== undefined && !peers.isGossiped(known) ? known : undefined
   const heartbeat = rows.find((row) => row.name === name)?.heartbeat ?? 0
-  const run = hidden ?? peers.forgotten.lastKnown({ name, generation, heartbeat }, wallMs)
-  if (run === undefined || run.generation < generation) return undefined
-  if (run.generation === generation && run.heartbeat <= heartbeat) return undefined
-  return withoutEntries(run, 'failed')
+  const remembered = hidden ?? peers.forgotten.lastKnown({ name, generation, heartbeat }, wallMs)
+  if (remembered === undefined || remembered.generation < generation) return undefined
+  if (remembered.generation === generation && remembered.heartbeat <= heartbeat) return undefined
+  return withoutEntries(remembered, 'failed')
 }
 
-/** Whether a live peer elsewhere has the name of the sender, which seems to have started later. */
+/** Whether a live peer at another address has the sender's name, and seems to have started before the sender. */
 const isNamesake = ({ status, generation, address }: Replica, sender: Sender): boolean =>
   status === 'alive' && generation < sender.generation && !isSameAddress(address, sender.address)
 

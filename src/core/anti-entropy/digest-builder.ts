@@ -86,7 +86,7 @@ export class DigestBuilder {
     return this.#positional(withVersionsFingerprint(this.versions.value))
   }
 
-  /** A digest for nodes with the same membership list and other versions. */
+  /** A digest for nodes with the same membership list but different versions. */
   makeWithVersions(): Digest {
     return this.#positional(withVersions)
   }
@@ -133,12 +133,12 @@ export class DigestBuilder {
     return this.#withDeclined(this.makeOf([replica]))
   }
 
-  /** Another node could or could not read a positional digest. */
+  /** Records whether another node could read a positional digest. */
   learnSameList(isRead: boolean): void {
     this.#learn(this.#sameList, isRead)
   }
 
-  /** Another node had the same versions or others. */
+  /** Records whether another node had the same versions as this one. */
   learnSameVersions(isSame: boolean): void {
     this.#learn(this.#sameVersions, isSame)
   }

@@ -13,7 +13,7 @@ import { type PendingExchange, PendingExchanges } from './pending-exchanges.js'
 
 interface SendOptions {
   readonly peer?: PeerName | undefined
-  /** The run at the address, if it is not a peer. Nodes with keys then need no handshake. */
+  /** The name and generation of the node at the address, if it is not a peer. With encryption, this saves a handshake. */
   readonly receiver?: Sender
   readonly isProbe?: boolean
   readonly route?: 'new'

@@ -8,7 +8,7 @@ import { isBacklog } from '../state/backlog.js'
 import { type PeerState, senderOf } from '../state/peer-state.js'
 import type { Channel, Context } from '../step.js'
 import { CatchUp, type MissingDelta } from './missing-delta.js'
-import { Comparison, rememberedRun } from './comparison.js'
+import { Comparison, rememberedGeneration } from './comparison.js'
 import type { SentPositionalDigest } from './positional/encode-peers.js'
 import { membersOf, namedIn, nameSections } from './positional/named-sections.js'
 import { PositionalDigestReader } from './positional/positional-digest-reader.js'
@@ -84,7 +84,7 @@ export class Exchange {
     const positional = answer && nameSections(this.context, this.peers, answer, digest, list, digestBytes)
     const rateChange = writeRates.balance(digest.writeRate, now.monotonicMs)
     const declined = declinedNames(this.context, this.peers, declinedBytes)
-    const remembered = rememberedRun(digest, this.peers, now.wallMs)
+    const remembered = rememberedGeneration(digest, this.peers, now.wallMs)
     const usedBytes =
       list.bytes +
       declined.bytes +
@@ -147,7 +147,7 @@ export class Exchange {
     if (gaps.length > 0) this.initiator.start(address, this.#digestBuilder.makeOf(gaps))
   }
 
-  /** Returns the deltas that this node believes without having asked for them. It requests the others at the sender's address. */
+  /** Returns the unrequested deltas that are not `Hearsay`. Requests the other peers from the sender's address. */
   #withoutHearsay(
     { type, sender, deltas }: ReplyMessage | DeltasMessage | RumorMessage,
     channel: Channel,
@@ -191,7 +191,7 @@ export class Exchange {
     return isSame ? undefined : () => builder.makeWithVersions()
   }
 
-  /** During a catch-up both nodes may fetch from each other. What the responder will fetch itself need not be sent as well. */
+  /** Leaves out the backlog during a catch-up. The responder fetches it itself, and would otherwise get it twice. */
   #withoutBacklog(missing: readonly MissingDelta[], exchange: number): readonly MissingDelta[] {
     if (!this.#catchUp.isCatchUp(exchange)) return missing
     return missing.filter((delta) => delta.isUnknownPeer === true || !isBacklog(delta, this.context))

@@ -13,7 +13,7 @@ import type { ExchangeInitiator } from './exchange-initiator.js'
  * resync).
  */
 export interface MissingDelta extends MissingRange {
-  /** Set if the other node does not know this run of the peer. */
+  /** Set if the other node does not know this generation of the peer. */
   readonly isUnknownPeer?: true
 }
 
@@ -45,7 +45,7 @@ export const isBehind = (peer: PeerState, row: DigestRow): boolean => {
   return row.maxVersion !== maxVersion ? row.maxVersion > maxVersion : row.gcVersion > digestGcVersion(peer)
 }
 
-/** Whether this node knows a newer heartbeat of the same run, or that the peer left. */
+/** Whether this node knows a newer heartbeat of the same generation, or that the peer left. */
 export const isLifecycleNewer = (peer: PeerState, row: DigestRow): boolean =>
   peer.generation === row.generation &&
   (peer.heartbeat > row.heartbeat || (peer.status === 'left' && row.status !== 'left'))
@@ -77,7 +77,10 @@ export class CatchUp {
     return true
   }
 
-  /** The reply of an exchange left nothing to fetch from its sender. That node may lack state itself, so the next one is asked. */
+  /**
+   * Call it when a reply leaves nothing to fetch. Its sender may lack state too, so the catch-up continues with the
+   * next source.
+   */
   exhausted(exchange: number): void {
     const source = this.#nextSource
     if (source === undefined || !this.isCatchUp(exchange)) return

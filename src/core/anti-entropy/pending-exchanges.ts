@@ -29,7 +29,7 @@ export class PendingExchanges {
   unreachable = 0
   readonly #pending = new BoundedMap<number, PendingExchange>(maxPendingExchanges)
   #newest: number
-  /** All exchanges before these have the mark, so a search can start here. */
+  /** For each mark, the first exchange that may lack it. Searches start there. */
   readonly #firstUnmarked: Record<Mark, number>
 
   /** @param first The number of the first exchange. */
@@ -98,7 +98,7 @@ export class PendingExchanges {
     }
   }
 
-  /** This node was suspended or overloaded for that time, so the replies are not late because of it. */
+  /** Extends all timeouts by the time for which this node was paused or overloaded. */
   shift(byMs: number, nowMs: number): void {
     for (const pending of this.#pending.values()) pending.sinceMs = Math.min(nowMs, pending.sinceMs + byMs)
   }

@@ -83,7 +83,7 @@ export class Receiver {
     return isIncomplete || (!isRumor && this.peers.size - sizeBefore >= manyNewPeers)
   }
 
-  /** The peers whose rumor does not continue the copy here, because an earlier one was lost. Each is returned once in a while. */
+  /** The peers whose rumor leaves a gap, because an earlier rumor was lost. `GapRequests` limits how often a peer is returned. */
   takeGaps({ deltas }: RumorMessage): Replica[] {
     const { now, roundTrips } = this.context
     const gaps: Replica[] = []

@@ -1,7 +1,7 @@
 import { formatAddress } from '../lib/address.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { PeerName, RumorMessage, Sender } from '../protocol/message.js'
-import type { Run } from '../state/fingerprint.js'
+import type { PeerGeneration } from '../state/fingerprint.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
@@ -41,9 +41,9 @@ export class Dissemination {
 
   /** The state of a peer, or of this node, changed. `versionBefore`: its max version before the change. */
   spread(name: PeerName, versionBefore: number): void {
-    const run = this.peers.stateOf(name)
-    if (this.context.settings.rumorFanout === 0 || run === undefined) return
-    this.#rumors.add(run, versionBefore, this.context.now.monotonicMs, this.#transmitLimit)
+    const peer = this.peers.stateOf(name)
+    if (this.context.settings.rumorFanout === 0 || peer === undefined) return
+    this.#rumors.add(peer, versionBefore, this.context.now.monotonicMs, this.#transmitLimit)
   }
 
   /** This node is alive, which refutes a suspicion: its heartbeat is pushed whatever `rumorFanout` is. */
@@ -102,13 +102,13 @@ export class Dissemination {
     const sender = senderOf(own)
     const budget = settings.maxMessageBytes / 2 - sizes.envelope(settings.cluster, sender, '')
     const packing = new RumorPacking(this.context, this.peers, budget)
-    const isSuspected = (run: Run): boolean => packing.suspicionOf(run) !== undefined
-    const current = this.#dropEndedRuns(statusRumors)
+    const isSuspected = (peer: PeerGeneration): boolean => packing.suspicionOf(peer) !== undefined
+    const current = this.#dropEndedGenerations(statusRumors)
     packing.addSuspicions(this.#statusRumors, current.filter(isSuspected))
     packing.addDeltas(this.#rumors, rumors)
     packing.addDeltas(
       this.#statusRumors,
-      current.filter((run) => !isSuspected(run)),
+      current.filter((peer) => !isSuspected(peer)),
     )
     const { deltas } = packing
     const suspicions = packing.suspicions.length === 0 ? undefined : packing.suspicions
@@ -119,9 +119,10 @@ export class Dissemination {
     for (const receiver of byAddress.values()) emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 
-  /** Removes rumors about earlier runs of a peer. The state of the later run is a rumor of its own. */
-  #dropEndedRuns(rumors: readonly DueRumor[]): readonly DueRumor[] {
-    const isCurrent = ({ name, generation }: Run): boolean => this.peers.stateOf(name)?.generation === generation
+  /** Removes rumors about earlier generations of a peer. The state of the later generation is a rumor of its own. */
+  #dropEndedGenerations(rumors: readonly DueRumor[]): readonly DueRumor[] {
+    const isCurrent = ({ name, generation }: PeerGeneration): boolean =>
+      this.peers.stateOf(name)?.generation === generation
     for (const rumor of rumors) if (!isCurrent(rumor)) this.#statusRumors.pushed(rumor.name)
     return rumors.filter(isCurrent)
   }

@@ -63,7 +63,7 @@ export class GossipTargets {
   /** On the small side of a partition most targets are out of reach, and rumors would die out. */
   #removeSilentMajority(): void {
     const { context, peers } = this
-    if (peers.live.size <= this.#places) return // there is nobody to replace them
+    if (peers.live.size <= this.#places) return // no other peers could replace the targets
     const silent = this.#sample.members.filter((target) => silencePhi(context, target) > context.settings.probePhi)
     if (silent.length > this.#places / 2) for (const { name } of silent) this.#sample.remove(name)
   }
@@ -74,9 +74,9 @@ export class GossipTargets {
     const { live } = this.peers
     for (let place = firstNew; place < live.size; place++) {
       const { name } = live.at(place)
-      if (this.#sample.has(name)) continue // it failed and recovered between two pushes
+      if (this.#sample.has(name)) continue // the peer failed and recovered between two pushes
       if (this.#sample.size < this.#places) {
-        // at a random turn: most nodes met the same peers first, and would all push to those last
+        // Insert at a random position. Most nodes met the same peers first, and would otherwise all push to them in the same order.
         this.#sample.add(name, randomBelow(random, this.#sample.size + 1))
         continue
       }

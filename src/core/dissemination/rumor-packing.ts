@@ -1,7 +1,7 @@
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Delta, SuspicionReport } from '../protocol/message.js'
 import { packDelta } from '../anti-entropy/scuttle-depth.js'
-import type { Run } from '../state/fingerprint.js'
+import type { PeerGeneration } from '../state/fingerprint.js'
 import type { PeerState } from '../state/peer-state.js'
 import type { Context } from '../step.js'
 import type { DueRumor, RumorQueue } from './rumor-queue.js'
@@ -36,7 +36,7 @@ export class RumorPacking {
   }
 
   /** Adds the suspicions of these peers, up to half of the budget. Call it before `addDeltas`. */
-  addSuspicions(rumors: RumorQueue, suspects: readonly Run[]): void {
+  addSuspicions(rumors: RumorQueue, suspects: readonly PeerGeneration[]): void {
     const { sizes } = this.context
     let bytes = sizes.suspicions
     for (const suspect of suspects) {
@@ -53,7 +53,7 @@ export class RumorPacking {
   }
 
   /** The suspicion report about a live peer, if it is suspected. */
-  suspicionOf({ name, generation }: Run): SuspicionReport | undefined {
+  suspicionOf({ name, generation }: PeerGeneration): SuspicionReport | undefined {
     const replica = this.peers.get(name)
     if (replica?.status !== 'alive' || replica.generation !== generation || replica.suspicion === undefined)
       return undefined

@@ -1,6 +1,6 @@
 import type { Generation } from '../generation.js'
 import type { PeerName } from '../protocol/message.js'
-import type { Run } from '../state/fingerprint.js'
+import type { PeerGeneration } from '../state/fingerprint.js'
 import { pausePerDelay, pausesPerRumor } from '../tuning.js'
 
 /** A change of one peer's state. Changes within one pause count as one. */
@@ -20,7 +20,7 @@ interface Rumor {
 }
 
 /** A rumor to push now, with the versions from which its delta may start. */
-export interface DueRumor extends Run {
+export interface DueRumor extends PeerGeneration {
   /** The version `rumorOverlapMs` ago. A delta from there repeats recent writes, in case an earlier push was lost. */
   readonly overlapping: number
   /** The version before the first change that was never pushed; the same as `newest` if all were. */
@@ -58,7 +58,7 @@ export class RumorQueue {
   }
 
   /** Adds a change of a peer. `versionBefore`: the max version before the change. `pushes`: how many times to push it. */
-  add({ name, generation }: Run, versionBefore: number, nowMs: number, pushes: number): void {
+  add({ name, generation }: PeerGeneration, versionBefore: number, nowMs: number, pushes: number): void {
     const known = this.#rumors.get(name)
     const rumor = known?.generation === generation ? known : { generation, pushesLeft: 0, changes: [] }
     const last = rumor.changes.at(-1)
@@ -89,7 +89,7 @@ export class RumorQueue {
     return due
   }
 
-  /** A rumor was pushed. The next time, the others come first. */
+  /** Counts one push of a rumor, and moves the rumor to the end of the queue. */
   pushed(name: PeerName): void {
     const rumor = this.#rumors.get(name)
     if (rumor === undefined) return

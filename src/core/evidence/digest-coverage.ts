@@ -23,7 +23,7 @@ export class DigestCoverage {
     this.#periods = [this.#newest]
   }
 
-  /** A digest contained that share of the peers: above 0, and 1 when it was complete. */
+  /** Records the share of the peers that a digest covered: above 0, and 1 for all peers. */
   record(share: number, nowMs: number): void {
     if (share === this.#newest.share) return
     this.#newest = { fromMs: nowMs, share, sumMs: this.#sumAt(nowMs) }
@@ -31,12 +31,12 @@ export class DigestCoverage {
     if (this.#periods.length > maxRemembered) this.#periods.shift()
   }
 
-  /** Whether digests were complete since then. */
+  /** Whether all digests since `fromMs` covered all peers. */
   isCompleteSince(fromMs: number): boolean {
     return this.#newest.share === 1 && fromMs >= this.#newest.fromMs
   }
 
-  /** The average share since then. */
+  /** The average coverage from `fromMs` to `nowMs`. */
   since(fromMs: number, nowMs: number): number {
     // Within one period, return the exact share: rounding must not turn 1 into 0.999.
     if (fromMs >= Math.min(nowMs, this.#newest.fromMs)) return this.#newest.share

@@ -58,7 +58,7 @@ export const silenceReaching = (
   return (intervals) => acceptablePauseMs + intervals.meanMs + deviations * deviationOf(intervals, minDeviationMs)
 }
 
-/** By bisection, as the tail has no simple inverse. */
+/** The number of standard deviations at which phi reaches `threshold`. Uses bisection, because the tail has no simple inverse. */
 const deviationsReaching = (threshold: number): number => {
   let deviations = -64
   for (let step = 128; step > 1e-12; step /= 2) if (normalPhi(deviations + step, 0, 1) <= threshold) deviations += step

@@ -35,7 +35,7 @@ export class RoundTripTimes {
     this.#timeoutMs = minMs
   }
 
-  /** An exchange was answered after that time. */
+  /** Records the round-trip time of one exchange. */
   measured(ms: number): void {
     this.count += 1
     this.sumMs += ms

@@ -12,7 +12,10 @@ export class Suspicion {
   readonly #unreachableFrom = new Set<PeerName>()
   /** When this node heard of the suspicion, on the monotonic clock. */
   sinceMs = -Infinity
-  /** When this node heard of the second node that cannot connect to the peer; until then, of the first. */
+  /**
+   * When this node learned that a second node cannot connect to the peer. With only one such node, when it learned of
+   * that one.
+   */
   unreachableSinceMs = -Infinity
 
   /** Nodes whose probes the peer did not answer. */
@@ -25,7 +28,7 @@ export class Suspicion {
     return [...this.#unreachableFrom]
   }
 
-  /** How many nodes report it. */
+  /** How many nodes report the suspicion. */
   get reporters(): number {
     return new Set([...this.#unansweredBy, ...this.#unreachableFrom]).size
   }

@@ -27,7 +27,7 @@ export class FailureDetector {
   readonly #redialsMs = new Map<PeerName, number>()
   #probedMs = -Infinity
   #evaluatedMs = -Infinity
-  /** Whether there is something to decide at once. */
+  /** Whether an evaluation is due at once. */
   #isUrgent = false
 
   constructor(
@@ -91,13 +91,13 @@ export class FailureDetector {
   replied({ exchange, sender }: ReplyMessage, channel: Channel): void {
     const probed = this.exchange.initiator.pending.get(exchange)?.peer
     const replica = this.peers.get(sender.name)
-    const isKnownRun = replica?.generation === sender.generation
-    if (isKnownRun) {
+    const isKnownGeneration = replica?.generation === sender.generation
+    if (isKnownGeneration) {
       this.suspicions.notifySuspect(replica, channel)
       this.indirectProbes.conclude(replica, 'ack')
       this.backoff.end(sender.name)
     }
-    if (probed !== sender.name || !isKnownRun) this.unreachable(probed)
+    if (probed !== sender.name || !isKnownGeneration) this.unreachable(probed)
   }
 
   /** No connection to the peer could be made: it was refused, or timed out. */

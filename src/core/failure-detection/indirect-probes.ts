@@ -61,7 +61,7 @@ export class IndirectProbes {
     }
   }
 
-  /** Takes a request or a result. */
+  /** Handles a request to probe a peer, or a helper's result. */
   receive(probe: IndirectProbe, sender: Sender): void {
     const replica = this.peers.get(probe.name)
     if (replica?.generation !== probe.generation) return

@@ -7,7 +7,7 @@ import type { Context, Input } from '../step.js'
 
 /** Time that passed while one of this node's own timers was due, in milliseconds. */
 export interface Delay {
-  /** The part that was not reported before. */
+  /** The part of the delay that was not reported before. */
   readonly newMs: number
   /** How long the process handled no input at all; 0 if it kept handling inputs. */
   readonly pausedMs: number
@@ -24,11 +24,11 @@ export interface Delay {
 export class PauseDetector {
   readonly #toleranceMs: number
   readonly #heartbeatMs: number
-  /** The last input. */
+  /** The time of the last input. */
   #lastMs: number
-  /** The last heartbeat or evaluation. */
+  /** The time of the last heartbeat or evaluation. */
   #timerMs: number
-  /** Pauses since then. */
+  /** The sum of the pauses since `#timerMs`. */
   #pausedMs = 0
   /** Delays up to that time were reported. */
   #reportedMs: number
@@ -79,9 +79,9 @@ export class PauseDetector {
  * silence of any peer.
  */
 export class LocalHealth {
-  /** Until then a message may have been waiting since before a pause of this node. */
+  /** A message that arrives before this time may have been queued during a pause of this node. */
   #backlogUntilMs = -Infinity
-  /** The last exchange begun before that pause. */
+  /** The number of the last exchange that started before the pause. */
   #lastBeforePause = 0
   readonly #pauses: PauseDetector
 

@@ -150,7 +150,10 @@ export class AdvertisedAddress {
     )
   }
 
-  /** Containers on several machines often have the same inner address. */
+  /**
+   * Reports a sender that advertises this node's address. Containers on different machines often have the same internal
+   * address.
+   */
   #compare({ sender }: InnerMessage): void {
     const { own } = this.context
     if (sender.name === own.name || !isSameAddress(sender.address, own.address)) return

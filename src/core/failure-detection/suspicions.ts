@@ -92,7 +92,7 @@ export class Suspicions {
 
   /** Remembers a connection that a peer opened. Behind a firewall or a dead proxy, it is the only way to notify that peer. */
   heard({ name, generation }: Sender, channel: Channel): void {
-    // The peer may be unknown yet. The copy lets go of the message that came with the channel.
+    // The peer may still be unknown. Copying the channel releases the message that came with it.
     this.#channels.set(name, { from: channel.from, reply: channel.reply })
     const replica = this.peers.get(name)
     if (replica?.generation === generation) this.notifySuspect(replica, channel)
@@ -205,7 +205,7 @@ export class SuspicionBackoff {
     return this.#backoffs.get(name)?.isActive(nowMs) === true
   }
 
-  /** The peer is alive, though it did not answer this node or others. */
+  /** Starts or extends the backoff of a peer that failed a probe but is alive. */
   begin(name: PeerName, nowMs: number): void {
     if (this.isActive(name, nowMs)) return
     const { roundIntervalMs } = this
@@ -215,7 +215,7 @@ export class SuspicionBackoff {
     this.#backoffs.set(name, backoff)
   }
 
-  /** The peer answered this node. */
+  /** Ends the backoff, because the peer answered this node. */
   end(name: PeerName): void {
     this.#backoffs.delete(name)
   }

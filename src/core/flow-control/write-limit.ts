@@ -31,7 +31,7 @@ export class WriteLimit {
     return this.#perSecond
   }
 
-  /** Recent writes did not fit into a message. */
+  /** Lowers the limit, because recent writes did not fit into a message. */
   congested(): void {
     if (!this.#isCongested) this.#set(this.#perSecond / 2)
     this.#isCongested = true

@@ -1,7 +1,7 @@
 import { LazyDeletionHeap } from '../lib/heap.js'
 import type { PendingWrite } from '../state/own-peer.js'
 
-/** One of this many writes is the oldest one. Otherwise keys that expire and are renewed all the time would block the others. */
+/** One in this many published writes is the oldest waiting one. Otherwise constantly renewed keys would starve the others. */
 const oldestOneIn = 4
 
 /** The waiting write of one key. */

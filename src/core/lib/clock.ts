@@ -21,7 +21,7 @@ const latestDateMs = 8.64e15
 export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant): number =>
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
 
-/** Clock corrections are smaller. */
+/** The shortest jump that counts as a suspension. Ordinary clock corrections are smaller. */
 const leastMs = 1000
 
 /**

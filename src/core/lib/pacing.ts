@@ -21,7 +21,7 @@ export class Backoff {
     this.#endsMs = nowMs + this.#waitMs
   }
 
-  /** An attempt succeeded: the next failure is a first one again. */
+  /** Resets the wait to `firstMs`. */
   succeeded(): void {
     this.#waitMs = 0
     this.#endsMs = -Infinity

@@ -11,7 +11,7 @@ export const pickOne = <T>(random: Random, items: readonly T[]): T | undefined =
 /**
  * The whole numbers below `size` in random order, one at a time (the Fisher-Yates shuffle).
  *
- * A map holds only the numbers that were swapped, so a few numbers of many cost as little as a few of few.
+ * A map holds only the swapped numbers, so the cost depends on how many numbers are drawn and not on `size`.
  */
 export class Shuffle {
   readonly #swapped = new Map<number, number>()

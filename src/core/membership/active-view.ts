@@ -58,7 +58,7 @@ export class ActiveView {
     this.#sample.add(name)
   }
 
-  /** A peer did not answer. */
+  /** Removes a peer that did not answer. */
   remove(name: PeerName): void {
     this.#sample.remove(name)
   }

@@ -5,7 +5,7 @@ import type { Channel, Context } from '../step.js'
 import { maxRequested } from '../tuning.js'
 import type { PeerTable } from './peer-table.js'
 
-/** Decides which runs and peers this node accepts from other nodes. */
+/** Decides which generations and peers this node accepts from other nodes. */
 export class Admission {
   constructor(
     private readonly context: Context,
@@ -22,14 +22,14 @@ export class Admission {
     return true
   }
 
-  /** Returns whether to request the state of a peer from a digest row. For a peer in both digests the comparison does that. */
+  /** Returns whether to request the state of the peer in a digest row. `Comparison` requests the peers that both nodes gossip. */
   acceptRow(row: DigestRow, known: Replica | undefined, sender: PeerName): boolean {
     const { peers } = this
     if (known === undefined) return peers.clocks.checkGeneration(row) && this.#acceptNewPeer(row, sender)
     return row.generation > known.generation && !peers.isGossiped(known) && peers.clocks.checkGeneration(row)
   }
 
-  /** Returns whether to apply a delta: it is about the known run, a later one, or a new peer. */
+  /** Returns whether to apply a delta: it is about the known generation, a later one, or a new peer. */
   acceptDelta(delta: Delta, known: Replica | undefined, sender: PeerName): boolean {
     if (this.skipLongGone(delta, known, sender)) return false
     if (known?.generation === delta.generation) return true

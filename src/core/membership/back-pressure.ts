@@ -13,7 +13,7 @@ export class BackPressure {
 
   constructor(private readonly roundIntervalMs: number) {}
 
-  /** The state of a peer did not fit. What arrives during the backoff, such as a rumor, is no new attempt. */
+  /** Declines a peer whose state did not fit. A delta that arrives during the backoff does not extend it. */
   decline(name: PeerName, nowMs: number): void {
     const { roundIntervalMs } = this
     const backoff = this.#declined.get(name) ?? new Backoff(roundIntervalMs, maxDeclinedRounds * roundIntervalMs)
@@ -21,7 +21,7 @@ export class BackPressure {
     if (!backoff.isActive(nowMs)) backoff.failed(nowMs)
   }
 
-  /** The state of a peer fitted, or the peer was removed. */
+  /** Ends the backoff of a peer whose state now fits, or that was removed. */
   accept(name: PeerName): void {
     this.#declined.delete(name)
   }

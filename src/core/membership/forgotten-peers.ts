@@ -2,19 +2,19 @@ import { farFutureMs, type Generation, generationStartMs, isFromFarFuture } from
 import type { Address } from '../lib/address.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { PeerName } from '../protocol/message.js'
-import type { Run } from '../state/fingerprint.js'
+import type { PeerGeneration } from '../state/fingerprint.js'
 
 /** What is known of a run that ended. */
-export interface EndedRun {
+export interface EndedGeneration {
   readonly name: PeerName
   readonly address: Address
   readonly generation: Generation
   readonly heartbeat: number
 }
 
-interface Memory extends EndedRun {
+interface Memory extends EndedGeneration {
   /** Runs that started more than a year before the next one, the latest first. */
-  readonly earlier: readonly EndedRun[]
+  readonly earlier: readonly EndedGeneration[]
 }
 
 /**
@@ -26,26 +26,26 @@ interface Memory extends EndedRun {
 export class ForgottenPeers {
   readonly #memories: BoundedMap<PeerName, Memory>
   /** The earlier runs of peers that are known again. */
-  readonly #earlier = new Map<PeerName, readonly EndedRun[]>()
+  readonly #earlier = new Map<PeerName, readonly EndedGeneration[]>()
 
   constructor(maxSize: number) {
     this.#memories = new BoundedMap(maxSize)
   }
 
   /** A peer is removed. */
-  remember(peer: EndedRun): void {
+  remember(peer: EndedGeneration): void {
     const { name } = peer
     const earlier = this.#earlier.get(name) ?? []
     this.#earlier.delete(name)
-    this.#memories.set(name, { ...endedRunOf(peer), earlier })
+    this.#memories.set(name, { ...endedGenerationOf(peer), earlier })
   }
 
   /** A run of a peer is added. `replaced`: the run that it replaces. */
-  readmit({ name, generation }: Run, replaced: EndedRun | undefined): void {
+  readmit({ name, generation }: PeerGeneration, replaced: EndedGeneration | undefined): void {
     const memory = this.#memories.get(name)
     const last = replaced ?? memory
     const ended = [
-      ...(last === undefined ? [] : [endedRunOf(last)]),
+      ...(last === undefined ? [] : [endedGenerationOf(last)]),
       ...(memory?.earlier ?? this.#earlier.get(name) ?? []),
     ]
     const startMs = generationStartMs(generation)
@@ -56,7 +56,10 @@ export class ForgottenPeers {
   }
 
   /** The forgotten run that is as new as this one or newer; `undefined` if this one is news. */
-  lastKnown({ name, generation, heartbeat }: Omit<EndedRun, 'address'>, wallMs: number): EndedRun | undefined {
+  lastKnown(
+    { name, generation, heartbeat }: Omit<EndedGeneration, 'address'>,
+    wallMs: number,
+  ): EndedGeneration | undefined {
     const memory = this.#memories.get(name)
     if (memory === undefined) return undefined
     const isPlausible = !isFromFarFuture(generation, wallMs)
@@ -67,7 +70,7 @@ export class ForgottenPeers {
   }
 }
 
-const endedRunOf = ({ name, address, generation, heartbeat }: EndedRun): EndedRun => ({
+const endedGenerationOf = ({ name, address, generation, heartbeat }: EndedGeneration): EndedGeneration => ({
   name,
   address,
   generation,

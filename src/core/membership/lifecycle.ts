@@ -9,7 +9,7 @@ import type { Context } from '../step.js'
 import type { PeerTable } from './peer-table.js'
 import { phiOf } from './phi-of-peer.js'
 
-/** Tells observers that a peer joined, recovered, left, restarted or was forgotten. */
+/** Tells subscribers that a peer joined, recovered, left, restarted or was forgotten. */
 export const emitMembership = (
   { emit, now }: Context,
   kind: Exclude<MembershipEvent['kind'], 'failed'>,
@@ -46,7 +46,7 @@ export const heartbeatArrived = (context: Context, replica: Replica): void => {
   )
 }
 
-/** Tells observers the changes of a peer's keys. For a peer that is not shown yet, they follow when it joins. */
+/** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
 export const emitUpdates = ({ now, emit }: Context, replica: Replica, changes: readonly Change[]): void => {
   if (!replica.announced) return
   const peer = replica.name
@@ -57,7 +57,7 @@ export const emitUpdates = ({ now, emit }: Context, replica: Replica, changes: r
   }
 }
 
-/** A peer left. The status is final for this run, and no failure. */
+/** Marks a peer as left. This is not a failure, and it is final for the generation. */
 export const declareLeft = (context: Context, replica: Replica, sinceMs: number): void => {
   replica.clearFailedProbes()
   replica.clearSuspicion()
@@ -65,7 +65,7 @@ export const declareLeft = (context: Context, replica: Replica, sinceMs: number)
   if (replica.announced) emitMembership(context, 'left', replica)
 }
 
-/** Declares a peer failed and tells observers why. */
+/** Declares a peer failed, and emits the evidence. */
 export const declareFailed = (
   context: Context,
   replica: Replica,
@@ -94,7 +94,7 @@ export const declareFailed = (
   emit({ kind: 'membership', event })
 }
 
-/** A new run of a peer is introduced by a node that already holds it as failed or left since `ageMs`. */
+/** Handles a new generation of a peer that, according to the sender, failed or left `ageMs` ago. */
 export const introduceGone = (
   context: Context,
   replica: Replica,
@@ -128,8 +128,8 @@ export const evictOneGone = (context: Context, peers: PeerTable): boolean => {
 }
 
 /**
- * Forgets peers that left or failed, to make room for more bytes. If all of them would not be enough, it forgets none: they are needed to
- * find each other after a partition.
+ * Forgets peers that left or failed, to make room for more bytes. Forgets none if that cannot free enough, because
+ * contacts to failed peers heal partitions.
  */
 export const evictGone = (context: Context, peers: PeerTable, bytes: number): boolean => {
   const going: Replica[] = []

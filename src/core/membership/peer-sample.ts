@@ -21,7 +21,7 @@ export class PeerSample {
     return this.#names.length
   }
 
-  /** Call `removeGone` first. */
+  /** The peers in the sample. Call `removeGone` first. */
   get members(): Replica[] {
     return this.#names.map((name) => this.peers.get(name) as Replica)
   }

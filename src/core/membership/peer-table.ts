@@ -37,7 +37,7 @@ export class PeerGroup {
     return pickIndexes(random, this.size, count).map((place) => this.at(place))
   }
 
-  /** Returns the place of the first peer that was added since the last call. All after it are new as well. Only for one caller. */
+  /** Returns the index at which the peers added since the last call begin. A call resets it, so there must be only one caller. */
   acceptNew(): number {
     return this.slots.acceptNew()
   }
@@ -99,7 +99,7 @@ export class PeerTable {
     return this.live.size >= this.context.settings.maxPeers
   }
 
-  /** Whether there are `maxPeers` peers, with those that failed or left. */
+  /** Whether there are `maxPeers` peers, including those that failed or left. */
   get isTaken(): boolean {
     return this.size >= this.context.settings.maxPeers
   }
@@ -109,7 +109,7 @@ export class PeerTable {
     return !this.isTaken && this.#discovery.asksMostPeers
   }
 
-  /** The same for the node at an address. */
+  /** Whether this node asks the node at `address` for the peers that its digest does not list. */
   asksForUnknownPeersAt(address: Address): boolean {
     return !this.isTaken && this.#discovery.asksPeerAt(address)
   }
@@ -131,7 +131,7 @@ export class PeerTable {
     for (const slot of this.#slots.values()) yield new Replica(this.store, slot)
   }
 
-  /** Adds a peer without entries, as a delta introduces it. It replaces an earlier run. */
+  /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
     this.forgotten.readmit(delta, this.get(delta.name))
     this.remove(delta.name)
@@ -183,7 +183,7 @@ export class PeerTable {
     return changed.filter((replica) => this.isGossiped(replica))
   }
 
-  /** This node could not receive anything for `byMs`. That time is no silence of the live peers. */
+  /** Discounts `byMs` from the silence of all live peers, because this node could not receive during that time. */
   shiftArrivals(byMs: number, nowMs: number): void {
     const { intervals } = this.store
     intervals.skipBacklog(nowMs + this.context.settings.evaluationIntervalMs)

@@ -26,7 +26,7 @@ export const phiOf = (context: Context, replica: Replica, silence = silencePhi(c
   return Math.min(maxPhi, silence + probesPhi(context, replica) + (isReported ? settings.suspectPhi : 0))
 }
 
-/** A heartbeat may have been under way for this many average intervals when it arrives. */
+/** A heartbeat may be this many average intervals old when it arrives. */
 const intervalsUnderWay = 3
 
 /**

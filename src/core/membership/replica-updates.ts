@@ -7,7 +7,7 @@ import type { Context } from '../step.js'
 import { emitUpdates, evictGone, reportPeer } from './lifecycle.js'
 import type { PeerTable } from './peer-table.js'
 
-/** Applies a delta to the copy of a peer, and tells observers the changes. `undefined` if there is no capacity for it. */
+/** Applies a delta to the copy of a peer, and emits the changes. Returns `undefined` if there is no capacity for it. */
 export const applyDelta = (
   context: Context,
   peers: PeerTable,

@@ -13,28 +13,28 @@ const maxSelfDoublings = 3
 /** A node that knows no live peer asks another seed after this time, without waiting for an answer from the last one. */
 const nextSeedMs = 100
 
-/** A seed that is silent for so long is reported. Nodes that start together find some of their seeds not up yet: that is normal. */
+/** A seed is reported after this much silence. A shorter silence is normal when nodes start together. */
 const reportedAfterMs = 10_000
 
 interface Seed {
   readonly address: Address
   askedMs: number
-  /** How many digests it left unanswered in a row. */
+  /** How many digests in a row the seed did not answer. */
   unanswered: number
   notBeforeMs: number
-  /** The peer whose own address this is, as it said when it answered. */
+  /** The peer that answered at this address and advertises it as its own. */
   peer: PeerName | undefined
-  /** Whether it led to no other node the last time. */
+  /** Whether the last attempt reached no other node. */
   foundNobody: boolean
   selfReported: boolean
-  /** Since when it has not answered; `undefined` while it answers. */
+  /** When the seed stopped answering; `undefined` while it answers. */
   silentSinceMs: number | undefined
   failureReported: boolean
 }
 
 /**
- * The addresses through which this node finds the cluster. It tries them as long as it runs, so that it finds the way back after a
- * partition of any length. A seed that does not answer is asked after twice the time each time, up to a limit.
+ * The addresses through which this node finds the cluster. The node never stops trying them, so it rejoins after a
+ * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit.
  */
 export class Seeds {
   readonly #seeds: readonly Seed[]
@@ -72,8 +72,8 @@ export class Seeds {
   }
 
   /**
-   * Returns the seed that was asked the longest time ago, if any is due. The address of a known live peer is never due: it leads to
-   * nobody else.
+   * Returns the due seed that was asked least recently. The address of a known live peer is never due, because it leads
+   * to no new peer.
    */
   pick(random: Random, nowMs: number): Address | undefined {
     const due = this.#seeds.filter(
@@ -94,7 +94,7 @@ export class Seeds {
     seed.unanswered += 1
   }
 
-  /** Another node answered there: the seed may be asked again at any time. */
+  /** Records that another node answered at a seed's address, and ends the seed's backoff. */
   answered(address: string, sender: Pick<Sender, 'name' | 'address'>): void {
     const seed = this.#find(address)
     if (seed === undefined) return
@@ -106,7 +106,7 @@ export class Seeds {
     seed.failureReported = false
   }
 
-  /** Nobody answered there. Returns whether to report it: once, when the seed has been silent for a while. */
+  /** Records that a seed did not answer. Returns true once, when the silence is long enough to report. */
   failed(address: string): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
@@ -117,7 +117,7 @@ export class Seeds {
     return true
   }
 
-  /** This node itself answered there. Returns whether to report it: only the first time. */
+  /** Records that a seed led to this node itself. Returns true the first time, for a report. */
   recordSelf(address: string): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
@@ -140,23 +140,23 @@ export class Seeds {
  * this node would ignore them.
  */
 export class DiscoveryPolicy {
-  /** Until then all nodes may gossip a peer that this node had to forget early. */
+  /** Until this time, any node may still gossip a peer that this node evicted. */
   #evictedUntilMs = -Infinity
   /** Nodes that gossip peers which should be forgotten by now, and until when they are expected to do so. */
   readonly #outdatedUntilMs = new Map<PeerName, number>()
 
-  /** @param isAt Whether a peer has an address. */
+  /** @param isAt Whether the named peer listens at the given address. */
   constructor(
     private readonly context: Context,
     private readonly isAt: (name: PeerName, address: Address) => boolean,
   ) {}
 
-  /** Whether this node asks other nodes in general. */
+  /** Whether this node asks for unknown peers at all. `asksPeerAt` excludes single nodes. */
   get asksMostPeers(): boolean {
     return this.context.now.monotonicMs >= this.#evictedUntilMs
   }
 
-  /** Whether this node asks the one at an address. */
+  /** Whether this node asks the node at `address` for unknown peers. */
   asksPeerAt(address: Address): boolean {
     const { monotonicMs } = this.context.now
     for (const [name, untilMs] of this.#outdatedUntilMs) {
@@ -166,7 +166,7 @@ export class DiscoveryPolicy {
     return this.asksMostPeers
   }
 
-  /** This node forgot a peer before its time, to get capacity. `goneSinceMs`: when the peer failed or left. */
+  /** Records that this node forgot a peer early to free capacity. `goneSinceMs` is when the peer failed or left. */
   evicted(goneSinceMs: number): void {
     this.#evictedUntilMs = Math.max(this.#evictedUntilMs, goneSinceMs + this.context.settings.failedGraceMs / 2)
   }

@@ -9,7 +9,7 @@ import type { PeerTable } from './peer-table.js'
 import { unreachedHeartbeat } from './phi-of-peer.js'
 import { applyDelta } from './replica-updates.js'
 
-/** Takes the changes that other nodes should hear of soon: the dissemination. */
+/** Receives the changes to spread as rumors. `Dissemination` implements it. */
 export interface RumorSink {
   /** The state of a peer changed. `versionBefore`: its max version before the change. */
   readonly spread: (name: PeerName, versionBefore: number) => void
@@ -17,7 +17,7 @@ export interface RumorSink {
   readonly spreadStatus: (replica: Replica) => void
 }
 
-/** Is told when a heartbeat refutes the suspicion of a peer. */
+/** Receives the peers whose heartbeat refuted a suspicion. */
 interface RefutationSink {
   readonly refuted: (replica: Replica) => void
 }
@@ -99,16 +99,16 @@ export class StateMerger {
     const { peers, context } = this
     const held = peers.get(delta.name)
     if (!this.#admission.acceptDelta(delta, held, sender)) return false
-    const thisRun = held?.generation === delta.generation ? held : undefined
-    const known = { version: thisRun?.maxVersion ?? 0, status: thisRun?.status }
+    const current = held?.generation === delta.generation ? held : undefined
+    const known = { version: current?.maxVersion ?? 0, status: current?.status }
     const isCut = delta.toVersion < delta.senderMaxVersion
-    const isOld = isCut || (thisRun !== undefined && this.#isCatchingUp(thisRun))
-    const replica = thisRun ?? this.#introduce(delta, held, sender)
+    const isOld = isCut || (current !== undefined && this.#isCatchingUp(current))
+    const replica = current ?? this.#introduce(delta, held, sender)
     // subscribers see a peer recover before its writes, and leave after them
     const isGoodbye = delta.status === 'left'
-    if (thisRun !== undefined && !isGoodbye) this.#mergeLifecycle(thisRun, delta, sender)
+    if (current !== undefined && !isGoodbye) this.#mergeLifecycle(current, delta, sender)
     const applied = applyDelta(context, peers, this.deadlines, replica, delta)
-    if (thisRun !== undefined && isGoodbye) this.#mergeLifecycle(thisRun, delta, sender)
+    if (current !== undefined && isGoodbye) this.#mergeLifecycle(current, delta, sender)
     const isFurther = replica.maxVersion > known.version
     if (applied === undefined || applied.overKeyLimit) peers.backPressure.decline(delta.name, context.now.monotonicMs)
     else if (isFurther) peers.backPressure.accept(delta.name)
@@ -120,7 +120,7 @@ export class StateMerger {
       } else this.rumors.spreadStatus(replica)
     }
     if (applied === undefined || !isCut) return false
-    return thisRun === undefined || (applied.advanced && this.#isCatchingUp(replica))
+    return current === undefined || (applied.advanced && this.#isCatchingUp(replica))
   }
 
   /** Whether this node lacks old writes of a peer. They are fetched without waiting for rounds. */
@@ -131,7 +131,7 @@ export class StateMerger {
     )
   }
 
-  /** Adds a new peer, or a later run of a known one. */
+  /** Adds a new peer, or a later generation of a known one. */
   #introduce(delta: Delta, former: Replica | undefined, sender: PeerName): Replica {
     const { context, peers } = this
     const wasAnnounced = former?.announced === true
@@ -150,7 +150,7 @@ export class StateMerger {
     return replica
   }
 
-  /** Merges heartbeat, status and age for the known run of a peer. */
+  /** Merges heartbeat, status and age for the known generation of a peer. */
   #mergeLifecycle(replica: Replica, state: Pick<DigestRow, 'status' | 'heartbeat' | 'ageMs'>, sender: PeerName): void {
     const { status, heartbeat, ageMs } = state
     const { context } = this
@@ -161,7 +161,7 @@ export class StateMerger {
     }
     if (status === 'alive') return this.mergeHeartbeat(replica.slot, heartbeat)
     this.#mergeGone(replica, { status, heartbeat }, sinceMs, sender)
-    // it may have left more recently than it failed
+    // the goodbye may be more recent than the failure, so the peer may be gossiped again
     if (this.peers.isGossiped(replica)) this.peers.store.list(replica.slot, context.now.monotonicMs)
   }
 

@@ -1,7 +1,7 @@
 import { type Generation, isFromFarFuture, isOutOfReach } from '../generation.js'
 import type { Instant } from '../lib/clock.js'
 import type { PeerName } from '../protocol/message.js'
-import type { Run } from '../state/fingerprint.js'
+import type { PeerGeneration } from '../state/fingerprint.js'
 import type { Context } from '../step.js'
 
 interface AheadRun {
@@ -22,11 +22,11 @@ export class WallClocks {
 
   constructor(
     private readonly context: Context,
-    private readonly knownRuns: () => Iterable<Run>,
+    private readonly knownRuns: () => Iterable<PeerGeneration>,
   ) {}
 
   /** Returns whether to accept a run. Reports a wrong clock the first time. */
-  checkGeneration({ name, generation }: Run): boolean {
+  checkGeneration({ name, generation }: PeerGeneration): boolean {
     const { now, settings } = this.context
     if (!isFromFarFuture(generation, now.wallMs)) {
       this.#ahead.delete(name)

@@ -8,9 +8,9 @@ import { digestMaxVersion, digestRowOf, senderOf } from '../state/peer-state.js'
 import type { Channel, Input } from '../step.js'
 import { peersFrom } from './answer.js'
 
-/** After so many rounds without a reply, the observer looks for another member. */
+/** After this many rounds without a reply, the observer looks for another member. */
 const maxSilentRounds = 2
-/** A reply to an earlier digest than these is ignored. */
+/** How many unanswered digests the observer remembers. It ignores replies to older ones. */
 const maxAwaited = 64
 
 /**

@@ -6,13 +6,13 @@ export interface WireError {
   readonly kind:
     | 'not-json'
     | 'wrong-shape'
-    | 'out-of-bounds' // a number, a length or a size beyond what this node takes
-    | 'unknown-version' // of the protocol
+    | 'out-of-bounds' // a number, a length or a size exceeds this node's limits
+    | 'unknown-version' // this node does not support the protocol version
     | 'other-key' // encrypted with a key that this node does not have, or not encrypted where it must be
-    | 'refused-key' // no message: another node says that it cannot read those of this one
+    | 'refused-key' // another node reports that it cannot decrypt this node's messages
     | 'not-admitted' // its sender may not take part, by its certificate or by the option `admit`
     | 'forged' // it does not decrypt: changed on the way, or made without the key
-    | 'possible-replay' // it arrived before, or is not for this run; healthy peers cause this too, so keep the connection
+    | 'possible-replay' // it arrived before, or is not for this generation; healthy peers cause this too, so keep the connection
   /** The first error, for a log. It never contains the whole input. */
   readonly detail: string
   /** The refusal to send back, if the sender can correct the problem. */
@@ -21,7 +21,7 @@ export interface WireError {
   readonly misaddressed?: MisaddressedDigest
 }
 
-/** An authentic digest that is not for this run. It is a recording, or its sender does not know this run yet. */
+/** An authentic digest that is not for this generation. It is a recording, or its sender does not know this generation yet. */
 export interface MisaddressedDigest {
   readonly digest: DigestMessage
   /** When it was sent, by the sender's wall clock. */

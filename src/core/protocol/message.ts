@@ -22,8 +22,8 @@ export interface DigestRow {
 }
 
 /**
- * The state of many peers without their names. The position identifies a peer in the membership list, which both nodes have, or some
- * sections of it. Peers that are not alive have rows.
+ * The state of many peers without their names. A position in the membership list identifies each peer. Peers that are
+ * not alive have rows. anti-entropy/positional/positional-digest.ts has a worked example.
  */
 export type PositionalDigest = WholeListDigest | SectionedDigest
 
@@ -67,13 +67,13 @@ export interface Sections {
   readonly sectionCount: number
   /** The section where the digest starts. */
   readonly firstSection: number
-  /** The number of runs in each section. The digest may end within the last. */
+  /** The number of generations in each section. The digest may end within the last. */
   readonly sizes: readonly number[]
-  /** Zeros at the end are left out. */
+  /** The fingerprint of each section. Zeros at the end are left out. */
   readonly fingerprints: readonly number[]
 }
 
-/** The answer to a positional digest. `listFingerprint` is that of the digest, because a reply to an earlier run may be late. */
+/** The answer to a positional digest. `listFingerprint` is that of the digest, because a reply to an earlier generation may be late. */
 export interface PositionalReply {
   readonly listFingerprint: number
   /** How far the heartbeats of the digest are behind, with one digit by position. Zeros at the end are left out. */
@@ -126,7 +126,7 @@ export interface Sender {
 interface Envelope {
   readonly cluster: string
   readonly sender: Sender
-  /** With keys, the only run that accepts the message. Only a hash of its name and generation is sent. */
+  /** With keys, the only generation that accepts the message. Only a hash of its name and generation is sent. */
   readonly receiver?: Sender | undefined
 }
 
@@ -170,7 +170,7 @@ export interface ReplyMessage extends Envelope {
   readonly writeRateChange?: number | undefined
   /** Answers a positional digest; `null` if the responder could not read it. */
   readonly positional?: PositionalReply | null | undefined
-  /** As in a digest. */
+  /** The peers for whose state the responder has no capacity. */
   readonly declined?: readonly PeerName[] | undefined
   readonly rows: readonly DigestRow[]
   readonly deltas: readonly Delta[]
@@ -220,11 +220,11 @@ export interface RumorMessage extends Envelope {
  *
  * `name`: a live node uses the name of the sender. The node that refuses it tells other peers the same, so that they can report it.
  *
- * `receiver`: an encrypted digest was not for the run that received it. This is a step of the handshake, not an error.
+ * `receiver`: an encrypted digest was not for the generation that received it. This is a step of the handshake, not an error.
  */
 export interface RefusalMessage extends Envelope {
   readonly type: 'refusal'
-  /** In which of these both sides differ. Of `key` only `expected` and `received` travel, unencrypted: see `KeyRefusal`. */
+  /** The cause of the refusal. For `key`, only `expected` and `received` are sent, unencrypted: see `KeyRefusal`. */
   readonly reason: 'cluster' | 'protocol-version' | 'key' | 'certificate' | 'admission' | 'name' | 'receiver'
   /** What the node expected, as text for a log. */
   readonly expected: string

@@ -19,10 +19,11 @@ export class Checkpoints {
   }
 
   /**
-   * The map advances beyond `version`, with a delta from a node that has everything up to `senderMaxVersion`.
+   * Records that the map advances beyond `version`, with a delta from a node that has everything up to
+   * `senderMaxVersion`.
    *
-   * All of that counts as old during the first `spanMs`, because the node that introduced the peer may have had only a part of its map.
-   * The same is true if the map did not change for `spanMs`, because this node may have been away.
+   * All of the sender's versions count as old in two cases. During the first `spanMs`, the node that introduced the
+   * peer may have had only a part of its map. After `spanMs` without a change, this node may have been disconnected.
    */
   advance(version: number, senderMaxVersion: number, nowMs: number, spanMs: number): void {
     if (nowMs - this.startedMs < spanMs || nowMs - this.#changedMs >= spanMs) {

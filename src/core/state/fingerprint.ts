@@ -1,8 +1,8 @@
 import type { Generation } from '../generation.js'
 import type { PeerName } from '../protocol/message.js'
 
-/** One run of a node: a restart makes a new run with a later generation. */
-export interface Run {
+/** One generation of a named node. A restart begins a later generation. */
+export interface PeerGeneration {
   readonly name: PeerName
   readonly generation: Generation
 }
@@ -15,12 +15,12 @@ const halfBits = 2 ** 32
 const secondHalfEnd = 2 ** 21
 
 /**
- * A hash of 53 bits for a run, from two hashes of 32 bits (FNV-1a with the finalizer of MurmurHash3).
+ * A hash of 53 bits for a name and a generation, from two hashes of 32 bits (FNV-1a with the finalizer of MurmurHash3).
  *
- * The fingerprint of a set of runs is the sum of their hashes. It does not depend on their order, and adding a run takes constant time.
+ * The fingerprint of a set of generations is the sum of their hashes. It ignores their order, and adding one takes constant time.
  * Two different sets have the same fingerprint with a probability of 2^-53. This is no protection against an attacker.
  */
-export const hashOf = (run: Run): number => joinHalves(firstHash(run), secondHash(run))
+export const hashOf = (peer: PeerGeneration): number => joinHalves(firstHash(peer), secondHash(peer))
 
 /** Joins two hashes of 32 bits to one of 53: the whole first one, and the upper bits of the second. */
 export const joinHalves = (first: number, second: number): number => (first >>> 0) * secondHalfEnd + (second >>> 11)
@@ -33,7 +33,7 @@ export const subtractHash = (a: number, b: number): number => (a >= b ? a - b : 
 
 const hashFrom =
   (seed: number, factor: number) =>
-  ({ name, generation }: Run): number => {
+  ({ name, generation }: PeerGeneration): number => {
     let hash = seed
     for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), factor)
     hash = Math.imul(hash ^ (generation % halfBits), factor)

@@ -1,34 +1,35 @@
-import { addHash, hashEnd, hashOf, type Run, subtractHash } from './fingerprint.js'
+import { addHash, hashEnd, hashOf, type PeerGeneration, subtractHash } from './fingerprint.js'
 
 /** The slot of this node itself in the membership list. */
 export const ownSlot = -1
 
-/** A part of the membership list: the runs whose hashes are in the same range. */
+/** A part of the membership list: the generations whose hashes are in the same range. */
 export interface Section {
-  /** The position of the first run. */
+  /** The position of the first generation. */
   readonly start: number
   readonly size: number
   readonly fingerprint: number
 }
 
 /**
- * The runs that this node gossips, itself included, ordered by their hashes.
+ * The generations that this node gossips, its own included, ordered by their hashes.
  *
- * Nodes that know the same runs have the same list with the same fingerprint. Then a digest needs no names, because the position
- * identifies the run. If two lists differ, most of their sections are still the same.
+ * Nodes that know the same generations have the same list with the same fingerprint, so their digests need no names.
+ * See line 1 of the example in anti-entropy/positional/positional-digest.ts. If two lists differ, most of their
+ * sections are still the same.
  */
 export class MembershipList {
-  /** Ascending. */
+  /** The hash at each position, in ascending order. */
   readonly #hashes: number[]
-  /** In the same order. */
+  /** The slot at each position. */
   readonly #slots: number[] = [ownSlot]
   #ownGeneration: number
   #fingerprint: number
   #changedMs = -Infinity
 
   constructor(
-    private readonly own: Run,
-    private readonly runAt: (slot: number) => Run,
+    private readonly own: PeerGeneration,
+    private readonly generationAt: (slot: number) => PeerGeneration,
   ) {
     this.#ownGeneration = own.generation
     this.#fingerprint = hashOf(own)
@@ -44,15 +45,15 @@ export class MembershipList {
     return this.#changedMs
   }
 
-  /** The same number for the same runs. */
+  /** The sum of the hashes. Equal lists have equal fingerprints. */
   get fingerprint(): number {
-    this.#updateOwnRun()
+    this.#updateOwnGeneration()
     return this.#fingerprint
   }
 
   /** The slots by position. Valid until the next change. */
   get slots(): readonly number[] {
-    this.#updateOwnRun()
+    this.#updateOwnGeneration()
     return this.#slots
   }
 
@@ -66,7 +67,7 @@ export class MembershipList {
 
   /** One of `count` sections. */
   section(index: number, count: number): Section {
-    this.#updateOwnRun()
+    this.#updateOwnGeneration()
     const width = hashEnd / count
     const start = this.#positionOf(index * width)
     const end = index + 1 === count ? this.size : this.#positionOf((index + 1) * width)
@@ -74,18 +75,18 @@ export class MembershipList {
   }
 
   add(slot: number, nowMs: number): void {
-    this.#insert(slot, hashOf(this.runAt(slot)))
+    this.#insert(slot, hashOf(this.generationAt(slot)))
     this.#changedMs = nowMs
   }
 
-  /** Call it before the slot gets another peer. */
+  /** Removes a peer. Call it before the slot is reused. */
   remove(slot: number, nowMs: number): void {
-    this.#delete(slot, hashOf(this.runAt(slot)))
+    this.#delete(slot, hashOf(this.generationAt(slot)))
     this.#changedMs = nowMs
   }
 
-  /** This node may have taken a later generation. */
-  #updateOwnRun(): void {
+  /** Moves this node to its new position if it has raised its generation. */
+  #updateOwnGeneration(): void {
     const { name, generation } = this.own
     if (generation === this.#ownGeneration) return
     this.#delete(ownSlot, hashOf({ name, generation: this.#ownGeneration }))
@@ -107,7 +108,7 @@ export class MembershipList {
     this.#fingerprint = subtractHash(this.#fingerprint, hash)
   }
 
-  /** The position of the first run whose hash is at least this. */
+  /** The position of the first generation whose hash is at least this. */
   #positionOf(hash: number): number {
     let [low, high] = [0, this.size]
     while (low < high) {

@@ -9,7 +9,7 @@ import { type Entry, expired } from './entry.js'
 import type { PeerState } from './peer-state.js'
 import { VersionedMap } from './versioned-map.js'
 
-/** Obsolete tombstones are dropped when the queue is longer than twice the number of keys, and this many more. */
+/** The queue drops obsolete tombstones when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
 
 /** The tombstones of this node's own map by age. They show which ones every other node has received. */
@@ -132,7 +132,7 @@ export class OwnPeer implements PeerState {
     this.entries.dropTombstones(gcVersion)
   }
 
-  /** Continues as a later run of the same name. The live entries get new versions from 1 on. */
+  /** Continues as a later generation of the same name. The live entries get new versions from 1 on. */
   reissue(generation: Generation, nowMs: number): void {
     const live = [...this.entries].filter((entry) => this.entries.live(entry.key, nowMs) === entry)
     this.generation = generation
@@ -146,7 +146,7 @@ export class OwnPeer implements PeerState {
     this.checkpoints = new Checkpoints(this.maxVersion, nowMs)
   }
 
-  /** This node leaves. The status is final for this run. */
+  /** This node leaves. The status is final for this generation. */
   leave(nowMs: number): void {
     this.heartbeat += 1
     this.status = 'left'

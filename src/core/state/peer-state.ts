@@ -18,7 +18,7 @@ export interface PeerState {
   /** Tombstones up to this version were collected. */
   readonly gcVersion: number
   readonly entries: VersionedMap
-  /** Tell old writes from recent ones; `undefined` if the map is empty. */
+  /** Separates old writes from recent ones; `undefined` if the map is empty. */
   readonly checkpoints: Checkpoints | undefined
   /** Set while the copy is built again. */
   readonly resync: { readonly maxVersion: number; readonly goal: number } | undefined

@@ -5,7 +5,7 @@ import { type Address, formatAddress, isSameAddress, parseAddress } from '../lib
 import type { Delta, PeerName, Status } from '../protocol/message.js'
 import type { Sizes } from '../protocol/sizes.js'
 import type { Checkpoints } from './checkpoints.js'
-import type { Run } from './fingerprint.js'
+import type { PeerGeneration } from './fingerprint.js'
 import { HeartbeatIntervals, type IntervalSettings } from './heartbeat-intervals.js'
 import { MembershipList, ownSlot } from './membership-list.js'
 import type { OwnPeer } from './own-peer.js'
@@ -34,12 +34,12 @@ export class DigestView {
     return this.store.records.heartbeats(slots, this.own.heartbeat)
   }
 
-  /** During a resync, how far the new copy is. */
+  /** The max version in digests. During a resync it is that of the new copy. */
   maxVersion(slot: number): number {
     return slot === ownSlot ? this.own.maxVersion : this.store.digestMaxVersion(slot)
   }
 
-  /** During a resync, its goal. */
+  /** The gc version in digests. During a resync it is the goal. */
   gcVersion(slot: number): number {
     return slot === ownSlot ? this.own.gcVersion : this.store.digestGcVersion(slot)
   }
@@ -84,14 +84,14 @@ export class PeerStore {
 
   constructor(
     settings: IntervalSettings,
-    own: Run,
+    own: PeerGeneration,
     readonly sizes: Sizes,
     coverage: DigestCoverage,
   ) {
     this.intervals = new HeartbeatIntervals(this.records, settings, coverage, flag.skipInterval)
     const group = (): SlotGroup => new SlotGroup(this.records)
     this.groups = { alive: group(), failed: group(), left: group() }
-    this.membershipList = new MembershipList(own, (slot) => this.#runAt(slot))
+    this.membershipList = new MembershipList(own, (slot) => this.#generationAt(slot))
   }
 
   /** Adds a live peer without entries. Returns its slot. */
@@ -229,7 +229,7 @@ export class PeerStore {
     return isUnsettled ? this.optional[slot]?.resync : undefined
   }
 
-  #runAt(slot: number): Run {
+  #generationAt(slot: number): PeerGeneration {
     return { name: this.names[slot] as PeerName, generation: this.records.get(slot, field.generation) }
   }
 }

@@ -11,7 +11,7 @@ const empty = new Float64Array(0)
  * Changes are frequent and look-ups are not. So a change only writes one number, and a look-up searches all slots.
  */
 export class RecentChanges {
-  /** By slot; `-Infinity` for an empty slot. */
+  /** The time of the last change, by slot; `-Infinity` for an empty slot. */
   #changedMs = empty
   #lastMs = -Infinity
 

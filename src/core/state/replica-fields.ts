@@ -129,7 +129,7 @@ export class ReplicaFields implements PeerState {
     return this.store.optional[this.slot]
   }
 
-  /** The same; creates it if necessary. */
+  /** Returns the peer's `OptionalState`, and creates it if necessary. */
   protected keep(): OptionalState {
     return (this.store.optional[this.slot] ??= new OptionalState())
   }

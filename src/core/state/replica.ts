@@ -21,7 +21,7 @@ export interface Applied {
 const nothing: Applied = { changes: [], expiring: [], advanced: false, overKeyLimit: false }
 
 /**
- * The copy of one peer's state, for one run of that peer.
+ * The copy of one peer's state, for one generation of that peer.
  *
  * The pair (goal of the resync, or else max version; max version) never decreases.
  */
@@ -32,7 +32,7 @@ export class Replica extends ReplicaFields {
     if (this.heartbeat > (this.failedProbes?.staleHeartbeat ?? 0)) this.clearFailedProbes()
   }
 
-  /** The peer answered a probe, of this node or of another: its silence ends, also if its heartbeat has not risen. */
+  /** Ends the silence of a peer that answered a direct or indirect probe, even if its heartbeat has not risen. */
   acknowledged(nowMs: number): void {
     this.store.intervals.acknowledged(this.slot, nowMs)
     this.clearFailedProbes()
@@ -73,7 +73,7 @@ export class Replica extends ReplicaFields {
     this.setStatus('failed', nowMs, nowMs)
   }
 
-  /** Other nodes saw the failure at another time. */
+  /** Adopts the time of the failure that another node reports. */
   failedSince(sinceMs: number, nowMs: number): void {
     this.store.intervals.shift(this.slot, sinceMs - this.statusSinceMs, nowMs)
     this.statusSinceMs = sinceMs
@@ -98,7 +98,7 @@ export class Replica extends ReplicaFields {
     return resync?.isContinuedBy(delta) ?? this.#continues(delta)
   }
 
-  /** Applies a delta for the same run. One that is old, repeated, or does not continue the copy changes nothing. */
+  /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxKeys: number, nowMs: number): Applied {
     const { resync } = this
     if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {

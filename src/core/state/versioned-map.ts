@@ -1,6 +1,6 @@
 import type { Entry } from './entry.js'
 
-/** Obsolete log entries are removed when the log is longer than twice the number of keys, and this many more. */
+/** The log drops obsolete entries when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
 
 /**

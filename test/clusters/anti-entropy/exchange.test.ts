@@ -8,7 +8,7 @@ const load = entry('load', 1, 0.5)
 const role = entry('role', 1, 'api')
 
 describe('a digest', () => {
-  test('is answered with a delta when something was written meanwhile', () =>
+  test('is answered with a delta if its sender lacks a write', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: false, rows: [row('a', 1)], exchange: 5 }))
       const r = { to: 'b:40000', message: replyFrom('a', { exchange: 5, deltas: [delta('a', 1, [load])] }) }
@@ -21,15 +21,15 @@ describe('a digest', () => {
   test('is answered with only the entries that are newer than its row', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: false, rows: [row('a', 1, { maxVersion: 1 })] }))
-      const news = [entry('role', 2, 'api')]
-      const r = { to: 'b:40000', message: replyFrom('a', { deltas: [delta('a', 1, news, { fromVersion: 1 })] }) }
+      const newer = [entry('role', 2, 'api')]
+      const r = { to: 'b:40000', message: replyFrom('a', { deltas: [delta('a', 1, newer, { fromVersion: 1 })] }) }
       const commands = time.hot('-wx-----', { w: writeLoad, x: set('role', 'api') })
       const received = time.hot('---d----', { d })
       const replies = '          ---r----'
       time.expectObservable(play(time, nodeA(), { commands, received }).replies$).toBe(replies, { r })
     }))
 
-  test('with an unknown peer in it: the reply asks for that peer', () =>
+  test('with an unknown peer is answered with a request for that peer', () =>
     inVirtualTime((time) => {
       const d = heard(digestFrom('b', { complete: false, rows: [row('c', 7, { maxVersion: 3 })] }))
       const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('c')] }) }
@@ -38,7 +38,7 @@ describe('a digest', () => {
       const nothing = '          -----'
       const { replies$, events$ } = play(time, nodeA(), { received })
       time.expectObservable(replies$).toBe(replies, { r })
-      time.expectObservable(events$).toBe(nothing) // a row creates nobody
+      time.expectObservable(events$).toBe(nothing) // a row adds no peer
     }))
 
   test('that is complete gets a delta for a missing peer, even one without values', () =>
@@ -81,7 +81,7 @@ describe('an exchange', () => {
       time.expectObservable(played.replies$).toBe(replies, { t: third })
     }))
 
-  test('of a quiet cluster: heartbeats travel in rows, no deltas, no third message', () =>
+  test('without writes carries heartbeats in rows, and has no third message', () =>
     inVirtualTime((time) => {
       const known = heard(rumorFrom('b', delta('b', 1)))
       const digest = heard(digestFrom('b', { rows: [row('b', 3), row('a', 1)] }))
@@ -110,7 +110,7 @@ describe('an exchange', () => {
       time.expectObservable(replies$).toBe(replies, { r: { to: 'b:40000', message: answer } })
     }))
 
-  test('a repeated, late or non-contiguous delta emits nothing', () =>
+  test('emits no update for a repeated, late or non-contiguous delta', () =>
     inVirtualTime((time) => {
       const first = heard(rumorFrom('b', delta('b', 1, [role])))
       const gap = heard(rumorFrom('b', delta('b', 2, [entry('load', 5, 1)], { fromVersion: 4 })))

@@ -3,7 +3,7 @@ import { Lab } from '../../core/support/lab.js'
 
 const names = Array.from({ length: 12 }, (_, i) => `n${i}`)
 
-/** A cluster that has met, and has had no news for a while. */
+/** A converged cluster without recent changes. */
 const settled = (settings: Partial<Lab['settings']> = {}, afterMs = 15_000) => {
   const lab = new Lab(settings)
   const nodes = lab.cluster(...names)
@@ -18,7 +18,7 @@ const digests = ({ sent }: Lab): DigestMessage[] =>
 const replies = ({ sent }: Lab): ReplyMessage[] =>
   sent.flatMap(({ message }) => (message.type === 'reply' ? [message] : []))
 
-describe('nodes that know the same runs', () => {
+describe('nodes with the same membership list', () => {
   it('exchange all heartbeats without names', () => {
     const { lab, nodes } = settled()
     lab.run(10_000)
@@ -72,7 +72,7 @@ describe('nodes that know the same runs', () => {
   })
 })
 
-describe('nodes that know different runs', () => {
+describe('nodes with different membership lists', () => {
   it('repeat the digest with names at once', () => {
     const { lab, nodes } = settled({ partners: 0 })
     const [a, b] = [nodes[0]!, nodes[1]!]
@@ -115,14 +115,14 @@ describe('nodes that know different runs', () => {
 })
 
 describe('a positional reply', () => {
-  it('is ignored if it answers an earlier run with the same exchange numbers', () => {
+  it('is ignored if it answers an earlier generation with the same exchange numbers', () => {
     const { lab, nodes } = settled()
     const [a] = nodes
     lab.step(a!, { kind: 'round' })
     const begun = digests(lab).findLast(({ sender }) => sender.name === a!.name)
     const b = nodes.find(({ address }) => address === begun?.to)!
     const { cluster } = lab.settings
-    const heartbeatIncrements = '1'.repeat(names.length) // the character of 14
+    const heartbeatIncrements = '1'.repeat(names.length) // the digit for 14
     const reply = {
       type: 'reply',
       cluster,
@@ -138,7 +138,7 @@ describe('a positional reply', () => {
       positional: { listFingerprint: begun!.positional!.listFingerprint + 1, heartbeatIncrements },
     })
     expect(beats()).toEqual(before)
-    lab.step(a!, { kind: 'round' }) // the number is settled: another one, answered as it should be
+    lab.step(a!, { kind: 'round' }) // the first exchange is settled, so the valid reply needs a new one
     const again = digests(lab).findLast(({ sender }) => sender.name === a!.name)!
     lab.say(b, a!, {
       ...reply,

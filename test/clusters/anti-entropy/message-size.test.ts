@@ -13,8 +13,8 @@ const maxMessageBytes = 2048
 const digestBytes = (effects: readonly Effect[]): number[] =>
   effects.flatMap((effect) => (effect.kind === 'send' ? [messageBytes(effect.message)] : []))
 
-describe('defect 3 (chitchat 170): the budget counts what stands beside the deltas', () => {
-  it('no message is longer than allowed, whatever digest, rows and deltas come together', () => {
+describe('the size limit of messages (see chitchat 170)', () => {
+  it('holds for digests, rows and deltas together while all nodes write', () => {
     const lab = new Lab({ maxMessageBytes, rumorFanout: 3 })
     const nodes = lab.cluster('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h')
     for (let second = 0; second < 15; second++) {
@@ -26,7 +26,7 @@ describe('defect 3 (chitchat 170): the budget counts what stands beside the delt
     expect(Math.max(...sizes)).toBeGreaterThan(maxMessageBytes * 0.5)
   })
 
-  it('nor if a full reply includes a remembered run with a long name', () => {
+  it('holds for a full reply that includes a forgotten generation with a long name', () => {
     const lab = new Lab({ maxMessageBytes: 8192, failedGraceMs: 1000 })
     const a = lab.add('a')
     const long = '漢'.repeat(255)
@@ -54,7 +54,7 @@ describe('defect 3 (chitchat 170): the budget counts what stands beside the delt
     expect(Math.max(...lengths)).toBeLessThanOrEqual(8192)
   })
 
-  it('a digest takes at most half of a message', () => {
+  it('leaves at most half of a message to the digest', () => {
     const lab = new Lab({ maxMessageBytes })
     const [a, b] = [lab.add('a', { seeds: ['b'] }), lab.add('b')]
     const sender = { name: 'b', address: addressOf('b'), generation: b.node.own.generation }
@@ -65,12 +65,12 @@ describe('defect 3 (chitchat 170): the budget counts what stands beside the delt
     }
     const [largest] = digestBytes(lab.step(a, { kind: 'round' }))
     expect(largest).toBeLessThanOrEqual(maxMessageBytes / 2)
-    expect(largest).toBeGreaterThan(maxMessageBytes / 6) // encoded, rows are shorter than what is set aside for them
+    expect(largest).toBeGreaterThan(maxMessageBytes / 6) // encoded rows are shorter than their upper bound
   })
 })
 
-describe('defect 10 (chitchat, from its code): one large entry blocks nobody', () => {
-  it('neither its own peer nor those sorted after it', () => {
+describe('a peer with a large state', () => {
+  it('does not block later entries or other peers with one large entry', () => {
     const lab = new Lab({ maxMessageBytes: 4096 })
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(5000)
@@ -83,7 +83,7 @@ describe('defect 10 (chitchat, from its code): one large entry blocks nobody', (
     expect(b.map('c')).toEqual(c.map('c'))
   })
 
-  it('a key too many of one peer holds up only that peer', () => {
+  it('does not block other peers if it exceeds `maxKeysPerPeer`', () => {
     const lab = new Lab({ maxKeysPerPeer: 2 })
     const [a, b] = [lab.add('a'), lab.add('b')]
     const many = [1, 2, 3].map((version) => ({ key: `k${version}`, version, kind: 'set', value: 0 }) as const)
@@ -95,8 +95,8 @@ describe('defect 10 (chitchat, from its code): one large entry blocks nobody', (
   })
 })
 
-describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
-  it('are not accepted beyond the cap; the real ones stay', () => {
+describe('peers beyond the capacity of a node (see memberlist 357, 361, 363, 369)', () => {
+  it('are refused at `maxPeers`, and known peers stay', () => {
     const lab = new Lab({ maxPeers: 5 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
@@ -125,7 +125,7 @@ describe('defect 18 (memberlist 357, 361, 363, 369): phantom members', () => {
     const hear = (...deltas: Delta[]) => lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas })
     const value = 'x'.repeat(200)
     for (let i = 0; i < 19; i++) hear(delta({ name: `phantom${i}`, entries: [set(1, 'k', value)], status, ageMs: 10 }))
-    hear(delta({ name: 'phantom19', status, ageMs: 10 })) // one of them does not make room for the other
+    hear(delta({ name: 'phantom19', status, ageMs: 10 })) // a departed peer does not evict another one
     expect(a.reported('too-many-peers')).toHaveLength(1)
     expect(a.node.peers.size).toBe(20)
     const newcomers = Array.from({ length: 12 }, (_, i) => `newcomer${i}`)

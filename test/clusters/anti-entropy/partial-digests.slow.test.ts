@@ -20,7 +20,7 @@ const settled = (loss: number) => {
   return { cluster, held, failed }
 }
 
-describe.each([0, 0.25])('digests that hold a tenth of the peers, where %d of the messages are lost', (loss) => {
+describe.each([0, 0.25])('digests that cover a tenth of the peers, at a loss rate of %d,', (loss) => {
   it('are readable, and cause no false failure', () => {
     const { cluster, held, failed } = settled(loss)
     cluster.advanceBy(20_000)
@@ -35,11 +35,11 @@ describe.each([0, 0.25])('digests that hold a tenth of the peers, where %d of th
 const maxMessageBytes = 2048
 const size = 32
 
-describe('a cluster above the row limit', () => {
+describe('a cluster with more nodes than a digest has rows', () => {
   const lab = new Lab({ maxMessageBytes })
   const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
 
-  it('is found as a whole by everybody', () => {
+  it('becomes fully known to each node within 25 s', () => {
     nodes.forEach((node, i) => lab.set(node, 'i', i))
     lab.run(25_000)
     for (const node of nodes) expect(Object.keys(node.statuses)).toHaveLength(size - 1)
@@ -48,14 +48,14 @@ describe('a cluster above the row limit', () => {
     expect(Math.max(...digests.map(({ rows }) => rows.length))).toBeLessThan(size)
   })
 
-  it('is found as a whole by a newcomer, which does not stall just above the limit', () => {
+  it('becomes fully known to a new node within 20 s', () => {
     const newcomer = lab.add('newcomer', { seeds: ['n0'] })
     lab.run(20_000)
     expect(Object.keys(newcomer.statuses)).toHaveLength(size)
     nodes.forEach(({ name }, i) => expect(newcomer.map(name)).toEqual({ i }))
   })
 
-  it('declares no peer failed for it', () => {
+  it('has no false failure', () => {
     for (const node of lab.nodes) expect(node.events.filter(({ kind }) => kind === 'failed')).toEqual([])
   })
 })
@@ -80,7 +80,7 @@ test('with tiny digests, phi stays finite and a crash is detected', () => {
 /** Room for about twenty rows in a digest. */
 const options = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 const largeSize = 64
-/** Rounds within which a newcomer must know everybody: it asks for some twenty names in each. */
+/** The time in which a new node must know all peers. It requests about twenty per round. */
 const boundMs = 20_000
 
 test('a newcomer learns of more peers than a digest has rows for, with their maps', () => {

@@ -38,19 +38,19 @@ describe('an exchange', () => {
     expect(b.eventsOf('c')).toEqual(['joined', 'restarted'])
   })
 
-  it('never creates or restarts a peer for a row; it asks for a delta', () => {
+  it('requests a delta for a row of an unknown peer or generation, and adds no peer yet', () => {
     const lab = new Lab()
     const [a, b, c] = [lab.add('a'), lab.add('b'), lab.add('c')]
     lab.set(c, 'k', 1)
     lab.exchange(c, b)
     const later = c.node.own.generation + 1024
-    const rows = [row({ name: 'ghost', maxVersion: 9 }), row({ name: 'c', generation: later, heartbeat: 50 })]
+    const rows = [row({ name: 'unknown', maxVersion: 9 }), row({ name: 'c', generation: later, heartbeat: 50 })]
     lab.say(a, b, { type: 'reply', ...envelope(a), exchange: 7, rows, deltas: [] })
     expect(b.statuses).toEqual({ c: 'alive' })
     expect(b.map('c')).toEqual({ k: 1 })
     lab.say(a, b, { type: 'digest', ...envelope(a), exchange: 8, to: 'b:1', complete: false, rows })
     expect(lastOf(lab, 'reply').rows).toMatchObject([
-      { name: 'ghost', generation: 0 },
+      { name: 'unknown', generation: 0 },
       { name: 'c', generation: c.node.own.generation },
     ])
   })
@@ -65,7 +65,7 @@ describe('an exchange', () => {
     }
   })
 
-  it('answers an equal max and a lower gc version with an empty delta: else tombstones stay', () => {
+  it('sends a newer gc version in an empty delta, so that the receiver drops its tombstones', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.set(a, 'k', 1)
@@ -82,7 +82,7 @@ describe('an exchange', () => {
     ])
   })
 
-  it('is two messages without deltas when nobody has written, though heartbeats rise', () => {
+  it('takes two messages and no delta if only heartbeats changed', () => {
     const lab = new Lab()
     const [a, b, c] = [lab.add('a'), lab.add('b'), lab.add('c')]
     for (const other of [b, c, b]) lab.exchange(a, other)
@@ -106,7 +106,7 @@ describe('an exchange', () => {
   })
 })
 
-test('prefers the address that a peer sends itself', () => {
+test('a node prefers the address that a peer sends itself to a relayed one', () => {
   const lab = new Lab()
   const [a, b] = [lab.add('a'), lab.add('b')]
   const { generation, address } = b.node.own

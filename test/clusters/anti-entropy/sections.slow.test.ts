@@ -7,7 +7,7 @@ import { delta } from '../../core/support/make.js'
 /** Three hundred rows are more than a digest holds. */
 const peers = Array.from({ length: 300 }, (_, i) => `p${i}`)
 
-/** Two nodes that know each other and many others, of whom each has not met some; and the network between them. */
+/** Two nodes that know each other and 300 peers, except for the given ones. */
 const differing = (unknownToA: readonly string[], unknownToB: readonly string[], settings = {}) => {
   const lab = new Lab({ rumorFanout: 0, partners: 0, ...settings })
   const [a, b] = [lab.add('a'), lab.add('b')]
@@ -26,7 +26,7 @@ const differing = (unknownToA: readonly string[], unknownToB: readonly string[],
   return { lab, a, b, tell }
 }
 
-/** One round of a node, with all that follows from it between these two. */
+/** Runs one exchange that `at` starts with `other` in a round. */
 const roundOf = (lab: Lab, at: LabNode, other: LabNode): void => {
   for (let i = 0; i < 2000; i++) {
     lab.wire = []
@@ -41,7 +41,7 @@ const repliesIn = ({ sent }: Lab): ReplyMessage[] =>
   sent.flatMap(({ message }) => (message.type === 'reply' ? [message] : []))
 const namesOf = ({ statuses }: LabNode): string[] => Object.keys(statuses).filter((name) => name.startsWith('p'))
 
-describe('nodes whose membership lists differ in a few of many', () => {
+describe('nodes whose membership lists differ in some of 300 peers', () => {
   it('reconcile in one exchange, and name only the differing sections', () => {
     const { lab, a, b } = differing(['p7', 'p150'], ['p99', 'p222'])
     roundOf(lab, a, b)
@@ -53,7 +53,7 @@ describe('nodes whose membership lists differ in a few of many', () => {
     expect(a.node.peers.store.membershipList.fingerprint).toBe(b.node.peers.store.membershipList.fingerprint)
   })
 
-  it('hear of heartbeats in the sections that they have in common', () => {
+  it('exchange heartbeats in the sections that agree', () => {
     const { lab, a, b } = differing(['p7'], [])
     for (const [at, heartbeat, from] of [
       [a, 15, 0],
@@ -66,7 +66,7 @@ describe('nodes whose membership lists differ in a few of many', () => {
     }
     roundOf(lab, a, b)
     for (const name of peers.slice(0, 100).filter((each) => each !== 'p7')) {
-      expect([10, 15]).toContain(b.node.peers.get(name)!.heartbeat) // one of the other section is named by b alone
+      expect([10, 15]).toContain(b.node.peers.get(name)!.heartbeat) // in the differing section, only b sends its heartbeats
     }
     const risen = peers.slice(0, 100).filter((name) => b.node.peers.get(name)!.heartbeat === 15)
     expect(risen.length).toBeGreaterThan(70)
@@ -82,7 +82,7 @@ describe('nodes whose membership lists differ in a few of many', () => {
     expect(repliesIn(lab)[0]?.positional?.namedSections).toBeUndefined()
   })
 
-  it('keep within their budgets when nearly everything differs, and come to know all in the end', () => {
+  it('converge within the size limits even if nearly all peers differ', () => {
     const maxMessageBytes = 4096
     const { lab, a, b } = differing(peers.slice(0, 140), peers.slice(160), { maxMessageBytes })
     for (let i = 0; i < 60; i++) {
@@ -98,7 +98,7 @@ describe('nodes whose membership lists differ in a few of many', () => {
   })
 })
 
-describe('an answer that names sections', () => {
+describe('a reply that lists sections by name', () => {
   it('is ignored if it refers to another membership list', () => {
     const { lab, a, b } = differing([], ['p7'])
     const effects = lab.step(b, { kind: 'round' })
@@ -129,8 +129,8 @@ describe('a node at its limit of peers', () => {
   })
 })
 
-describe('a former run that only one of two still holds', () => {
-  it('gives way to the later one, which stands in another section', () => {
+describe('an old generation that only one of two nodes still has', () => {
+  it('is replaced by the later generation from another section', () => {
     const { lab, a, b, tell } = differing([], [])
     const later = { name: 'p5', generation: delta().generation + 1_000_000, heartbeat: 3 }
     lab.tell(b, a, delta(later))

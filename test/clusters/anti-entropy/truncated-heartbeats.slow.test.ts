@@ -6,7 +6,7 @@ import { delta } from '../../core/support/make.js'
 
 const names = Array.from({ length: 12 }, (_, i) => `n${i}`)
 
-/** A cluster that has met, and has had no news for a while. */
+/** A converged cluster without recent changes. */
 const settled = (settings: Partial<Lab['settings']> = {}) => {
   const lab = new Lab({ partners: 0, ...settings })
   const nodes = lab.cluster(...names)
@@ -15,7 +15,7 @@ const settled = (settings: Partial<Lab['settings']> = {}) => {
   return { lab, nodes, a: nodes[0]!, b: nodes[1]! }
 }
 
-/** The first message of a round of `from` that goes to `to`, and nothing else on the wire. */
+/** Starts rounds until `from` contacts `to`, and leaves only that digest on the wire. */
 const beginTo = (lab: Lab, from: LabNode, to: LabNode): void => {
   for (let i = 0; i < 1000 && lab.wire.length === 0; i++) {
     lab.step(from, { kind: 'round' })
@@ -25,13 +25,13 @@ const beginTo = (lab: Lab, from: LabNode, to: LabNode): void => {
   lab.sent.length = 0
 }
 
-/** One round of a node, with all that follows from it between these two. */
+/** Runs one exchange that `from` starts with `to` in a round. */
 const roundOf = (lab: Lab, from: LabNode, to: LabNode): void => {
   beginTo(lab, from, to)
   lab.deliverAll()
 }
 
-/** Two nodes that know the same others, so many that a digest cannot name them. */
+/** Two nodes that know the same 400 peers, too many for a digest with names. */
 const ofMany = () => {
   const many = Array.from({ length: 400 }, (_, i) => `p${i}`)
   const lab = new Lab({ partners: 0 })
@@ -50,7 +50,7 @@ const ofMany = () => {
 
 const kindOf = ({ message }: Parcel): string => {
   if (message.type === 'reply' && message.positional === null) return 'unread'
-  if (message.type === 'reply' && message.positional?.versionsDiffer === true) return 'maps differ'
+  if (message.type === 'reply' && message.positional?.versionsDiffer === true) return 'versions differ'
   if (message.type !== 'digest') return message.type
   if (message.positional === undefined) return message.rows.length === 2 ? 'probe' : 'names'
   if (message.positional.sections !== undefined) return 'sections'
@@ -60,7 +60,7 @@ const kindsIn = ({ sent }: Lab): string[] => sent.map(kindOf)
 /** The kinds of messages in rounds. A peer that is silent for a moment is probed as well. */
 const roundsIn = (lab: Lab): Set<string> => new Set(kindsIn(lab).filter((kind) => kind !== 'probe'))
 
-/** What a node holds of everybody's heartbeat. */
+/** The heartbeat that a node knows of each peer. */
 const beatsOf = ({ node }: LabNode): Record<string, number> =>
   Object.fromEntries([...node.peers.all()].map(({ name, heartbeat }) => [name, heartbeat]))
 
@@ -132,7 +132,7 @@ describe('the heartbeats of a node that lags', () => {
   })
 })
 
-describe('versions', () => {
+describe('versions in positional digests', () => {
   it('travel as one fingerprint, except for two rounds after a write', () => {
     const { lab, nodes, a } = settled({ rumorFanout: 3 })
     lab.run(3000)
@@ -151,7 +151,7 @@ describe('versions', () => {
     lab.run(3000)
     expect(roundsIn(lab)).toEqual(new Set(['sum', 'reply']))
     lab.delete(a, 'k')
-    lab.run(20_000) // and the tombstone is collected everywhere, without a round in which maps were taken to be the same
+    lab.run(20_000) // long enough for all nodes to collect the tombstone
     for (const { node } of nodes.slice(1)) expect(node.peers.get('n0')).toMatchObject({ maxVersion: 2, gcVersion: 2 })
   })
 
@@ -163,11 +163,11 @@ describe('versions', () => {
     return { lab, a, b, ...rest }
   }
 
-  it.each(['a', 'b'] as const)('that differ without rumors lead to an exchange of them at once (%s)', (writer) => {
+  it.each(['a', 'b'] as const)('are sent in full at once if the fingerprints differ after a write of %s', (writer) => {
     const { lab, a, b } = withUnheardWrite(writer)
     roundOf(lab, a, b)
     const asked = writer === 'a' ? ['reply', 'deltas'] : ['reply']
-    expect(kindsIn(lab)).toEqual(['maps differ', 'versions', ...asked])
+    expect(kindsIn(lab)).toEqual(['versions differ', 'versions', ...asked])
     expect((writer === 'a' ? b : a).map(writer === 'a' ? 'n0' : 'n1')).toEqual({ k: 'v' })
   })
 
@@ -178,7 +178,7 @@ describe('versions', () => {
     beginTo(lab, a, b)
     lab.deliver()
     lab.deliver()
-    expect(kindsIn(lab)).toEqual(['maps differ', 'versions'])
+    expect(kindsIn(lab)).toEqual(['versions differ', 'versions'])
     expect(b.node.peers.get('n0')!.heartbeat).toBe(a.node.own.heartbeat)
     expect(a.node.peers.get('n1')!.heartbeat).toBe(b.node.own.heartbeat)
   })
@@ -201,7 +201,7 @@ describe('versions', () => {
     lab.sent.length = 0
     for (let i = 0; i < 600; i++) {
       lab.run(100)
-      // as if nobody had room for all of it
+      // simulates peers without capacity for the second write
       for (const { node } of nodes) if (node !== a.node) node.peers.get('n0')!.maxVersion = 1
     }
     const kinds = lab.sent.filter(({ from }) => from === a).map(kindOf)
@@ -209,7 +209,7 @@ describe('versions', () => {
     expect(kindsIn(lab)).not.toContain('names')
   })
 
-  it('do not hide that one is alive here and failed there', () => {
+  it('that agree do not prevent the recovery of a failed peer', () => {
     const { lab, nodes, a, b } = settled()
     const [c] = nodes.slice(2)
     b.node.peers.get('n2')!.setStatus('failed', lab.nowMs, lab.nowMs)
@@ -221,7 +221,7 @@ describe('versions', () => {
     expect(b.statuses['n2']).toBe('alive')
   })
 
-  it('do not hide that one has left', () => {
+  it('that agree do not hide that a peer has left', () => {
     const { lab, a, b } = settled()
     b.node.peers.get('n2')!.heartbeat += 1
     b.node.peers.get('n2')!.setStatus('left', lab.nowMs, lab.nowMs)
@@ -240,9 +240,9 @@ describe('a reply that asks for another digest', () => {
   }
 
   it.each([
-    ['maps differ', ['versions']],
-    ['nothing was read', ['names']],
-  ])('is followed once: %s', (what, kinds) => {
+    ['versions differ', ['versions']],
+    ['the digest was unreadable', ['names']],
+  ])('causes only one further digest: %s', (what, kinds) => {
     const { lab, a, b } = settled()
     beginTo(lab, a, b)
     for (let i = 0; i < 5; i++) {
@@ -255,14 +255,14 @@ describe('a reply that asks for another digest', () => {
         answerOf(
           b,
           digest,
-          what === 'maps differ' ? { listFingerprint, heartbeatIncrements: '', versionsDiffer: true } : null,
+          what === 'versions differ' ? { listFingerprint, heartbeatIncrements: '', versionsDiffer: true } : null,
         ),
       )
     }
     expect(kindsIn(lab)).toEqual(kinds)
   })
 
-  it('is not followed for a digest with sections', () => {
+  it('causes no further digest after one with sections', () => {
     const { lab, a, b } = ofMany()
     beginTo(lab, a, b)
     for (const kinds of [['sections'], []]) {
@@ -307,5 +307,5 @@ test('an increment cannot overflow a heartbeat', () => {
     deltas: [],
   })
   expect(store.heartbeat(slot)).toBe(Number.MAX_SAFE_INTEGER)
-  expect(store.heartbeat(a.node.peers.get('n6')!.slot)).toBeGreaterThan(90) // the others are as it said
+  expect(store.heartbeat(a.node.peers.get('n6')!.slot)).toBeGreaterThan(90) // the other increments were applied
 })

@@ -19,7 +19,7 @@ const withCuts = (cuts: readonly (readonly [string, string])[]) => {
   return { cluster, failures: of('failed') }
 }
 
-/** Whether everybody has what everybody wrote after the cut. */
+/** Checks that each node has the writes that the others made after the cut. */
 const expectWhole = (cluster: SimulatedCluster): void => {
   for (const observer of names) {
     const missing = names.filter((o) => o !== observer && cluster.gossip(observer).value(`${o}:7000`, 'k') !== 1)
@@ -27,7 +27,7 @@ const expectWhole = (cluster: SimulatedCluster): void => {
   }
 }
 
-test('a link of which only one direction works makes nobody fail', () => {
+test('a one-way link causes no failure', () => {
   const { cluster, failures } = withCuts([['n1', 'n2']])
   expect(failures).toEqual([])
   expectWhole(cluster)
@@ -43,15 +43,15 @@ const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
 
 // Few heartbeats pass such links, so false failures can occur. They must all involve this node.
 test.each([
-  ['hears all and reaches but one other', farFrom.map((other) => ['n3', other] as const)],
-  ['reaches all and hears but one other', farFrom.map((other) => [other, 'n3'] as const)],
+  ['receives from all peers but can send to only one', farFrom.map((other) => ['n3', other] as const)],
+  ['sends to all peers but can receive from only one', farFrom.map((other) => [other, 'n3'] as const)],
 ])('a node that %s stays in the cluster, and causes no failure of other nodes', (_, cuts) => {
   const { cluster, failures } = withCuts(cuts)
   expectWhole(cluster)
   expect(failures.filter(({ at, peer }) => at !== 'n3' && peer !== 'n3')).toEqual([])
 })
 
-test('two that cannot reach each other at all learn from the others what each of them writes', () => {
+test('two nodes without a link exchange their writes through other nodes', () => {
   const { cluster, failures } = withCuts([
     ['n1', 'n2'],
     ['n2', 'n1'],
@@ -74,7 +74,7 @@ const behindFirewall = (seed: number) => {
   return { lab, nodes, last, suspected }
 }
 
-describe.each([1, 100, 200])('a node that nobody can reach, and that reaches others (%d)', (seed) => {
+describe.each([1, 100, 200])('a node behind a firewall that blocks inbound connections (seed %d)', (seed) => {
   it('learns of suspicions through replies, and is never declared failed', () => {
     const { lab, nodes, suspected } = behindFirewall(seed)
     lab.run(180_000)
@@ -82,7 +82,7 @@ describe.each([1, 100, 200])('a node that nobody can reach, and that reaches oth
     for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 
-  it('is declared failed by all within a minute once it says nothing any more', () => {
+  it('is declared failed by all peers within a minute after it stops', () => {
     const { lab, nodes, last } = behindFirewall(seed)
     lab.run(30_000)
     last.stop()
@@ -140,10 +140,10 @@ const unnoticedAfter = (ms: number, few: number): number => {
   return side.reduce((sum, name) => sum + cluster.node(name).peers.live.size - (few - 1), 0) / few
 }
 
-test('an isolated node reports all its 99 peers within 20 s', () => {
+test('an isolated node declares all its 99 peers failed within 20 s', () => {
   expect(unnoticedAfter(20_000, 1)).toBe(0)
 })
 
-test('ten nodes that are split off report most of the other 90 within 10 s', () => {
+test('ten partitioned nodes declare most of the other 90 failed within 10 s', () => {
   expect(unnoticedAfter(10_000, 10)).toBeLessThan(10)
 })

@@ -26,7 +26,7 @@ const probes = ({ sends$ }: ReturnType<typeof play>) =>
     map(() => 'p'),
   )
 
-describe('a peer that answers nothing', () => {
+describe('an unresponsive peer', () => {
   test('is probed each quarter of a second, suspected after some failed probes, and declared failed three seconds later', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler)
@@ -39,7 +39,7 @@ describe('a peer that answers nothing', () => {
       })
     }))
 
-  test('is declared failed after 0.6 s where its machine refuses connections', () =>
+  test('is declared failed after 0.6 s if its machine refuses connections', () =>
     inVirtualTime((time) => {
       const sources = {
         received: time.hot('n', beats),
@@ -63,7 +63,7 @@ describe('a failed peer', () => {
     }),
   )
 
-  test('has restarted when a later run of it is introduced', () =>
+  test('has restarted when a later generation of it is introduced', () =>
     inVirtualTime((time) => {
       const later = heard(rumorFrom('b', delta('b', 1, [], { generation: runOf(2000) })))
       const received = time.hot('n 1001ms l', { ...beats, l: later })

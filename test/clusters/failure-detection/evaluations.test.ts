@@ -21,7 +21,7 @@ const asked = (time: VirtualTime, sources: Sources) => {
   )
 }
 
-describe('an evaluation', () => {
+describe('an evaluation of the failure detector', () => {
   test('runs exactly when an ack becomes overdue', () =>
     inVirtualTime((time) => {
       const received = time.hot('n                ', { n: b })

@@ -23,7 +23,7 @@ const inAWhile = (cluster: SimulatedCluster) => {
   return { messages, coreShare: (cluster.core.busyMs - busyMs) / 20_000 }
 }
 
-describe('nodes that share a core', () => {
+describe('nodes that share one CPU core', () => {
   it('recover from a temporary overload without false failures', () => {
     const { cluster, log } = started(2)
     cluster.advanceBy(20_000)

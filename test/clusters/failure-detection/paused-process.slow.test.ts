@@ -29,7 +29,7 @@ const afterLong = (count: number): { cluster: SimulatedCluster; still: string; d
 }
 
 describe('a node that was paused until others forgot a dead peer', () => {
-  it.each([6, 12])('does not offer them the state of the dead peer again and again, among %d', (count) => {
+  it.each([6, 12])('does not keep sending the state of the dead peer, among %d nodes', (count) => {
     const { cluster, still, dead } = afterLong(count)
     expect(cluster.gossip(still).peers.get(dead)?.status).toBe('failed')
     expect(cluster.gossip('n0').peers.has(dead)).toBe(false)
@@ -39,24 +39,27 @@ describe('a node that was paused until others forgot a dead peer', () => {
     expect(bytes / 200 / (count - 1)).toBeLessThan(1000)
   })
 
-  it('does not keep them from meeting a newcomer', () => {
+  it('does not delay the join of a new node', () => {
     const { cluster } = afterLong(6)
     cluster.start('newcomer')
     expect(cluster.runUntil(() => differences(cluster).length === 0, 3000)).toBeDefined()
   })
 
-  it.each([6, 12])('lets them discover peers again once the dead peer is no longer gossiped, among %d', (count) => {
-    const { cluster, still, dead } = afterLong(count)
-    cluster.advanceBy(failedGraceMs)
-    expect(cluster.gossip(still).peers.has(dead)).toBe(false)
-    const complete = new Set<boolean>()
-    cluster.network.tap((message) => {
-      if (message.type === 'digest' && message.rows.length > 2) complete.add(message.complete)
-    })
-    cluster.start('newcomer')
-    cluster.advanceBy(1500)
-    expect([...complete]).toEqual([true])
-  })
+  it.each([6, 12])(
+    'lets its peers send complete digests again once it forgets the dead peer, among %d nodes',
+    (count) => {
+      const { cluster, still, dead } = afterLong(count)
+      cluster.advanceBy(failedGraceMs)
+      expect(cluster.gossip(still).peers.has(dead)).toBe(false)
+      const complete = new Set<boolean>()
+      cluster.network.tap((message) => {
+        if (message.type === 'digest' && message.rows.length > 2) complete.add(message.complete)
+      })
+      cluster.start('newcomer')
+      cluster.advanceBy(1500)
+      expect([...complete]).toEqual([true])
+    },
+  )
 })
 
 describe('a message that waited during a pause', () => {
@@ -64,8 +67,8 @@ describe('a message that waited during a pause', () => {
     [...cluster.node('n0').peers.all()].map((replica) => replica.expectedIntervals(replica.lastArrivalMs).meanMs)
 
   it.each([
-    ['once, for long', 300_000, 1],
-    ['again and again', 3000, 100],
+    ['one long pause', 300_000, 1],
+    ['many short pauses', 3000, 100],
   ])('does not affect heartbeat intervals: %s', (_, pauseMs, times) => {
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2 } })
     cluster.startMany(['n0', 'n1', 'n2'])
@@ -102,7 +105,7 @@ describe('a message that waited during a pause', () => {
 })
 
 describe('a node that was paused until the others declared it failed', () => {
-  it.each([10, 60])('has recovered for all of them within 0.5 s after it goes on, among %d', (count) => {
+  it.each([10, 60])('recovers on all peers within 0.5 s after it resumes, among %d nodes', (count) => {
     const cluster = new SimulatedCluster({ seed: 1, link: { latencyMs: 2, jitterMs: 2 } })
     cluster.startMany(Array.from({ length: count }, (_, i) => `n${i}`))
     cluster.advanceBy(30_000)
@@ -139,7 +142,7 @@ const failedWhilePausing = (pauseMs: number) => {
 }
 
 describe('local pauses that are too short to be noticed', () => {
-  it('fail nobody, on either side', () => {
+  it('cause no failure on any node', () => {
     expect(failedWhilePausing(900)).toEqual([])
   })
 })

@@ -18,7 +18,7 @@ describe('a silent peer among twenty nodes, with three probers', () => {
   }
   const living = nodes.filter((node) => node !== dead)
 
-  it('is declared failed by everybody, once', () => {
+  it('is declared failed once by each node', () => {
     for (const node of living) expect(node.eventsOf(dead.name)).toEqual(['joined', 'failed'])
   })
 
@@ -28,7 +28,7 @@ describe('a silent peer among twenty nodes, with three probers', () => {
     expect((lab.dialled.get(dead.address) ?? 0) / 30).toBeLessThan(size / 4)
   })
 
-  it('is still tried now and then after it failed', () => {
+  it('is still contacted occasionally after its failure', () => {
     lab.dialled.clear()
     lab.run(10_000)
     const tries = lab.dialled.get(dead.address) ?? 0

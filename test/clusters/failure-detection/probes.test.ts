@@ -58,8 +58,8 @@ describe('a node that was paused', () => {
   })
 })
 
-describe('a row that says failed', () => {
-  it('raises the heartbeat and is no arrival: it neither recovers a peer nor keeps one alive', () => {
+describe('a digest row with the status `failed`', () => {
+  it('updates the heartbeat, but neither revives the peer nor keeps it alive', () => {
     const { lab, nodes } = cluster(['a', 'b', 'c'])
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     c.stop()
@@ -121,7 +121,7 @@ describe('a newcomer', () => {
     expect(failed?.phi).toBeGreaterThanOrEqual(3)
   })
 
-  it('believes that a peer has left, for good', () => {
+  it('never revives a generation that was introduced as left', () => {
     const { b, say } = introduced('left')
     say(99, 'alive')
     expect([b.statuses, b.events]).toEqual([{ c: 'left' }, []])

@@ -28,7 +28,7 @@ describe('a network on which answers take longer than probeTimeoutMs', () => {
     { where: 'everywhere', cluster: () => atRest({ latencyMs: 200 }) },
     { where: 'by chance', cluster: () => atRest({ latencyMs: 20, jitterMs: 400 }) },
     { where: 'between two regions', cluster: () => atRest({ latencyMs: 2 }, 10, { latencyMs: 150 }) },
-  ])('carries hardly more messages than a fast one: $where', ({ cluster }) => {
+  ])('carries less than 1.6 times the messages of a fast network: $where', ({ cluster }) => {
     expect(messagesWithin(cluster(), minuteMs) / near).toBeLessThan(1.6)
   })
 

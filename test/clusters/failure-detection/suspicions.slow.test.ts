@@ -46,7 +46,7 @@ describe('a crash', () => {
 })
 
 describe('a peer that is paused for four seconds among a hundred', () => {
-  it('is declared failed by nobody, and is not suspected any more afterwards', () => {
+  it('is never declared failed, and all suspicions of it end', () => {
     const { cluster, log, told } = settled(100, { settings: small })
     for (const name of ['n3', 'n40', 'n77']) {
       cluster.pause(name)
@@ -117,7 +117,7 @@ describe('a partition of eight seconds', () => {
 })
 
 describe('a restart', () => {
-  it('within half a second is no failure, and nobody suspects the new run', () => {
+  it('within half a second causes `restarted` events and no failure', () => {
     const { cluster, log } = settled(60, { settings: small })
     for (const name of ['n4', 'n30']) {
       cluster.crash(name)

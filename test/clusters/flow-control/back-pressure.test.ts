@@ -35,10 +35,10 @@ const traffic = (cluster: SimulatedCluster, seconds: number): number => {
 const held = (cluster: SimulatedCluster, by: string, of: string): number =>
   cluster.gossip(by).entries(cluster.gossip(of).name).size
 
-describe('maps for which there is no room', () => {
+describe('maps that exceed the limits of the receiver', () => {
   it.each([
-    ['as all together are too large', names, { maxStateBytes: 150_000 }, 142_000],
-    ['as one has too many keys', ['a'], { maxKeysPerPeer: 10 }, 29_000],
+    ['at `maxStateBytes`', names, { maxStateBytes: 150_000 }, 142_000],
+    ['at `maxKeysPerPeer`', ['a'], { maxKeysPerPeer: 10 }, 29_000],
   ])('are offered with a growing backoff, %s', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
@@ -63,7 +63,7 @@ describe('maps for which there is no room', () => {
     expect(cluster.runUntil(() => others.every((name) => held(cluster, name, 'a') === 20), 20_000)).toBeDefined()
   })
 
-  it('are accepted at once when their owner starts again with a smaller one', () => {
+  it('are accepted within 3 s when their owner restarts with a smaller map', () => {
     const cluster = filled(['a'], { maxStateBytes: 60_000 }, byRounds)
     cluster.crash('a')
     cluster.start('a')

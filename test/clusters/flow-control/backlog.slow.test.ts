@@ -62,7 +62,7 @@ describe('old writes cause no congestion', () => {
 })
 
 describe('a rumor about a peer whose state does not fit', () => {
-  it('is not asked about again and again', () => {
+  it('does not cause a request each time', () => {
     const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 } })
     const [a] = cluster.startMany(names)
     cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
@@ -77,6 +77,6 @@ describe('a rumor about a peer whose state does not fit', () => {
       a!.set('k59', i)
       cluster.advanceBy(50)
     }
-    expect(asked).toBeLessThan(60) // a round a second, and a few
+    expect(asked).toBeLessThan(60) // one round per second, and a few requests
   })
 })

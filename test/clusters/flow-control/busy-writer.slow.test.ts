@@ -44,7 +44,7 @@ const run = (seed: number, loss: number) => {
   return { equalMs, failed, most, published: own.maxVersion, asked, differences: differencesOf(cluster) }
 }
 
-test.each([1, 2, 3, 4])('all nodes converge within 2 s of the last write, seed %i', (seed) => {
+test.each([1, 2, 3, 4])('ten nodes converge within 2 s after one writes 5,000 values per second (seed %i)', (seed) => {
   const { equalMs, failed, most, published, asked, differences } = run(seed, 0)
   expect(equalMs).toBeLessThanOrEqual(2000)
   expect(differences).toEqual([])
@@ -54,7 +54,7 @@ test.each([1, 2, 3, 4])('all nodes converge within 2 s of the last write, seed %
   expect(most.logged).toBeLessThanOrEqual(2 * keys + 16)
   expect(most.ownBytes).toBeLessThanOrEqual(keys * entryBytes)
   expect(most.heldBytes).toBeLessThanOrEqual(keys * entryBytes)
-  expect(published).toBeLessThan(asked) // so it did have to wait
+  expect(published).toBeLessThan(asked) // the throttle merged some writes
 })
 
 test.each([1, 6])('at 25 percent loss, anti-entropy delivers what rumors missed, seed %i', (seed) => {

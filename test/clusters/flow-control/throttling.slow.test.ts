@@ -35,7 +35,7 @@ test('above the limit, the latest write of each key is readable at once and publ
   expect(b.value('a:7000', 'k1499')).toBe(2999)
   expect(differences(busy)).toEqual([])
   expect(pressures[0]).toEqual({ limitPerSecond: 1000, wantedPerSecond: 0, waitingKeys: 0 })
-  expect(pressures[1]?.waitingKeys).toBe(1) // at once, when the first has to wait
+  expect(pressures[1]?.waitingKeys).toBe(1) // emitted as soon as the first write waits
   expect(pressures.at(-1)?.waitingKeys).toBe(0)
 })
 
@@ -69,7 +69,7 @@ test('a write that expires while it waits replaces the previous value with a tom
   expect(b.value('a:7000', 'lease')).toBeUndefined()
 })
 
-test('limits have recovered an hour after an overload', () => {
+test('write limits have recovered an hour after an overload', () => {
   const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
   const nodes = loaded.startMany(['a', 'b', 'c', 'd'])
   loaded.advanceBy(10_000)
@@ -84,7 +84,7 @@ test('limits have recovered an hour after an overload', () => {
   expect(limits()).toEqual([1000, 1000, 1000, 1000])
 })
 
-test('congestion halves the limits, and they recover afterwards', () => {
+test('congestion lowers the write limits, and the cluster converges afterwards', () => {
   const congested: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
   const names = Array.from({ length: 8 }, (_, i) => `n${i}`)
   const nodes = congested.startMany(names)

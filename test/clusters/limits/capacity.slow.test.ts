@@ -87,7 +87,7 @@ test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the o
   for (let seed = 1; seed <= 6; seed++) {
     const { violations, census, convergedMs } = stormOfFive(seed, {
       options: { maxPeers, seedBackoffCapMs: 5000, partners: 0 },
-      // two of the large ones, each with its header, are more than a message
+      // two large entries with their headers exceed one message
       actions: [write('n3', 10_000, 20, 0), write('n1', 16_000, 9, 1000), write('n0', 30_000, 11, 1000)],
       endsMs: 47_000,
     })
@@ -116,21 +116,24 @@ const afterMany = (settings: Partial<Settings>) => {
   return { lab, nodes }
 }
 
-describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('an evicted peer: %j', (limit) => {
-  it('is not offered repeatedly by other nodes', () => {
-    const { lab, nodes } = afterMany({ rumorFanout: 3, ...limit })
-    lab.run(30_000)
-    const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
-    expect(deltas.map(({ name }) => name)).toEqual([])
-    for (const { node } of nodes) expect(node.peers.live.size).toBe(3)
-  })
+describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])(
+  'a peer that was evicted at the limit %j',
+  (limit) => {
+    it('is not offered repeatedly by other nodes', () => {
+      const { lab, nodes } = afterMany({ rumorFanout: 3, ...limit })
+      lab.run(30_000)
+      const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
+      expect(deltas.map(({ name }) => name)).toEqual([])
+      for (const { node } of nodes) expect(node.peers.live.size).toBe(3)
+    })
 
-  it('does not block new peers, even without rumors', () => {
-    const { lab, nodes } = afterMany(limit)
-    const newcomer = lab.add('newcomer', { seeds: ['b'] })
-    lab.set(newcomer, 'k', 1)
-    lab.run(6000)
-    for (const node of nodes) expect(node.map('newcomer')).toEqual({ k: 1 })
-    for (const { name } of nodes) expect(newcomer.statuses[name]).toBe('alive')
-  })
-})
+    it('does not block new peers, even without rumors', () => {
+      const { lab, nodes } = afterMany(limit)
+      const newcomer = lab.add('newcomer', { seeds: ['b'] })
+      lab.set(newcomer, 'k', 1)
+      lab.run(6000)
+      for (const node of nodes) expect(node.map('newcomer')).toEqual({ k: 1 })
+      for (const { name } of nodes) expect(newcomer.statuses[name]).toBe('alive')
+    })
+  },
+)

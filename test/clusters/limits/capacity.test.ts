@@ -24,7 +24,7 @@ describe('at the limit of peers', () => {
     expect(a.eventsOf('gone')).toEqual(['joined', 'left', 'forgotten'])
   })
 
-  it('a restarted peer evicts none', () => {
+  it('a restarted peer evicts no other peer', () => {
     const { a, tell } = taken()
     tell(delta({ name: 'p', generation: generationAt(1000) }))
     expect(a.statuses).toEqual({ gone: 'left', p: 'alive' })
@@ -34,7 +34,7 @@ describe('at the limit of peers', () => {
 
 const kilobytes = (count: number): string => 'x'.repeat(1000 * count)
 
-/** A node that has room for 8 KB, holds 5 of one who left, and two entries of one who lives. */
+/** A node with a capacity of 8 KB. It stores 5 KB of a peer that left, and two entries of a live peer. */
 const nearlyFull = () => {
   const lab = new Lab({ maxStateBytes: 8000 })
   const [a, teller] = [lab.add('a'), lab.add('teller')]
@@ -102,7 +102,7 @@ describe('a resync of a map with too many keys', () => {
     tell(delta({ gcVersion: 5, toVersion: 9, senderMaxVersion: 20, entries: begun }))
     expect(a.node.peers.get('p')?.resync?.maxVersion).toBe(9)
 
-    // with all of it k2 makes room for k1, but the cap stops it in between, at k6
+    // The whole delta fits, because k2 shrinks. But the limit of keys cuts it at k6, after k1 has grown.
     const next = [set(10, 'k1', large), set(11, 'k5'), set(12, 'k6'), set(13, 'k2')]
     tell(delta({ fromVersion: 9, gcVersion: 5, toVersion: 20, senderMaxVersion: 20, entries: next }))
     expect(a.node.peers.bytes).toBeLessThanOrEqual(5000)
@@ -111,7 +111,7 @@ describe('a resync of a map with too many keys', () => {
   })
 })
 
-/** A writer that has deleted one of its keys and collected the tombstone, of which the other has not heard. */
+/** Two nodes. `a` has collected a tombstone that `b` still stores. */
 const collected = (settings: Partial<Settings>, value: string) => {
   const lab = new Lab({ rumorFanout: 3, ...settings })
   const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
@@ -137,7 +137,7 @@ describe('the capacity of collected tombstones', () => {
     expect(b.map('a')).toEqual({ x: 'v', y: 'v', w: 'v' })
   })
 
-  it('and for its bytes', () => {
+  it('is available to the bytes of the same delta', () => {
     const value = 'x'.repeat(290)
     const { lab, a, b } = collected({ maxStateBytes: 1300 }, value)
     lab.set(a, 'w', value)

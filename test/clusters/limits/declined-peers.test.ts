@@ -11,12 +11,12 @@ const publish = (lab: Lab, at: LabNode): void => {
   for (let i = 0; i < 30; i++) lab.set(at, `k${i}`, 'x'.repeat(300))
 }
 
-/** How often what somebody publishes was offered. */
+/** Counts the sent deltas about the node `of`. */
 const offers = ({ sent }: Lab, of: LabNode): number =>
   sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : [])).filter(({ name }) => name === of.name)
     .length
 
-describe('a map for which there is no room', () => {
+describe('a map that exceeds `maxStateBytes` of the receiver', () => {
   it('is not sent with the ack of a probe', () => {
     const lab = full()
     const [a, b] = lab.cluster('a', 'b', 'c', 'd', 'e') as [LabNode, LabNode]
@@ -60,7 +60,7 @@ describe('a map for which there is no room', () => {
       lab.deliverAll()
       offered += offers(lab, b)
     }
-    // after 1, 2, 4, 8, 16 rounds, and each 16
+    // after 1, 2, 4, 8 and 16 rounds, then every 16
     expect(offered).toBeLessThanOrEqual(8)
   })
 })

@@ -8,7 +8,7 @@ const known = heard(deltasFrom('c', delta('b', 1)))
 const left = { status: 'left' } as const
 const goodbye = heard(rumorFrom('b', delta('b', 2, [], left)))
 
-describe('leaving', () => {
+describe('a node that leaves', () => {
   test('pushes one goodbye with a raised heartbeat to the live peers', () =>
     inVirtualTime((time) => {
       const commands = time.hot('---l---', { l: leave })
@@ -18,7 +18,7 @@ describe('leaving', () => {
       time.expectObservable(play(time, nodeA({ rumorFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
     }))
 
-  test('does so even if rumors are off', () =>
+  test('pushes its goodbye even if rumors are off', () =>
     inVirtualTime((time) => {
       const commands = time.hot('---l---', { l: leave })
       const received = time.hot('n------', { n: known })
@@ -40,7 +40,7 @@ describe('leaving', () => {
         .toBe(sends, { g: { to: 'b:9000', message }, h: { to: 'c:9000', message } })
     }))
 
-  test('includes the latest writes', () =>
+  test('includes its latest writes in the goodbye', () =>
     inVirtualTime((time) => {
       const commands = time.hot('--wl---', { w: set('load', 1), l: leave })
       const received = time.hot('n------', { n: known })
@@ -60,7 +60,7 @@ describe('leaving', () => {
 })
 
 describe('a peer that says goodbye', () => {
-  test('has left: no failure, however long it is silent', () =>
+  test('is reported as left, and its silence causes no failure', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler).pipe(take(30))
       const received = time.hot('n 499ms g 29s -', { n: known, g: goodbye })
@@ -90,7 +90,7 @@ describe('a peer that says goodbye', () => {
       time.expectObservable(events$, '5s !').toBe(expected, { j: 'joined b', l: 'left b', f: 'forgotten b' })
     }))
 
-  test('keeps its goodbye when it comes with its last write', () =>
+  test('together with a write causes both the update and the `left` event', () =>
     inVirtualTime((time) => {
       const last = heard(rumorFrom('b', delta('b', 2, [entry('role', 1, 'api')], left)))
       const received = time.hot('n-g-', { n: known, g: last })

@@ -4,7 +4,7 @@ import { observed } from '../support.js'
 const detectionMs = 12_000
 const failedGraceMs = 30_000
 
-test('a dead peer is forgotten by all within its grace, though newcomers come all the time', () => {
+test('all nodes forget a dead peer after `failedGraceMs`, even while new nodes keep joining', () => {
   const { cluster, events, violations } = observed({ failedGraceMs }, { link: { loss: 0.05 } })
   cluster.startMany(['a', 'b', 'c', 'dead'])
   cluster.advanceBy(10_000)
@@ -26,7 +26,7 @@ test('a dead peer is forgotten by all within its grace, though newcomers come al
   expect(violations).toEqual([])
 })
 
-test('newcomers that die in turn are forgotten, each in its own time', () => {
+test('nodes that join and crash one after another are all forgotten in time', () => {
   const { cluster, violations } = observed({ failedGraceMs })
   cluster.startMany(['a', 'b', 'c'])
   cluster.advanceBy(5000)

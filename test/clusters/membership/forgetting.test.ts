@@ -20,7 +20,7 @@ const withOneDead = () => {
 }
 
 describe('a dead peer', () => {
-  it('is failed, then forgotten with its entries, and stands in no digest for the second half of the grace', () => {
+  it('is gossiped for half of `failedGraceMs`, and forgotten with its entries at the end', () => {
     const { lab, a, b } = withOneDead()
     lab.run(failedGraceMs / 2 - 5000)
     expect(a.map('c')).toEqual({ k: 1 })
@@ -34,7 +34,7 @@ describe('a dead peer', () => {
     expect(JSON.stringify(lab.sent.map(({ message }) => message))).not.toContain('"name":"c"')
   })
 
-  it('is still contacted in the second half of its grace', () => {
+  it('is still contacted in the second half of `failedGraceMs`', () => {
     const { lab, c } = withOneDead()
     lab.run(failedGraceMs * 0.6)
     lab.dialled.clear()
@@ -72,7 +72,7 @@ describe('a dead peer', () => {
     expect(ageAt()).toBe(40_000)
   })
 
-  it('is introduced to nobody once its age is beyond the grace', () => {
+  it('is not added if it failed `failedGraceMs` ago', () => {
     const lab = new Lab({ failedGraceMs })
     const [a, b] = [lab.add('a'), lab.add('b')]
     const deltas = [delta({ name: 'c', status: 'failed', ageMs: failedGraceMs })]
@@ -91,7 +91,7 @@ describe('a forgotten peer', () => {
     expect(a.eventsOf('c')).toEqual(['joined', 'failed', 'forgotten'])
   })
 
-  it('comes back with a newer heartbeat: it was only out of reach', () => {
+  it('joins again when a newer heartbeat arrives', () => {
     const { lab, a, c } = withOneDead()
     lab.run(failedGraceMs + 10_000)
     c.up = true
@@ -120,7 +120,7 @@ const afterDeath = (count: number): { cluster: SimulatedCluster; dead: string } 
 }
 
 describe('a node that forgets failed peers sooner than the others', () => {
-  it.each([6, 12])('is not offered their maps again and again, among %d', (count) => {
+  it.each([6, 12])('does not keep receiving their maps, among %d nodes', (count) => {
     const { cluster, dead } = afterDeath(count)
     expect(cluster.gossip('n0').peers.get(dead)?.status).toBe('failed')
     expect(cluster.gossip('n1').peers.has(dead)).toBe(false)
@@ -131,7 +131,7 @@ describe('a node that forgets failed peers sooner than the others', () => {
     expect(bytes / 100 / (count - 1)).toBeLessThan(1200)
   })
 
-  it.each([6, 12])('meets a newcomer all the same, among %d', (count) => {
+  it.each([6, 12])('still learns of a new node within 3 s, among %d nodes', (count) => {
     const { cluster, dead } = afterDeath(count)
     cluster.start('newcomer')
     const isKnown = () => differences(cluster).every((difference) => difference.includes(dead))

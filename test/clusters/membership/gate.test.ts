@@ -4,7 +4,7 @@ import { inVirtualTime } from '../../support/virtual-time.js'
 
 const says = (...words: readonly string[]) => expect.stringMatching(new RegExp(words.join('.*'))) as string
 
-describe('another cluster', () => {
+describe('a message from another cluster', () => {
   const stranger = { cluster: 'other' }
   const refusal = { reason: 'cluster', expected: 'test', received: 'other', exchange: 1 } as const
 
@@ -47,7 +47,7 @@ describe('another cluster', () => {
 })
 
 describe('a refusal', () => {
-  test('is reported once, in words that name both sides, and never answered', () =>
+  test('is reported once with both cluster names, and never answered', () =>
     inVirtualTime((time) => {
       const refusal = refusalFrom('x', { cluster: 'other', reason: 'cluster', expected: 'other', received: 'test' })
       const received = time.hot('-f-f-', { f: heard(refusal) })
@@ -68,7 +68,7 @@ describe('a refusal', () => {
 })
 
 describe('invalid data', () => {
-  test('is a diagnostic and goes no further', () =>
+  test('causes a diagnostic and no reply', () =>
     inVirtualTime((time) => {
       const received = time.hot('-j---', { j: junk({ kind: 'not-json', detail: '4 characters that are not JSON' }) })
       const reported = '         -d---'
@@ -92,7 +92,7 @@ describe('invalid data', () => {
       time.expectObservable(replies$).toBe(replies, { r: { to: 'somewhere:40000', message: r } })
     }))
 
-  test('does not keep the next message out', () =>
+  test('does not block the next valid message', () =>
     inVirtualTime((time) => {
       const error = { kind: 'wrong-shape', detail: 'rows: expected a list' } as const
       const received = time.hot('-j-n-', { j: junk(error), n: heard(rumorFrom('b', delta('b', 1))) })

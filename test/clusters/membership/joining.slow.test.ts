@@ -20,7 +20,7 @@ test('a node that was isolated until all peers forgot it rejoins through its see
   expect(violations).toEqual([])
 })
 
-test('a node that is started before its seed finds it once it runs', () => {
+test('a node that starts five minutes before its seed joins when the seed is up', () => {
   const { cluster, settlesWithin } = observed({ seedBackoffCapMs })
   cluster.start('early', { seeds: ['late'] })
   cluster.advanceBy(300_000)
@@ -44,7 +44,7 @@ test('two separate clusters merge when their seeds can reach each other', () => 
   cluster.advanceBy(60_000)
   expect(cluster.gossip('l3').peers.size).toBe(4)
   cluster.network.heal()
-  // of five nodes two are seeds: each round somebody tries the other one
+  // in each round, about one node of each side tries the other side's seed
   expect(settlesWithin(seedBackoffCapMs + 10_000)).toBeDefined()
   expect(of('failed')).toEqual([])
   expect(violations).toEqual([])
@@ -62,11 +62,11 @@ test('a cluster that restarts all at once forms again, without failures', () => 
   names.forEach((name, i) => cluster.gossip(name).set('i', 100 + i))
   expect(settlesWithin(20_000)).toBeDefined()
   cluster.advanceBy(60_000)
-  expect(of('failed', 'forgotten', 'outbid', 'restarted')).toEqual([]) // nobody is left who knew the former runs
+  expect(of('failed', 'forgotten', 'outbid', 'restarted')).toEqual([]) // no node remembers the earlier generations
   expect(violations).toEqual([])
 })
 
-test('a rolling restart is seen as such: one restart each, and no failure', () => {
+test('a rolling restart causes one `restarted` event per node and peer, and no failure', () => {
   const { cluster, of, violations, settlesWithin } = observed()
   const names = hosts(8)
   for (const name of names) cluster.start(name, { seeds: ['n0', 'n1'] })

@@ -6,8 +6,8 @@ import type { LabNode } from '../../core/support/lab-node.js'
 const alive = (node: LabNode): string[] =>
   Object.entries(node.statuses).flatMap(([name, status]) => (status === 'alive' ? [name] : []))
 
-describe('defect 11: this node in its own seed list', () => {
-  it('is found by its own name and generation, reported once, and asked again every 2 s at most: it may stand for several', () => {
+describe('a node in its own seed list', () => {
+  it('reports this once, and retries that seed at most every 2 s', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a', { seeds: ['a', 'b'] }), lab.add('b', { seeds: ['a', 'b'] })]
     lab.run(10_000)
@@ -20,7 +20,7 @@ describe('defect 11: this node in its own seed list', () => {
     expect(toItself.length).toBeLessThanOrEqual(20_000 / 2000 + 1)
   })
 
-  it('as the only seed makes a cluster of one that others can join', () => {
+  it('forms a cluster that others can join if it has no other seed', () => {
     const lab = new Lab()
     const a = lab.add('a', { seeds: ['a'] })
     lab.run(10_000)
@@ -31,8 +31,8 @@ describe('defect 11: this node in its own seed list', () => {
   })
 })
 
-describe('defect 12 (memberlist 350): among three nodes the only candidate is never missed', () => {
-  it('in any of 10,000 picks', () => {
+describe('the random choice of peers among three nodes (see memberlist 350)', () => {
+  it('misses no candidate in 10,000 picks', () => {
     const random = seededRandom(12)
     const picks = new Set<string>()
     for (let i = 0; i < 10_000; i++) {
@@ -42,7 +42,7 @@ describe('defect 12 (memberlist 350): among three nodes the only candidate is ne
     expect([...picks]).toEqual(['only', 'one,other'])
   })
 
-  it('each is contacted in every round when the fan-out is two', () => {
+  it('contacts both peers in every round if `fanout` is 2', () => {
     const lab = new Lab({ fanout: 2 })
     const [a] = lab.cluster('a', 'b', 'c')
     lab.run(10_000)
@@ -55,8 +55,8 @@ describe('defect 12 (memberlist 350): among three nodes the only candidate is ne
   })
 })
 
-describe('defect 20 (akka-core 18554): two seeds that start at the same time', () => {
-  it('form one cluster, with those who join either', () => {
+describe('two seeds that start at the same time (see akka-core 18554)', () => {
+  it('form one cluster with the nodes that join either seed', () => {
     const lab = new Lab()
     const seeds = ['s', 't']
     const nodes = ['s', 't', 'a', 'b'].map((name, i) => lab.add(name, { seeds: i < 2 ? seeds : [seeds[i - 2]!] }))
@@ -64,7 +64,7 @@ describe('defect 20 (akka-core 18554): two seeds that start at the same time', (
     for (const node of nodes) expect(alive(node)).toHaveLength(3)
   })
 
-  it('find each other as soon as they can, when each formed a cluster of its own', () => {
+  it('merge their separate clusters when a partition heals', () => {
     const lab = new Lab()
     const seeds = ['s', 't']
     const nodes = ['s', 't', 'a', 'b'].map((name, i) => lab.add(name, { seeds: i < 2 ? seeds : [seeds[i - 2]!] }))
@@ -78,8 +78,8 @@ describe('defect 20 (akka-core 18554): two seeds that start at the same time', (
   })
 })
 
-describe('defect 21 (memberlist 222, serf 333): an isolated node comes back', () => {
-  it('after its peers have forgotten it, and it them', () => {
+describe('an isolated node (see memberlist 222, serf 333)', () => {
+  it('rejoins after both sides have forgotten each other', () => {
     const lab = new Lab({ failedGraceMs: 30_000 })
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(10_000)
@@ -92,7 +92,7 @@ describe('defect 21 (memberlist 222, serf 333): an isolated node comes back', ()
     for (const node of [a, b, c]) expect(alive(node)).toHaveLength(2)
   })
 
-  it('even when its seed was away for long and came back as a later run', () => {
+  it('rejoins when its seed restarts after five minutes', () => {
     const lab = new Lab({ failedGraceMs: 30_000 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(5000)
@@ -104,7 +104,7 @@ describe('defect 21 (memberlist 222, serf 333): an isolated node comes back', ()
     expect([alive(again), alive(b)]).toEqual([['b'], ['a']])
   })
 
-  it('heals a partition in which both sides called each other failed', () => {
+  it('rejoins after a partition in which both halves declared each other failed', () => {
     const lab = new Lab()
     const nodes = lab.cluster('a', 'b', 'c', 'd', 'e', 'f')
     lab.run(10_000)
@@ -120,8 +120,8 @@ describe('defect 21 (memberlist 222, serf 333): an isolated node comes back', ()
   })
 })
 
-describe('defect 23 (scalecube 187, 191): only one direction of a link works', () => {
-  it('fails nobody while a third node hears both', () => {
+describe('a one-way link (see scalecube 187, 191)', () => {
+  it('causes no failure while a third node reaches both ends', () => {
     const lab = new Lab()
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(15_000)
@@ -137,7 +137,7 @@ describe('defect 23 (scalecube 187, 191): only one direction of a link works', (
     expect([b.map('a'), a.map('b')]).toEqual([{ k: 1 }, { k: 2 }])
   })
 
-  it('lets the news through in the direction that works', () => {
+  it('blocks an exchange, and the write arrives once the link is repaired', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.exchange(a, b)

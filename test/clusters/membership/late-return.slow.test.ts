@@ -20,34 +20,34 @@ const lackedForMs = (size: number, how: 'left' | 'crashed', goneMs: number): num
   )
   const again = lab.add(gone.name, { seeds: ['n0'], ...(how === 'crashed' && { address: addressOf('elsewhere') }) })
   lab.set(again, 'role', 'worker')
-  for (let i = 0; i < 10; i++) lab.advance(20) // it knows nobody yet: this is pushed to nobody
+  for (let i = 0; i < 10; i++) lab.advance(20) // the node has no peers yet, so the rumor has no receiver
   const backMs = lab.nowMs
   while (others.some((node) => node.map(gone.name)?.['role'] !== 'worker') && lab.nowMs - backMs < failedGraceMs)
     lab.run(500)
   return lab.nowMs - backMs
 }
 
-// In the second half of its grace time a peer is stored, but not gossiped. Its next run must still spread.
-describe('a node that comes back in the second half of the grace of its former run', () => {
+// In the second half of its grace time a peer is stored, but not gossiped. Its next generation must still spread.
+describe('a node that restarts before its peers have forgotten it', () => {
   test.each([
     [2, 'left', 10_000],
     [2, 'left', 40_000],
     [8, 'left', 40_000],
     [8, 'crashed', 20_000],
     [8, 'crashed', 40_000],
-  ] as const)('is accepted at once: of %d one %s, %d ms ago', (size, how, goneMs) => {
+  ] as const)('is accepted within 5 s: %d nodes, %s %d ms ago', (size, how, goneMs) => {
     expect(lackedForMs(size, how, goneMs)).toBeLessThanOrEqual(5000)
   })
 })
 
-// A machine may be set back to a snapshot: then the very same run goes on where it was long ago.
-describe('a run whose state was rolled back', () => {
+// A machine that is restored from a snapshot continues the same generation with an old heartbeat.
+describe('a node that is restored from a snapshot', () => {
   test.each([
     [3, 40_000],
     [3, 90_000],
     [10, 40_000],
     [10, 90_000],
-  ])('is accepted at once, as a later one: of %d, after %d ms', (size, goneMs) => {
+  ])('is alive on all peers within 5 s: %d nodes, after %d ms', (size, goneMs) => {
     const lab = new Lab({ rumorFanout: 3, failedGraceMs })
     const nodes = lab.cluster(...Array.from({ length: size }, (_, i) => `n${i}`))
     lab.run(120_000)

@@ -11,8 +11,8 @@ const cluster = (...names: readonly string[]) => {
   return { lab, nodes }
 }
 
-describe('defect 6 (chitchat 123): "dead" said again does not move the time of death', () => {
-  it('so that the peer is forgotten in time', () => {
+describe('repeated gossip about a failure (see chitchat 123)', () => {
+  it('does not delay the time at which the peer is forgotten', () => {
     const { lab, nodes } = cluster('a', 'b', 'c')
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     c.stop()
@@ -30,8 +30,8 @@ describe('defect 6 (chitchat 123): "dead" said again does not move the time of d
   })
 })
 
-describe('defect 8 (chitchat 155, 161; piko 314): a dead peer is not created again by what is stale', () => {
-  it('neither a digest, nor a delta, nor a lagging node', () => {
+describe('a forgotten peer (see chitchat 155, 161; piko 314)', () => {
+  it('is not added again by an old digest, an old delta, or a lagging node', () => {
     const { lab, nodes } = cluster('a', 'b', 'c', 'lagging')
     const [a, b, c, lagging] = nodes as [LabNode, LabNode, LabNode, LabNode]
     const stale: readonly Parcel[] = lab.sent.filter(({ from, to }) => from !== c && to === a)
@@ -49,8 +49,8 @@ describe('defect 8 (chitchat 155, 161; piko 314): a dead peer is not created aga
   })
 })
 
-describe('defect 13 (memberlist 311): after a mass restart nobody stays dead', () => {
-  it('all of them restart at once, and all are alive again for all', () => {
+describe('five of six nodes that fail and restart together (see memberlist 311)', () => {
+  it('are alive on all nodes within 15 s', () => {
     const names = ['a', 'b', 'c', 'd', 'e', 'f']
     const { lab, nodes } = cluster(...names)
     for (const node of nodes.slice(1)) node.stop()
@@ -65,8 +65,8 @@ describe('defect 13 (memberlist 311): after a mass restart nobody stays dead', (
   })
 })
 
-describe('defect 15 (scalecube 176): "added" that comes after "removed" adds nobody', () => {
-  it('whether the peer left or was forgotten', () => {
+describe('a late rumor of a join (see scalecube 176)', () => {
+  it('does not revive a peer that left or was forgotten', () => {
     const { lab, nodes } = cluster('a', 'b', 'c')
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     const { generation, heartbeat } = c.node.own
@@ -85,8 +85,8 @@ describe('defect 15 (scalecube 176): "added" that comes after "removed" adds nob
   })
 })
 
-describe('defect 16 (Cassandra; Pekko only warns): an own pause', () => {
-  it('does not declare the whole cluster failed, not even with the inputs that waited meanwhile', () => {
+describe('a node that resumes after a pause of 45 s', () => {
+  it('reports the pause and declares no peer failed when its overdue timers fire', () => {
     const { lab, nodes } = cluster('a', 'b', 'c', 'd', 'e')
     const paused = nodes[4]!
     lab.nowMs += 45_000
@@ -98,8 +98,8 @@ describe('defect 16 (Cassandra; Pekko only warns): an own pause', () => {
   })
 })
 
-describe('defect 19 (memberlist 157, cortex 2130, casskop 170): the same name at a new address', () => {
-  it('is the same peer, restarted: its new address is dialled, its old one no longer', () => {
+describe('a peer that restarts at a new address (see memberlist 157, cortex 2130, casskop 170)', () => {
+  it('stays one peer, and is dialled only at the new address', () => {
     const { lab, nodes } = cluster('a', 'b', 'c')
     nodes[2]!.stop()
     lab.run(15_000)
@@ -118,8 +118,8 @@ describe('defect 19 (memberlist 157, cortex 2130, casskop 170): the same name at
   })
 })
 
-describe('defect 22 (scalecube 176): a lost goodbye', () => {
-  it('a goodbye that nobody heard ends in a failure, and the peer is not gossiped for ever', () => {
+describe('a goodbye (see scalecube 176)', () => {
+  it('that reaches no node ends in a failure, and the peer is then forgotten', () => {
     const { lab, nodes } = cluster('a', 'b', 'c')
     const leaving = nodes[2]!
     lab.leave(leaving)
@@ -132,7 +132,7 @@ describe('defect 22 (scalecube 176): a lost goodbye', () => {
     for (const node of nodes.slice(0, 2)) expect(node.eventsOf('c')).toEqual(['joined', 'failed', 'forgotten'])
   })
 
-  it('a goodbye that one node heard reaches all', () => {
+  it('that reaches one node spreads to all', () => {
     const { lab, nodes } = cluster('a', 'b', 'c', 'd', 'e')
     const leaving = nodes[4]!
     lab.leave(leaving)

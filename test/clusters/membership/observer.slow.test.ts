@@ -27,7 +27,7 @@ describe('an observer', () => {
     expect(observer.value('n0:7000', 'load')).toBe(0)
   })
 
-  it('sees what changes, and no member notices it: while it watches, when it writes, leaves, or vanishes', () => {
+  it('sees writes, and stays invisible to members when it writes, leaves or crashes', () => {
     const { cluster, members, observer, noticed } = watched(20)
     cluster.advanceBy(10_000)
     members[7]?.set('load', 'changed')

@@ -36,7 +36,7 @@ describe('a seed that does not answer', () => {
       time.expectObservable(contacts$, unsub).toBe(contacts, contact)
     }))
 
-  test('is reported once, after 10 s: it may be starting', () =>
+  test('is reported once, after 10 s of silence', () =>
     inVirtualTime((time) => {
       const reported = '11751ms d'
       const { diagnostics$ } = playRefused(time, { rounds: eachSecond(time, 24) })
@@ -47,7 +47,7 @@ describe('a seed that does not answer', () => {
         .toBe(reported, { d: { kind: 'unreachable', message, address: 's:9000' } })
     }))
 
-  test('that answers is asked again without a backoff', () =>
+  test('loses its backoff after its first reply', () =>
     inVirtualTime((time) => {
       const received = time.hot('760ms p', { p: heard(replyFrom('s', { exchange: 3 })) })
       const contacts = '         c 249ms c 499ms c 99ms c 249ms c'
@@ -98,11 +98,11 @@ describe('a seed of another cluster', () => {
     }))
 })
 
-describe('a node that knows nobody', () => {
+describe('a node without peers', () => {
   const lonely = { ...pace, seeds: ['s:9000'], evaluationIntervalMs: 250, probeTimeoutMs: 250, exchangeTimeoutMs: 2000 }
   const toSeed = (sends$: Observable<{ to: string }>) => sends$.pipe(map(({ to }) => to))
 
-  test('asks all its seeds without waiting for an answer: most of them may be gone', () =>
+  test('asks one seed every 100 ms without waiting for replies', () =>
     inVirtualTime((time) => {
       const seeds = ['s:9000', 't:9000', 'u:9000']
       const expected = 's 99ms t 99ms u'

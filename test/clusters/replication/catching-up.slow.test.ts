@@ -57,7 +57,7 @@ describe('a newcomer', () => {
     expect(bytes).toBeLessThan(0.1 * stateBytes)
   })
 
-  it('is hardly slower where messages get lost', () => {
+  it('knows all peers within 0.5 s and their values 2 s later, at 5 percent loss', () => {
     const cluster = started({ loss: 0.05 })
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -66,7 +66,7 @@ describe('a newcomer', () => {
     expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(2000)
   })
 
-  it('asks for no more than there is room for', () => {
+  it('does not keep requesting state that exceeds its capacity', () => {
     const cluster = started()
     write(cluster, names, 'x')
     cluster.advanceBy(10_000)
@@ -87,7 +87,7 @@ test('a newcomer learns all peers at once, even if they do not fit into one mess
   expect(cluster.runUntil(() => newcomer.peers.size === many.length, 60_000)).toBeLessThanOrEqual(200)
 })
 
-test('nodes that were introduced without values soon have them', () => {
+test('nodes that were introduced without values fetch the values within 3 s', () => {
   const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
   for (const name of names) cluster.start(name, { seeds: ['hub'] })

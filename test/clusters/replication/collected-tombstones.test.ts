@@ -2,8 +2,8 @@ import { Lab } from '../../core/support/lab.js'
 import { addressOf, deleted, delta, liveMap, replicaOf, set } from '../../core/support/make.js'
 import { observed } from '../support.js'
 
-describe('defect 1 (chitchat 176, 179): a reset delta whose gc version equals its max version', () => {
-  it('empties the map, and the next write follows', () => {
+describe('a resync delta whose gc version equals its max version (see chitchat 176, 179)', () => {
+  it('empties the map, and the replica accepts the next write', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b')] }))
     const { changes } = replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
     expect(changes.map(({ key, kind, version }) => [key, kind, version])).toEqual([
@@ -15,14 +15,14 @@ describe('defect 1 (chitchat 176, 179): a reset delta whose gc version equals it
     expect(liveMap(replica.entries)).toEqual({ c: 5 })
   })
 
-  it('makes an unknown peer known', () => {
+  it('completes the replica of a new peer at once', () => {
     const replica = replicaOf(delta({ gcVersion: 4, senderMaxVersion: 4 }))
     expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
   })
 })
 
-describe('defect 2 (chitchat 195): a state whose newest entry was collected', () => {
-  it('keeps its max version here and with whoever copies it', () => {
+describe('a map whose newest entry was collected (see chitchat 195)', () => {
+  it('keeps its max version on the owner and on all replicas', () => {
     const lab = new Lab()
     const [owner, second, third] = [lab.add('owner'), lab.add('second'), lab.add('third')]
     lab.set(owner, 'stays', 1)
@@ -42,7 +42,7 @@ describe('defect 2 (chitchat 195): a state whose newest entry was collected', ()
     expect(third.updatesOf('owner')).toEqual(['set stays@1', 'set next@4'])
   })
 
-  it('is reissued with versions from the start', () => {
+  it('is replaced by a map with lower versions when its owner restarts', () => {
     const lab = new Lab()
     const [owner, second] = [lab.add('owner'), lab.add('second')]
     lab.set(owner, 'goes', 1)
@@ -58,8 +58,8 @@ describe('defect 2 (chitchat 195): a state whose newest entry was collected', ()
   })
 })
 
-describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', () => {
-  it.each(['failed', 'left'] as const)('a resync of a peer that has %s does not change its status', (status) => {
+describe('replacing the state of a departed peer (see chitchat 133)', () => {
+  it.each(['failed', 'left'] as const)('by a resync that reports it as %s does not change its status', (status) => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     const sender = { name: 'a', address: addressOf('a'), generation: a.node.own.generation }
@@ -75,7 +75,7 @@ describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', (
     expect(b.statuses).toEqual({ p: status === 'left' ? 'left' : 'alive' })
   })
 
-  it('a later run introduced as failed is not counted alive by anybody who asks after the step', () => {
+  it('by a later generation that has failed leaves the peer failed', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     const sender = { name: 'a', address: addressOf('a'), generation: a.node.own.generation }
@@ -87,7 +87,7 @@ describe('defect 7 (chitchat 133): a peer that is reset is not briefly alive', (
   })
 })
 
-describe('defect 9 (chitchat 127, 110): resets and the budget', () => {
+describe('a resync that takes many messages (see chitchat 127, 110)', () => {
   const partly = () => {
     const lab = new Lab({ maxMessageBytes: 2048 })
     const [owner, observer] = [lab.add('owner'), lab.add('observer')]
@@ -100,7 +100,7 @@ describe('defect 9 (chitchat 127, 110): resets and the budget', () => {
     return { lab, owner, observer }
   }
 
-  it('a reset many times the size of a message finishes', () => {
+  it('completes without waiting for a round', () => {
     const { lab, owner, observer } = partly()
     const before = lab.sent.length
     lab.exchange(observer, owner)
@@ -108,7 +108,7 @@ describe('defect 9 (chitchat 127, 110): resets and the budget', () => {
     expect(lab.sent.length - before).toBeGreaterThan(10)
   })
 
-  it('a replica that is partly reset takes no deleted key from a third node', () => {
+  it('does not accept a deleted key from an outdated node', () => {
     const { lab, owner, observer } = partly()
     const third = lab.add('third')
     lab.exchange(third, owner)
@@ -116,7 +116,7 @@ describe('defect 9 (chitchat 127, 110): resets and the budget', () => {
     for (let i = 0; i < 3; i++) lab.deliverOnce()
     lab.wire = []
     expect(observer.node.peers.get('owner')!.resync).toBeDefined()
-    // the third node still has k1: it stands before the deletion
+    // a delta from before the deletion of k1
     const stale = delta({
       name: 'owner',
       generation: owner.node.own.generation,
@@ -146,9 +146,9 @@ test('a resync does not bring back an expired value', () => {
   const seen: string[] = []
   fast.updates$.subscribe(({ key, kind }) => key === 'lease' && seen.push(kind))
   cluster.network.partition(['fast'])
-  cluster.time('fast').drift(3) // for it, time runs out early
+  cluster.time('fast').drift(3) // the lease expires early on this node
   owner.delete('k0')
-  cluster.advanceBy(5000) // and its tombstone is collected meanwhile: what it holds must be resynced
+  cluster.advanceBy(5000) // the tombstone is collected meanwhile, so the node needs a resync
   owner.set('k1', 'later')
   cluster.advanceBy(5000)
   expect(seen).toEqual(['expired'])
@@ -175,7 +175,7 @@ test('a value that was deleted during a partition never returns', () => {
     cluster.advanceBy(8000)
     const back: string[] = []
     nodes[3].updates$.subscribe(({ key, kind }) => kind === 'set' && back.push(key))
-    cluster.network.partition(['a', 'b'], ['c', 'd']) // two that missed it, together
+    cluster.network.partition(['a', 'b'], ['c', 'd']) // connects the two nodes that missed the deletions
     cluster.advanceBy(8000)
     cluster.network.heal()
     expect(settlesWithin(60_000)).toBeDefined()

@@ -5,7 +5,7 @@ import { delta, replicaOf, set } from '../../core/support/make.js'
 const day = 86_400_000
 
 describe('a value that expires', () => {
-  it.each([day, -day])('does so in its own time, whatever the wall clock steps by: %i', (step) => {
+  it.each([day, -day])('keeps its deadline when the wall clock jumps by %i ms', (step) => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.set(a, 'k', 1, 10_000)
@@ -30,7 +30,7 @@ describe('a value that expires', () => {
     expect(b.updates[0]?.expiresAt).toBe(1_700_000_000_000 + day + 10_000)
   })
 
-  it('lives no longer for being relayed', () => {
+  it('keeps its deadline when another node relays it', () => {
     const lab = new Lab()
     const [a, b, c] = [lab.add('a'), lab.add('b'), lab.add('c')]
     lab.set(a, 'k', 1, 1000)
@@ -44,7 +44,7 @@ describe('a value that expires', () => {
     expect(c.updatesOf('a')).toEqual(['set k@1', 'expired k@1'])
   })
 
-  it('lives on when it was set again in time', () => {
+  it('gets a new deadline if it is set again in time', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.set(a, 'longer', 1, 1000)
@@ -60,7 +60,7 @@ describe('a value that expires', () => {
     expect(b.map('a')).toEqual({ 'for ever': 1 })
   })
 
-  it('reaches a newcomer as the tombstone it is, and costs no version', () => {
+  it('reaches a new node as a tombstone with the same version', () => {
     const lab = new Lab()
     const [a, b] = [lab.add('a'), lab.add('b')]
     lab.set(a, 'k', 1, 1000)
@@ -71,8 +71,8 @@ describe('a value that expires', () => {
   })
 })
 
-describe('a value that expires and waited while its reader was paused', () => {
-  /** Three that know each other; the last is paused while the first sets a lease, and reads of it then. */
+describe('an expiring value that is sent to a paused node', () => {
+  /** Three nodes. `a` sets a lease while `c` is paused. `c` then resumes and receives the queued rumors. */
   const readAfter = (pauseMs: number, leaseMs: number) => {
     const lab = new Lab({ rumorFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
@@ -86,13 +86,13 @@ describe('a value that expires and waited while its reader was paused', () => {
     return { lab, c, setMs }
   }
 
-  it('is not shown where it has expired meanwhile', () => {
+  it('is never emitted if it expired during the pause', () => {
     const { lab, c } = readAfter(5000, 3000)
     lab.run(10_000)
     expect(c.updatesOf('a').filter((update) => update.startsWith('set'))).toEqual([])
   })
 
-  it.each([300, 500])('arrives at a node that is paused for all but %i ms at a time', (awakeMs) => {
+  it.each([300, 500])('arrives even if the node runs for only %i ms between pauses', (awakeMs) => {
     const lab = new Lab({ rumorFanout: 3 })
     const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(10_000)
@@ -107,7 +107,7 @@ describe('a value that expires and waited while its reader was paused', () => {
     expect(c.map('a')).toEqual({ lasting: 1, lease: 2 })
   })
 
-  it('does not hide the goodbye that it came with, nor what was written before it', () => {
+  it('does not block a goodbye or earlier writes in the same message', () => {
     const lab = new Lab({ rumorFanout: 3 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
@@ -126,7 +126,7 @@ describe('a value that expires and waited while its reader was paused', () => {
     expect(b.map('a')).toEqual({ lasting: 1 })
   })
 
-  it('is shown soon where it has not, and expires in its own time', () => {
+  it('arrives after the pause if it is still valid, and expires on time', () => {
     const { lab, c, setMs } = readAfter(5000, 8000)
     lab.run(1500)
     expect(c.map('a')).toEqual({ lease: 1 })
@@ -162,7 +162,7 @@ describe('the tombstone of a large expired value', () => {
     expect(b.node.peers.bytes).toBeLessThanOrEqual(bytes)
   })
 
-  it('does not fill the state of others', () => {
+  it('frees the capacity of the value on other nodes', () => {
     const lab = new Lab({ maxStateBytes: 20_000 })
     const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
     lab.run(3000)
@@ -178,7 +178,7 @@ describe('the tombstone of a large expired value', () => {
   })
 })
 
-/** A node that holds of another a map in which something expires late. */
+/** Two nodes, and b's copy of a's map. One of its values expires in a year. */
 const held = () => {
   const lab = new Lab()
   const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
@@ -190,7 +190,7 @@ const held = () => {
 
 // A deadline references its map, possibly for years.
 describe('a map with a pending expiry is cleared', () => {
-  it('when its owner has started again', () => {
+  it('when its owner restarts', () => {
     const { lab, a, map } = held()
     expect(map.size).toBe(2)
     a.stop()

@@ -8,7 +8,7 @@ const lease = (version: number, value: string, remainingMs?: number) =>
 
 const about = { peer: 'b', key: 'lease' }
 
-describe('expiry', () => {
+describe('with expiring values,', () => {
   test("a peer's value expires on the exact millisecond, without other inputs", () =>
     inVirtualTime((time) => {
       const received = time.hot('-s---------', { s: lease(1, 'me', 5) })
@@ -44,7 +44,7 @@ describe('expiry', () => {
       })
     }))
 
-  test('travels as the time that remains', () =>
+  test('a delta carries the remaining time, or a tombstone after the deadline', () =>
     inVirtualTime((time) => {
       const ask = heard(digestFrom('c', { complete: false, rows: [row('a', 1)] }))
       const rest = replyFrom('a', { deltas: [delta('a', 1, [entry('lease', 1, 'me', 700)])] })
@@ -72,7 +72,7 @@ describe('expiry', () => {
       })
     }))
 
-  test('beyond the maximum delay of a timer', () =>
+  test('a deadline beyond the maximum delay of a timer is met', () =>
     inVirtualTime((time) => {
       const reachMs = 2 ** 31 - 1
       const received = time.hot('s', { s: lease(1, 'me', reachMs + 1000) })

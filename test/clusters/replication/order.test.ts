@@ -7,8 +7,8 @@ import { inVirtualTime } from '../../support/virtual-time.js'
 
 const role = rumorFrom('b', delta('b', 1, [entry('role', 1, 'api')]))
 
-describe('a subscriber that writes during an emission', () => {
-  const noTime = new VirtualTimeScheduler() // never set in motion
+describe('when a subscriber writes during an emission,', () => {
+  const noTime = new VirtualTimeScheduler() // never flushed, so no timer fires
 
   /** Records what two subscribers receive. The first one reacts to each effect. */
   const toldToTwo = (act: (effect: Effect, commands: Subject<Command>, received: Subject<Incoming>) => void) => {
@@ -54,7 +54,7 @@ describe('a subscriber that writes during an emission', () => {
     expect(told.versions).toEqual([0, 0, 0, 1])
   })
 
-  test('what it writes is in the answer to the next digest, not in the step under way', () => {
+  test('the reply to the next digest contains the write', () => {
     const replies: Effect[] = []
     const { received } = toldToTwo((effect, commands, more) => {
       if (effect.kind === 'membership') {
@@ -93,7 +93,7 @@ describe('the protocol as a stream', () => {
       time.expectSubscriptions(received.subscriptions).toBe(subs)
     }))
 
-  test('shows each heartbeat as it is raised', () =>
+  test('emits each heartbeat of the node', () =>
     inVirtualTime((time) => {
       const heartbeats = time.hot('-h-h-')
       const expected = '           -x-y-'

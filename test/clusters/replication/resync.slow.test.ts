@@ -24,7 +24,7 @@ const withOneBehind = () => {
   return { ...world, behind: behind, work }
 }
 
-test('a resync ends while its owner goes on deleting', () => {
+test('a resync completes while the owner keeps deleting keys', () => {
   const { cluster, work, violations } = withOneBehind()
   const held = () => cluster.node('behind').peers.get('owner:7000')!
   expect(held().maxVersion).toBeLessThan(cluster.node('owner').own.gcVersion)
@@ -43,7 +43,7 @@ test('a resync ends while its owner goes on deleting', () => {
   expect(violations).toEqual([])
 })
 
-test('the visible map changes atomically', () => {
+test('subscribers never see a partial map during a resync', () => {
   const { cluster, work, behind, violations } = withOneBehind()
   const sizes = new Set<number>()
   const steps: number[] = []

@@ -2,7 +2,7 @@ import { Lab } from '../../core/support/lab.js'
 import type { LabNode } from '../../core/support/lab-node.js'
 import { delta } from '../../core/support/make.js'
 
-/** A few entries to a message. */
+/** A message holds only a few entries. */
 const settings = { maxMessageBytes: 2048, tombstoneGraceMs: 10_000 }
 const value = (i: number): string => String(i).padStart(150, 'x')
 
@@ -35,7 +35,7 @@ const oneExchange = (lab: Lab, from: LabNode, to: LabNode): void => {
 const replicaAt = (node: LabNode) => node.node.peers.get('owner')!
 
 describe('a resync', () => {
-  it('is fetched piece by piece at once, not a piece each round', () => {
+  it('fetches all parts without waiting for a round', () => {
     const { lab, owner, behind } = withOneBehind()
     lab.exchange(behind, owner)
     expect(behind.map('owner')).toEqual(owner.map('owner'))
@@ -77,7 +77,7 @@ describe('a resync', () => {
     expect(behind.map('owner')).toEqual(other.map('owner'))
   })
 
-  it('ends under steady deletes, a piece each 200 ms', () => {
+  it('completes at one part every 200 ms while the owner keeps deleting keys', () => {
     const { lab, owner, behind } = withOneBehind()
     const maxima: number[] = []
     for (let i = 0; i < 150; i++) {
@@ -89,7 +89,7 @@ describe('a resync', () => {
       maxima.push(replicaAt(behind).maxVersion)
     }
     expect(owner.node.own.gcVersion).toBeGreaterThan(200)
-    // a pass takes some seconds, and once it is through, ordinary deltas follow the owner
+    // the resync takes a few seconds; then ordinary deltas keep the copy current
     const firstSwap = maxima.findIndex((max) => max > keys)
     expect(firstSwap).toBeGreaterThan(2)
     expect(firstSwap).toBeLessThan(30)
@@ -97,8 +97,8 @@ describe('a resync', () => {
     expect(behind.map('owner')).toEqual(owner.map('owner'))
   })
 
-  // else the value seems to be a repetition: an observer has been told of that version
-  it('tells what was collected after the write of the gc version, which may live on where it was slow to arrive', () => {
+  // In the other order the write would look like a repetition, because subscribers would have seen its version.
+  it('emits a write at the gc version before the deletions that carry the same version', () => {
     const lab = new Lab({ tombstoneGraceMs: 300 })
     const [owner, behind, slow] = [lab.add('owner'), lab.add('behind'), lab.add('slow')]
     lab.set(owner, 'gone', 1)
@@ -110,7 +110,7 @@ describe('a resync', () => {
     const [late] = lab.wire
     lab.wire = []
     lab.advance(900)
-    lab.say(owner, slow, late!.message) // there it lives until 1900
+    lab.say(owner, slow, late!.message) // on the slow node the lease lasts until 1900 ms
     lab.advance(100)
     lab.advance(350)
     lab.beat(owner)
@@ -135,7 +135,7 @@ describe('a resync', () => {
 })
 
 describe('a newcomer', () => {
-  it('builds the map of a peer that has collected as a resync: nothing is seen of it half built', () => {
+  it('sees no partial map of a peer that has collected tombstones', () => {
     const { lab, owner } = withOneBehind()
     const newcomer = lab.add('newcomer')
     oneExchange(lab, newcomer, owner)
@@ -146,7 +146,7 @@ describe('a newcomer', () => {
   })
 })
 
-test('hundreds of unrequested parts cause one request', () => {
+test('hundreds of unrequested parts of a resync cause only one request', () => {
   const { lab, owner, behind } = withOneBehind()
   const sender = { name: 'owner', address: owner.node.own.address, generation: owner.node.own.generation }
   const life = { ...sender, heartbeat: owner.node.own.heartbeat, gcVersion: 1000, senderMaxVersion: 9000 }

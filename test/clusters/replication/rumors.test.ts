@@ -10,8 +10,8 @@ const role = entry('role', 2, 'api')
 const writes = { v: set('load', 0.5), w: set('role', 'api') }
 const toB = (...deltas: Delta[]) => ({ to: 'b:9000', message: rumorFrom('a', ...deltas) })
 
-describe('rumors', () => {
-  test('a write is pushed after a pause, a few times', () =>
+describe('with rumors,', () => {
+  test('a write is pushed `rumorRepeats` times, each after `rumorDelayMs`', () =>
     inVirtualTime((time) => {
       const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 3 }
       const received = time.hot('n------------------', { n: known })
@@ -21,7 +21,7 @@ describe('rumors', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [load])) })
     }))
 
-  test('writes during the pause share one push', () =>
+  test('writes within `rumorDelayMs` share one push', () =>
     inVirtualTime((time) => {
       const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1 }
       const received = time.hot('n----------', { n: known })
@@ -52,7 +52,7 @@ describe('rumors', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [load])) })
     }))
 
-  test('what was new here is passed on, what was known is not', () =>
+  test('a node forwards a new write, and does not forward a known one', () =>
     inVirtualTime((time) => {
       const options = { rumorFanout: 3, rumorDelayMs: 4, rumorRepeats: 1, random: () => 0 }
       const ofC = delta('c', 1, [load])
@@ -92,7 +92,7 @@ describe('rumors', () => {
       expect(node.peers.get('c')?.maxVersion).toBe(9)
     }))
 
-  test('the shortest pause: each push a millisecond after the other', () =>
+  test('pushes are one millisecond apart if `rumorDelayMs` is 1', () =>
     inVirtualTime((time) => {
       const options = { rumorFanout: 3, rumorDelayMs: 1, rumorRepeats: 3 }
       const received = time.hot('n-------', { n: known })
@@ -102,7 +102,7 @@ describe('rumors', () => {
       time.expectObservable(sends$).toBe(sends, { p: toB(delta('a', 1, [load])) })
     }))
 
-  test('is not lost when the timer comes early', () =>
+  test('a push is not lost if its timer fires early', () =>
     inVirtualTime((time) => {
       // a monotonic clock that runs a twentieth slower than the timers: due at 4.95, which the timer takes for 5
       const slow = () => 0.95 * time.scheduler.now()

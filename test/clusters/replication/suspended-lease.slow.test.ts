@@ -1,6 +1,6 @@
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
-/** The owner of a lease sleeps, cut off, with a monotonic clock that is paused as that of a suspended machine does. */
+/** Suspends the machine that owns a lease: the node is paused and disconnected, and its monotonic clock stops. */
 const suspended = (forMs: number) => {
   const cluster = new SimulatedCluster({ seed: 12 })
   const [a, b, owner] = cluster.startMany(['a', 'b', 'owner'])
@@ -15,20 +15,23 @@ const suspended = (forMs: number) => {
   return { cluster, a, b, owner }
 }
 
-it.each([60_000, 7_200_000])('a lease that expired during a sleep of %p ms is gone, for its owner too', (forMs) => {
-  const { cluster, a, owner } = suspended(forMs)
-  expect(owner.get('lease')).toBeUndefined() // before the node has done anything
-  const updates: string[] = []
-  a.updates$.subscribe(({ kind, key }) => updates.push(`${kind} ${key}`))
-  cluster.network.heal()
-  cluster.resume('owner')
-  const late = cluster.start('late', { seeds: ['owner'] })
-  cluster.advanceBy(5000)
-  for (const node of [a, late]) expect(node.value('owner:7000', 'lease')).toBeUndefined()
-  expect([owner.get('lease'), updates]).toEqual([undefined, []])
-})
+it.each([60_000, 7_200_000])(
+  'a lease that expires during a suspension of %p ms is gone on all nodes, including its owner',
+  (forMs) => {
+    const { cluster, a, owner } = suspended(forMs)
+    expect(owner.get('lease')).toBeUndefined() // before the node has done anything
+    const updates: string[] = []
+    a.updates$.subscribe(({ kind, key }) => updates.push(`${kind} ${key}`))
+    cluster.network.heal()
+    cluster.resume('owner')
+    const late = cluster.start('late', { seeds: ['owner'] })
+    cluster.advanceBy(5000)
+    for (const node of [a, late]) expect(node.value('owner:7000', 'lease')).toBeUndefined()
+    expect([owner.get('lease'), updates]).toEqual([undefined, []])
+  },
+)
 
-it('a lease that outlasts the sleep expires in time everywhere', () => {
+it('a lease that outlasts a suspension of its owner expires on time on all nodes', () => {
   const { cluster, a, owner } = suspended(20_000)
   cluster.network.heal()
   cluster.resume('owner')

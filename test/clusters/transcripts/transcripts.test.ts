@@ -12,7 +12,7 @@ const expectFile = (name: string, { text }: Transcript): void => {
 }
 
 describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
-  it('a write', () => {
+  it('match the messages and events of a write', () => {
     const lab = new Transcript('A write: it spreads as a rumor. If the rumor gets lost, a round delivers the write.')
     const [ada, , cleo] = lab.cluster('ada', 'bob', 'cleo')
     lab.note('The nodes find each other')
@@ -36,7 +36,7 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
     expectFile('write', lab)
   })
 
-  it('a failure', () => {
+  it('match the messages and events of a failure', () => {
     const lab = new Transcript('A failure: probes, an indirect probe, and a suspicion that is not refuted.', {
       rumorRepeats: 1,
     })
@@ -49,7 +49,7 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
     expectFile('failure', lab)
   })
 
-  it('a partition', () => {
+  it('match the events of a partition', () => {
     const lab = new Transcript('A partition: both sides go on, and agree again when it is over.')
     const [ada, , cleo] = lab.cluster('ada', 'bob', 'cleo')
     lab.run(5000)
@@ -64,7 +64,7 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
     expectFile('partition', lab)
   })
 
-  it('a name conflict', () => {
+  it('match the events of a name conflict', () => {
     const lab = new Transcript(
       'A name conflict: two processes use the name "ada". The one that runs keeps it, and the new one stops.',
     )

@@ -14,7 +14,7 @@ const bytesOf = (some: readonly string[]): number =>
   some.reduce((bytes, name) => bytes + jsonSizes.name(name), jsonSizes.names)
 
 describe('the names of declined peers', () => {
-  it('are left out where there are none', () => {
+  it('are left out if no peer is declined', () => {
     const { context, peers } = new Parts()
     expect(declinedNames(context, peers, 1000)).toEqual({ names: undefined, bytes: 0 })
   })

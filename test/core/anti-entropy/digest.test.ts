@@ -15,14 +15,14 @@ const withPeers = (count: number): Parts => {
 }
 
 describe('a digest', () => {
-  it('is complete when every row fits, the own one first', () => {
+  it('is complete if all rows fit, and lists this node first', () => {
     const { context, peers } = withPeers(3)
     const digest = makeDigest(context, peers, 10_000)
     expect(digest.complete).toBe(true)
     expect(digest.rows.map(({ name }) => name)).toEqual(['me', 'p0', 'p1', 'p2'])
   })
 
-  it('is complete up to the last byte', () => {
+  it('is complete if its rows fit exactly, and partial with one byte less', () => {
     const { context, peers } = withPeers(3)
     const needed = bytes(makeDigest(context, peers, 10_000).rows)
     expect(makeDigest(context, peers, needed).complete).toBe(true)
@@ -58,7 +58,7 @@ describe('a partial digest', () => {
     expect(bytes(digest.rows)).toBeGreaterThan(budget / 2)
   })
 
-  it('names nobody twice', () => {
+  it('lists no peer twice', () => {
     const { context, peers } = withPeers(100)
     for (let i = 0; i < 50; i++) {
       const names = makeDigest(context, peers, budget).rows.map(({ name }) => name)
@@ -73,7 +73,7 @@ describe('a partial digest', () => {
     expect(makeDigest(context, peers, budget).rows.map(({ name }) => name)).not.toContain('stranger')
   })
 
-  it('always holds what changed most recently', () => {
+  it('always lists the peer that changed last', () => {
     const parts = withPeers(100)
     parts.nowMs = 500
     parts.meet('p77', { entries: [set(1, 'k')] })
@@ -83,14 +83,14 @@ describe('a partial digest', () => {
     }
   })
 
-  it('holds everybody in the long run', () => {
+  it('lists every peer within 500 digests', () => {
     const { context, peers } = withPeers(100)
     const seen = new Set<string>()
     for (let i = 0; i < 500; i++) for (const { name } of makeDigest(context, peers, budget).rows) seen.add(name)
     expect(seen.size).toBe(101)
   })
 
-  it('holds everybody in the long run, though half of them change all the time and names are long', () => {
+  it('lists every peer within 300 digests, even if names are long and half of the peers keep changing', () => {
     const parts = new Parts()
     const names = Array.from({ length: 60 }, (_, i) => `node-${i}.some-where.example.org:9000`)
     for (const name of names) parts.meet(name, { heartbeat: 12_345, entries: [set(4321, 'k')] })

@@ -23,7 +23,7 @@ const asking = ({ isProbe = true } = {}) => {
   parts.nowMs = 5000
   if (isProbe) questions.probe(b)
   else questions.start(b.address, digests.makeOf([]), 'b')
-  /** An answer comes at that time. */
+  /** Delivers the reply at `atMs`. */
   const answer = (atMs: number, { name = 'b', generation = generationAt(0) } = {}): void => {
     parts.nowMs = atMs
     const sender = { name, address: addressOf('b'), generation }
@@ -54,9 +54,9 @@ describe('the ack of a probe', () => {
   })
 
   it.each([
-    ['another run', { generation: generationAt(1) }],
-    ['somebody else at its address', { name: 'c' }],
-  ])('ends no silence when it is of %s', (_, sender) => {
+    ['another generation', { generation: generationAt(1) }],
+    ['another node at the same address', { name: 'c' }],
+  ])('does not end the silence if it comes from %s', (_, sender) => {
     const { b, answer } = asking()
     answer(5200, sender)
     expect(b.lastArrivalMs).toBe(0)
@@ -88,7 +88,7 @@ test('the reply of a round ends a silence only through its heartbeats', () => {
   expect(b.lastArrivalMs).toBe(0)
 })
 
-describe('how often exchanges fail', () => {
+describe('the estimate of the loss rate', () => {
   const learntOf = (how: { isProbe?: boolean }, happens: (asked: ReturnType<typeof asking>) => void): boolean => {
     const asked = asking(how)
     happens(asked)
@@ -99,15 +99,15 @@ describe('how often exchanges fail', () => {
   }
 
   it.each([
-    ['the answer to the digest of a round', true, { isProbe: false }, () => undefined],
-    ['no ack of a probe', false, { isProbe: true }, () => undefined],
+    ['counts the reply to the digest of a round', true, { isProbe: false }, () => undefined],
+    ['ignores the ack of a probe', false, { isProbe: true }, () => undefined],
     [
-      'no answer of one that was called failed meanwhile',
+      'ignores the reply of a peer that was declared failed meanwhile',
       false,
       { isProbe: false },
       ({ b }: ReturnType<typeof asking>) => b.setStatus('failed', 5100, 5100),
     ],
-  ])('is learnt from %s', (_, isLearnt, how, happens) => {
+  ])('%s', (_, isLearnt, how, happens) => {
     expect(learntOf(how, happens)).toBe(isLearnt)
   })
 })

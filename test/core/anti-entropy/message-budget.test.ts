@@ -26,7 +26,7 @@ describe('the budget of a digest', () => {
 const bytes = jsonSizes.row(row())
 
 describe('rows of a message', () => {
-  it('are taken all or none', () => {
+  it('are added all or not at all by `addWhole`', () => {
     const list = new RowList(jsonSizes)
     expect(list.addWhole([row(), row()], 2 * bytes - 1)).toBe(false)
     expect([list.rows.length, list.bytes]).toEqual([0, 0])

@@ -30,7 +30,7 @@ describe('exchanges that wait for their reply', () => {
     expect(next()).toEqual([Infinity, 2000])
   })
 
-  it('may be answered after that, once, until they are forgotten', () => {
+  it('accept one reply even after the timeout, until they are forgotten', () => {
     const { pending, numbers } = make()
     pending.mark('isLate', 0, 250)
     pending.mark('isGivenUp', 0, 250)
@@ -56,7 +56,7 @@ describe('exchanges that wait for their reply', () => {
     expect(times(pending.mark('isLate', 0, 220))).toEqual([150, 220, 220])
   })
 
-  it('are taken out by address', () => {
+  it('can all be settled at once for one address', () => {
     const { pending, numbers } = make()
     expect(times(pending.settleAllTo('a'))).toEqual([0, 200])
     expect(pending.settle(numbers[2])).toBeUndefined()

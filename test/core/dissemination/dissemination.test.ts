@@ -14,7 +14,7 @@ const afterWrite = () => {
   lab.set(b, 'k', 1)
   lab.advance(200)
   lab.wire = []
-  /** Whether `by` pushes news of b within the next rounds' pauses. */
+  /** Whether `by` pushes a rumor about b within 400 ms. */
   const pushes = (by: LabNode): boolean => {
     const before = lab.sent.length
     for (let i = 0; i < 20; i++) lab.advance(20)
@@ -44,7 +44,7 @@ describe('a delta from an exchange', () => {
   })
 })
 
-test('a push that waited for longer than the overlap leaves no gap, though nothing was lost', () => {
+test('a push that is delayed beyond `rumorOverlapMs` still starts at the first unsent write', () => {
   const lab = new Lab({ rumorFanout: 3 })
   const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
   lab.run(10_000)
@@ -65,15 +65,15 @@ test('a rumor about a new generation starts at version 0', () => {
   const lab = new Lab({ rumorFanout: 3, rumorOverlapMs: 5000 })
   const [a, b] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode]
   lab.run(10_000)
-  const tell = (run: number, version: number, fromVersion: number) => {
+  const tell = (generation: number, version: number, fromVersion: number) => {
     const deltas = [
-      delta({ name: 'p', generation: run, heartbeat: version, fromVersion, entries: [set(version, `k${version}`)] }),
+      delta({ name: 'p', generation, heartbeat: version, fromVersion, entries: [set(version, `k${version}`)] }),
     ]
     lab.tell(a, b, ...deltas)
   }
   const [former, later] = [generationAt(0), generationAt(20_000)]
   tell(former, 1, 0)
-  for (let i = 0; i < 100; i++) lab.advance(10) // that is no news any more
+  for (let i = 0; i < 100; i++) lab.advance(10) // the first rumor has had all its pushes
   for (let version = 2; version <= 10; version++) {
     tell(former, version, version - 1)
     lab.advance(25)
@@ -91,13 +91,13 @@ test('a rumor about a new generation starts at version 0', () => {
 describe('a status rumor about an earlier generation', () => {
   it('is dropped when the peer restarts', () => {
     const parts = new Parts({ rumorFanout: 3, rumorRepeats: 2 })
-    const { news } = membershipOf(parts)
+    const { dissemination } = membershipOf(parts)
     parts.meet('other')
-    news.spreadStatus(parts.meet('p', { generation: generationAt(0) }))
+    dissemination.spreadStatus(parts.meet('p', { generation: generationAt(0) }))
     parts.meet('p', { generation: generationAt(20_000), entries: [set(1, 'k', 'x'.repeat(9000))] })
-    news.spread('p', 0)
-    parts.nowMs = news.nextPushMs
-    news.push()
+    dissemination.spread('p', 0)
+    parts.nowMs = dissemination.nextPushMs
+    dissemination.push()
     const [push] = takeRumor(parts)
     expect(push?.said.deltas.map(({ name }) => name)).toEqual(['p'])
   })
@@ -116,7 +116,7 @@ describe('the transmit limit', () => {
     [1000, 0.75, 8],
     [10_000, 0.75, 9],
     [10_000, 0.95, 20],
-  ])('%i nodes, %d of all exchanges unanswered: %i', (nodes, failureRate, repeats) => {
+  ])('for %i nodes at a loss rate of %d is %i', (nodes, failureRate, repeats) => {
     expect(transmitLimit(settings, nodes, failureRate)).toBe(repeats)
   })
 

@@ -13,7 +13,7 @@ const cluster = (settings: Partial<Settings>, ...names: readonly string[]) => {
   return { lab, nodes }
 }
 
-/** Leaves and is gone, as a process that ends. */
+/** Sends the goodbye and stops the node. */
 const leave = (lab: Lab, node: LabNode): void => {
   lab.leave(node)
   node.stop()
@@ -24,7 +24,7 @@ describe('the goodbye of a node with pending rumors', () => {
   it.each([
     { maxMessageBytes: 1400, joins: 4 },
     { maxMessageBytes: 65_536, joins: 300 },
-  ])('comes first: $joins joins, messages of $maxMessageBytes bytes', ({ maxMessageBytes, joins }) => {
+  ])('arrives despite $joins pending joins, in messages of $maxMessageBytes bytes', ({ maxMessageBytes, joins }) => {
     const { lab, nodes } = cluster({ maxMessageBytes, goodbyeFanout: 400 }, 'a', 'b', 'c')
     const [a, b] = nodes
     const deltas = Array.from({ length: joins }, (_, i) =>
@@ -38,7 +38,7 @@ describe('the goodbye of a node with pending rumors', () => {
 })
 
 describe('the goodbye of a node that just received another goodbye', () => {
-  it('forwards that one, too', () => {
+  it('includes the departure of that peer', () => {
     const { lab, nodes } = cluster({}, 'a', 'b', 'c')
     const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
     lab.leave(b)
@@ -51,7 +51,7 @@ describe('the goodbye of a node that just received another goodbye', () => {
 })
 
 describe('writes shortly before a goodbye', () => {
-  it('are in it, if the only push of them was lost', () => {
+  it('arrive with the goodbye if their only push was lost', () => {
     const { lab, nodes } = cluster({}, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'k', 1)
@@ -64,7 +64,7 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ k: 1 })
   })
 
-  it('are in it, if they were never pushed, as the push before was late', () => {
+  it('arrive with the goodbye if they were still waiting for a push', () => {
     const { lab, nodes } = cluster({}, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'x', 0)
@@ -78,7 +78,7 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ x: 0, k: 1 })
   })
 
-  it('are in it even if rumors are off', () => {
+  it('arrive with the goodbye even if rumors are off', () => {
     const { lab, nodes } = cluster({ rumorFanout: 0 }, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'k', 1)
@@ -87,7 +87,7 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ k: 1 })
   })
 
-  it('are in it from the first unsent write on, as far as they fit', () => {
+  it('arrive with the goodbye if they were throttled, even if the whole map does not fit', () => {
     const { lab, nodes } = cluster({ rumorFanout: 0, maxMessageBytes: 8192 }, 'a', 'b')
     const [a, b] = nodes
     for (let i = 0; i < 1010; i++) lab.set(a, `k${i % 500}`, `value ${i}`) // 1000 at once, the rest waits
@@ -99,7 +99,7 @@ describe('writes shortly before a goodbye', () => {
   })
 })
 
-describe('a goodbye with more than fits', () => {
+describe('a goodbye whose writes do not fit into one message', () => {
   const leaving = (keys: number, bytes: number) => {
     const { lab, nodes } = cluster({ maxMessageBytes: 2048 }, 'a', 'b')
     const [a, b] = nodes
@@ -108,7 +108,7 @@ describe('a goodbye with more than fits', () => {
     return { b, eventsOf: b.eventsOf('a') }
   }
 
-  it('tells what fits, from the first on, and that it left', () => {
+  it('delivers the departure and the oldest writes', () => {
     const { b, eventsOf } = leaving(20, 100)
     expect(eventsOf).toEqual(['joined', 'left'])
     const { maxVersion } = b.node.peers.get('a')!
@@ -117,7 +117,7 @@ describe('a goodbye with more than fits', () => {
     expect(Object.keys(b.map('a')!)).toEqual(Array.from({ length: maxVersion }, (_, i) => `k${i}`))
   })
 
-  it('tells that it left where no entry fits at all', () => {
+  it('delivers the departure even if no write fits', () => {
     const { b, eventsOf } = leaving(2, 1500)
     expect(eventsOf).toEqual(['joined', 'left'])
     expect(b.map('a')).toEqual({})

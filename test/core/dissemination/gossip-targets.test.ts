@@ -3,7 +3,7 @@ import { Parts } from '../support/context.js'
 
 const names = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `p${from + i}`)
 
-/** A node that holds so many live peers, and to whom it pushes news. */
+/** A node with `live` peers, and functions that return the targets of its pushes. */
 const cluster = (live: number, seed = 1) => {
   const parts = new Parts({ rumorFanout: 3 }, seed)
   const meet = (some: readonly string[]): void => some.forEach((name) => void parts.meet(name))
@@ -119,7 +119,7 @@ describe('gossip targets', () => {
     push()
     parts.peers.get('p2')?.setStatus('failed', 0, 0)
     meet(['newcomer'])
-    parts.peers.get('p2')?.setStatus('alive', 0, 0) // behind the newcomer in the order of the living
+    parts.peers.get('p2')?.setStatus('alive', 0, 0) // p2 now follows the newcomer among the live peers
     expect(push()).toHaveLength(3)
     const told = pushes(8)
     expect(new Set(told)).toEqual(new Set([...names(7), 'newcomer']))

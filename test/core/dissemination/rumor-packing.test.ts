@@ -21,7 +21,7 @@ describe('a rumor about a live peer that does not fit', () => {
 })
 
 describe('rumors that do not fit into one push', () => {
-  /** What `a` pushes when it hears of three peers at once, each with a value of so many characters. */
+  /** The pushes of `a` after it learns of three peers at once, each with a value of `length` characters. */
   const pushed = (length: number, cluster = 'test') => {
     const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096, cluster })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
@@ -33,9 +33,9 @@ describe('rumors that do not fit into one push', () => {
   }
 
   it('are split into pushes of at most half a message', () => {
-    const news = pushed(1200)
-    expect(new Set(news.flatMap(({ deltas }) => deltas.map(({ name }) => name)))).toEqual(new Set(['p', 'q', 'r']))
-    for (const message of news) {
+    const messages = pushed(1200)
+    expect(new Set(messages.flatMap(({ deltas }) => deltas.map(({ name }) => name)))).toEqual(new Set(['p', 'q', 'r']))
+    for (const message of messages) {
       expect(message.deltas).toHaveLength(1)
       expect(messageBytes(message)).toBeLessThanOrEqual(2048)
     }
@@ -43,34 +43,34 @@ describe('rumors that do not fit into one push', () => {
 
   it('leave room for the envelope', () => {
     const cluster = 'c'.repeat(250)
-    const news = Array.from({ length: 30 }, (_, i) => pushed(1300 + 20 * i, cluster)).flat()
-    const most = Math.max(...news.map(messageBytes))
+    const messages = Array.from({ length: 30 }, (_, i) => pushed(1300 + 20 * i, cluster)).flat()
+    const most = Math.max(...messages.map(messageBytes))
     expect(most).toBeLessThanOrEqual(2048)
     expect(most).toBeGreaterThan(1500)
   })
 })
 
-/** A node that holds so many peers with names of so many characters, and hears that each is suspected by one other. */
+/** A node with `count` peers whose names have `nameLength` characters. Another node suspects each of them. */
 const suspecting = (count: number, nameLength: number) => {
   const parts = new Parts({ rumorFanout: 3, rumorRepeats: 1, maxMessageBytes: 4096 })
   const names = Array.from({ length: count }, (_, i) => `p${i}-`.padEnd(nameLength, 'x'))
-  const { news } = membershipOf(parts)
-  for (const name of names) news.spreadStatus(parts.meet(name))
+  const { dissemination } = membershipOf(parts)
+  for (const name of names) dissemination.spreadStatus(parts.meet(name))
   for (const name of names)
     parts.peers.get(name)?.suspect({ heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] }, 0)
   const pushes = () => {
-    parts.nowMs = news.nextPushMs
-    news.push()
+    parts.nowMs = dissemination.nextPushMs
+    dissemination.push()
     return [...new Set(takeRumor(parts).map(({ said }) => said))]
   }
-  return { parts, names, news, pushes }
+  return { parts, names, dissemination, pushes }
 }
 
-describe('suspicions that are pushed', () => {
+describe('suspicions in rumors', () => {
   it('are split over several messages if necessary', () => {
-    const { names, news, pushes } = suspecting(30, 100)
+    const { names, dissemination, pushes } = suspecting(30, 100)
     const told: string[] = []
-    for (let i = 0; i < 10 && news.nextPushMs < Infinity; i++) {
+    for (let i = 0; i < 10 && dissemination.nextPushMs < Infinity; i++) {
       for (const message of pushes()) {
         expect(messageBytes(message)).toBeLessThanOrEqual(2048)
         told.push(...(message.suspicions ?? []).map(({ name }) => name))
@@ -78,28 +78,28 @@ describe('suspicions that are pushed', () => {
     }
     expect(told).toHaveLength(30)
     expect(new Set(told)).toEqual(new Set(names))
-    expect(news.nextPushMs).toBe(Infinity)
+    expect(dissemination.nextPushMs).toBe(Infinity)
   })
 
   it('leave half of the budget to other rumors', () => {
-    const { parts, news, pushes } = suspecting(30, 100)
+    const { parts, dissemination, pushes } = suspecting(30, 100)
     parts.meet('other', { entries: [set(1, 'k', 'x'.repeat(700))] })
-    news.spread('other', 0)
+    dissemination.spread('other', 0)
     const [message] = pushes()
     expect(message?.deltas).toMatchObject([{ name: 'other', toVersion: 1 }])
     expect(message?.suspicions?.length).toBeGreaterThan(3)
   })
 
   it('are dropped if a single one does not fit', () => {
-    const { news, pushes } = suspecting(1, 1500)
+    const { dissemination, pushes } = suspecting(1, 1500)
     expect(pushes()).toEqual([])
-    expect(news.nextPushMs).toBe(Infinity)
+    expect(dissemination.nextPushMs).toBe(Infinity)
   })
 
-  it('are pushed also where writes are not', () => {
-    const { parts, news } = suspecting(0, 0)
+  it('are pushed even if `rumorFanout` is 0', () => {
+    const { parts, dissemination } = suspecting(0, 0)
     Object.assign(parts.context.settings, { rumorFanout: 0 })
-    news.spreadStatus(parts.meet('p'))
-    expect(news.nextPushMs).toBeLessThan(Infinity)
+    dissemination.spreadStatus(parts.meet('p'))
+    expect(dissemination.nextPushMs).toBeLessThan(Infinity)
   })
 })

@@ -10,7 +10,7 @@ describe('digest coverage', () => {
     expect(coverage.since(9000, 9000)).toBe(0.25)
   })
 
-  it('is the average over the time asked for', () => {
+  it('is the time-weighted average over an interval', () => {
     const coverage = new DigestCoverage(0)
     coverage.record(0.1, 10_000)
     coverage.record(0.5, 20_000)
@@ -21,7 +21,7 @@ describe('digest coverage', () => {
     expect(coverage.since(15_000, 15_000)).toBe(0.5)
   })
 
-  it('is complete only if all digests since then were complete', () => {
+  it('is complete for an interval only if all its digests were complete', () => {
     const coverage = new DigestCoverage(0)
     expect([coverage.isCompleteSince(0), coverage.isCompleteSince(5000)]).toEqual([true, true])
     coverage.record(0.5, 5000)
@@ -30,7 +30,7 @@ describe('digest coverage', () => {
     expect([5999, 6000].map((ms) => coverage.isCompleteSince(ms))).toEqual([false, true])
   })
 
-  it('is exactly what it has been since the last change', () => {
+  it('has no rounding error for an interval after the last change', () => {
     const time = fc.double({ min: 0, max: 1e7, noNaN: true })
     fc.assert(
       fc.property(time, time, time, (changedMs, afterMs, silentMs) => {
@@ -49,7 +49,7 @@ describe('digest coverage', () => {
     expect([0.2, 0.4]).toContainEqual(coverage.since(0, 1000))
   })
 
-  it('agrees with adding up by hand', () => {
+  it('equals the average of one sample per millisecond', () => {
     const change = fc.record({
       afterMs: fc.integer({ min: 1, max: 5000 }),
       share: fc.double({ min: 0.01, max: 1, noNaN: true }),

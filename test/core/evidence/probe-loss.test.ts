@@ -11,7 +11,7 @@ const after = (exchanges: number, missedEach: number): LossRate => {
 }
 
 describe('the loss rate', () => {
-  it('is learnt from exchanges, and kept within bounds', () => {
+  it('stays between 0.02 and 0.95', () => {
     expect(after(1000, Infinity).estimate.rate).toBe(0.02)
     expect(after(1000, 1).estimate.rate).toBe(0.95)
   })

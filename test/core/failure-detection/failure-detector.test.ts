@@ -13,13 +13,13 @@ const among = (others: number, settings: Partial<Settings> = {}) => {
   for (let i = 0; i < others; i++) parts.meet(`n${i}`)
   for (let i = 0; i < 100; i++) parts.context.lossRate.answered()
   const members = membershipOf(parts)
-  const { detector, exchange, indirectProbes, news } = members
+  const { detector, exchange, indirectProbes, dissemination } = members
   /** Advances time while the other peers send heartbeats, and evaluates. Returns the receiver and kind of each message. */
   const after = (ms: number): string[] => {
     parts.nowMs += ms
     for (const late of exchange.initiator.pending.mark('isLate', 250, parts.nowMs)) detector.unanswered(late)
     detector.evaluate()
-    news.push()
+    dissemination.push()
     return takeSent(parts).flatMap(({ to, said }) => {
       if (said.type === 'digest') return [`probe ${to}`]
       if (said.type !== 'rumor') return []
@@ -79,7 +79,7 @@ describe('a peer that does not answer', () => {
     expect(inOneSecond.filter(isSuspicion)).toHaveLength(4 * 3)
   })
 
-  it('is not suspected if one of the others has an ack', () => {
+  it('is not suspected if an indirect probe gets an ack', () => {
     const { p, detector, exchange, after, tell } = among(3)
     detector.probe(p)
     for (let i = 0; i < 3; i++) after(250)
@@ -111,7 +111,7 @@ describe('a peer to which no connection can be made', () => {
     expect(after(20)[0]).toBe('suspect p by | me n0 n1')
   })
 
-  it('is declared failed 0.6 s after that, and the event explains why', () => {
+  it('is declared failed 0.6 s after the suspicion, with evidence in the event', () => {
     const { parts, detector, after, tell, failures } = among(3)
     detector.unreachable('p')
     after(0)
@@ -132,7 +132,7 @@ describe('a peer to which no connection can be made', () => {
   it.each([
     [4999, 3000],
     [5000, 600],
-  ])('suspected %i ms after another peer refuted a suspicion, has %i ms to refute', (sinceMs, timeoutMs) => {
+  ])('and that is suspected %i ms after a refutation by another peer has %i ms to refute', (sinceMs, timeoutMs) => {
     const { parts, p, suspicions, after } = among(3)
     suspicions.refuted(parts.peers.get('n0')!)
     after(sinceMs)
@@ -143,7 +143,7 @@ describe('a peer to which no connection can be made', () => {
     expect(p.status).toBe('failed')
   })
 
-  it('is declared failed as fast where no other node is left to confirm it', () => {
+  it('is declared failed after 0.6 s if no other node exists to confirm it', () => {
     const { parts, p, detector, after } = among(0)
     detector.unreachable('p')
     after(0)
@@ -201,11 +201,14 @@ describe('a suspicion that other nodes report', () => {
     [['n0', 'n1', 'n2'], [], 3000],
     [['n0'], ['n1'], 4200],
     [[], ['n0', 'n1'], 600],
-  ])('expires sooner with more confirmations: %j, %j after %d ms', (unansweredBy, unreachableFrom, ms) => {
-    expect(suspected(unansweredBy, unreachableFrom).failsAfter()).toBe(ms)
-  })
+  ])(
+    'expires sooner with more reporters: unanswered by %j and unreachable from %j takes %d ms',
+    (unansweredBy, unreachableFrom, ms) => {
+      expect(suspected(unansweredBy, unreachableFrom).failsAfter()).toBe(ms)
+    },
+  )
 
-  it('fails nobody whose heartbeats still arrive, unless a second node confirms it', () => {
+  it('needs a second reporter to fail a peer whose heartbeats still arrive', () => {
     const failsAfter = (...reporters: readonly string[]) => suspected(reporters).failsAfter({ isHeard: true })
     expect([failsAfter('n0'), failsAfter('n0', 'n1')]).toEqual([10_000, 4200])
   })
@@ -226,16 +229,16 @@ describe('a suspicion that other nodes report', () => {
   })
 
   it('is over once the peer refutes it', () => {
-    const { p, learning, failsAfter } = suspected(['n0', 'n1', 'n2'])
-    learning.mergeHeartbeat(p.slot, 50)
+    const { p, merger, failsAfter } = suspected(['n0', 'n1', 'n2'])
+    merger.mergeHeartbeat(p.slot, 50)
     expect(p.suspicion).toBeDefined()
-    learning.mergeHeartbeat(p.slot, 51)
+    merger.mergeHeartbeat(p.slot, 51)
     expect([p.suspicion, failsAfter()]).toEqual([undefined, 10_000])
   })
 })
 
 describe('a peer that another node has declared failed', () => {
-  it('is probed, and nothing follows if it answers', () => {
+  it('is probed only once if it answers', () => {
     const { p, exchange, after } = among(3)
     p.addFailedProbes(10).reportedFailedBy.add('n0')
     expect(after(250)).toEqual(['probe p'])

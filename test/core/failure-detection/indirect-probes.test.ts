@@ -32,7 +32,7 @@ describe('a node that cannot reach a peer', () => {
     expect(asked.every(([to, result]) => to !== 'p' && result === undefined)).toBe(true)
   })
 
-  it('waits a second for them, or until each of them says that it cannot connect either', () => {
+  it('stops waiting for its helpers when none of them can connect either', () => {
     const { parts, p, indirectProbes, probe, sender } = node()
     const failed = p.addFailedProbes(0)
     indirectProbes.start(p, failed)
@@ -81,7 +81,7 @@ describe('a node that is asked to probe a peer', () => {
     expect(takeSent(parts)).toMatchObject([{ to: 'p' }])
   })
 
-  it('leaves the decision to the requesters for a while', () => {
+  it('counts as a helper for that peer for a limited time', () => {
     const { parts, indirectProbes, probe, sender } = node()
     expect(indirectProbes.isHelping('p')).toBe(false)
     indirectProbes.receive(probe(undefined), sender('n1'))

@@ -28,7 +28,7 @@ describe('the pause detector', () => {
     expect(guardFrom(0).input(700, 300)).toEqual({ newMs: 400, pausedMs: 400, lateMs: 0 })
   })
 
-  it('counts from the start', () => {
+  it('detects a pause before the first heartbeat', () => {
     expect(guardFrom(10_000).input(13_000)).toMatchObject({ newMs: 2000 })
   })
 
@@ -42,14 +42,14 @@ describe('the pause detector', () => {
     expect(tick(4300)).toBeUndefined()
   })
 
-  it('reports an overdue evaluation in the same way', () => {
+  it('reports an overdue evaluation at the next input, and its total delay when it runs', () => {
     const { input, tick } = guardFrom(0)
     expect(input(400, 250)).toBeUndefined()
     expect(input(600, 250)).toEqual({ newMs: 350, pausedMs: 0, lateMs: 0 })
     expect(tick(900, 250)).toEqual({ newMs: 300, pausedMs: 300, lateMs: 350 })
   })
 
-  it('counts no time twice', () => {
+  it('reports each millisecond of a delay only once', () => {
     const { input, tick } = guardFrom(0)
     expect(tick(10_000)).toEqual({ newMs: 9000, pausedMs: 9000, lateMs: 0 })
     expect(input(13_000)).toEqual({ newMs: 2000, pausedMs: 2000, lateMs: 0 })

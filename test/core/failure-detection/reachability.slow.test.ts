@@ -44,7 +44,7 @@ test('two nodes that advertise the same address are told so at once', () => {
   const conflict = 'advertises the same address as this node, n0:7000: set the option "advertise"'
   expect(failed).toEqual([])
   expect(reports[0]).toMatchObject({ kind: 'address-unreachable' })
-  expect(reports[0]?.message).toContain(`behind ${conflict}`) // told to n0
-  expect(reports[1]?.message).toContain(`n0:7000 ${conflict}`) // told to the new node
+  expect(reports[0]?.message).toContain(`behind ${conflict}`) // reported by n0
+  expect(reports[1]?.message).toContain(`n0:7000 ${conflict}`) // reported by the new node
   expect(reports[1]?.atMs).toBeLessThan(1000)
 })

@@ -28,7 +28,7 @@ const asking = () => {
   return { parts, p, exchange, reachability, ofP, ofSeed, at, timeoutMs, reported }
 }
 
-describe('an address at which a node of another cluster answers', () => {
+describe('a refusal from a node of another cluster', () => {
   const refusal = (exchange: number | undefined): RefusalMessage => ({
     type: 'refusal',
     cluster: 'other',
@@ -36,7 +36,7 @@ describe('an address at which a node of another cluster answers', () => {
     ...{ exchange, reason: 'cluster', expected: 'other', received: 'test' },
   })
 
-  it('counts as one unanswered probe of the peer that was expected there', () => {
+  it('counts as one unanswered probe of the peer that was expected at the address', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
     reachability.handleRefusal(refusal(ofP))
     expect(p.failedProbes?.unanswered).toBe(1)
@@ -53,21 +53,21 @@ describe('an address at which a node of another cluster answers', () => {
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
-  it('is a seed that is not reported as silent', () => {
+  it('prevents the report that the seed is unreachable', () => {
     const { reachability, ofSeed, at, reported } = asking()
     reachability.handleRefusal(refusal(ofSeed))
     at(60_000)
     expect(reported()).toEqual([])
   })
 
-  it.each([undefined, 77])('ignores a refusal of an unknown exchange: %p', (exchange) => {
+  it.each([undefined, 77])('is ignored if it matches no pending exchange: %p', (exchange) => {
     const { p, reachability } = asking()
     reachability.handleRefusal(refusal(exchange))
     expect(p.failedProbes).toBeUndefined()
   })
 })
 
-describe('an address at which nobody is reached', () => {
+describe('an unreachable address', () => {
   it('counts as one failed attempt to connect, however many exchanges wait for it', () => {
     const { p, exchange, reachability } = asking()
     exchange.initiator.probe(p)
@@ -77,7 +77,7 @@ describe('an address at which nobody is reached', () => {
     expect(p.failedProbes?.unreachable).toBe(1)
   })
 
-  it('counts also after the answer was late', () => {
+  it('counts as a failed attempt to connect even if the reply was already overdue', () => {
     const { p, reachability, at, timeoutMs } = asking()
     at(timeoutMs)
     reachability.failed('p:1', 'timed out')
@@ -88,11 +88,11 @@ describe('an address at which nobody is reached', () => {
     const { p, reachability, at, reported } = asking()
     reachability.unsent('p:1', 'EMFILE')
     at(60_000)
-    expect([p.failedProbes, reported()]).toEqual([undefined, ['transport', 'unreachable']]) // the seed
+    expect([p.failedProbes, reported()]).toEqual([undefined, ['transport', 'unreachable']]) // `unreachable` is about the seed
   })
 })
 
-describe('a digest that came back', () => {
+describe('a digest that seems to come from this node', () => {
   const digest = (parts: Parts, said: Partial<DigestMessage>): DigestMessage => {
     const { name, address, generation } = parts.own
     const rest = { exchange: 2, to: 's:1', complete: true, rows: [] }
@@ -104,13 +104,13 @@ describe('a digest that came back', () => {
     return [isEcho, reported().join()]
   }
 
-  it('is an echo: the seed is this node', () => {
+  it('is reported as `self-as-seed` if this node sent it to a seed', () => {
     expect(outcome(() => ({}))).toEqual([true, 'self-as-seed'])
   })
 
   it.each<[string, (parts: Parts) => Partial<DigestMessage>]>([
     ['name', ({ own }) => ({ sender: { name: 'x', address: own.address, generation: own.generation } })],
-    ['run', ({ own }) => ({ sender: { name: own.name, address: own.address, generation: own.generation + 1 } })],
+    ['generation', ({ own }) => ({ sender: { name: own.name, address: own.address, generation: own.generation + 1 } })],
     ['address', ({ own }) => ({ sender: { name: own.name, address: addressOf('x'), generation: own.generation } })],
   ])('is not an echo if it has another %s', (_, said) => {
     expect(outcome(said)).toEqual([false, ''])

@@ -14,17 +14,17 @@ const ofP = (parts: Partial<SuspicionReport> = {}): SuspicionReport => ({
 const node = () => {
   const parts = new Parts({ rumorFanout: 3, rumorRepeats: 1 })
   const [p] = ['p', 'q', 'r', 's'].map((name) => parts.meet(name, { heartbeat: 10 })) as [ReturnType<Parts['meet']>]
-  const { news, suspicions, learning } = membershipOf(parts)
+  const { dissemination, suspicions, merger } = membershipOf(parts)
   /** The suspicions in the next push. */
   const pushed = (): readonly SuspicionReport[] => {
-    parts.nowMs = Math.max(parts.nowMs, Math.min(news.nextPushMs, parts.nowMs + 1000))
-    news.push()
+    parts.nowMs = Math.max(parts.nowMs, Math.min(dissemination.nextPushMs, parts.nowMs + 1000))
+    dissemination.push()
     return takeRumor(parts)[0]?.said.suspicions ?? []
   }
   /** The messages of the `reply` effects. */
   const replies = (): RumorMessage[] =>
     parts.effects.splice(0).flatMap((effect) => (effect.kind === 'reply' ? [effect.message as RumorMessage] : []))
-  return { parts, p, news, suspicions, learning, pushed, replies }
+  return { parts, p, dissemination, suspicions, merger, pushed, replies }
 }
 
 describe('a suspicion of a peer', () => {
@@ -39,9 +39,9 @@ describe('a suspicion of a peer', () => {
   })
 
   it.each([
-    ['that its heartbeat refutes already', { heartbeat: 9 }],
-    ['with a heartbeat that is absurd', { heartbeat: 100_000 }],
-    ['of another run', { generation: generation + 1 }],
+    ['whose known heartbeat already refutes it', { heartbeat: 9 }],
+    ['with an implausible heartbeat', { heartbeat: 100_000 }],
+    ['of another generation', { generation: generation + 1 }],
     ['that this node does not know', { name: 'x' }],
   ])('%s is ignored', (_, parts) => {
     const { p, suspicions, pushed } = node()
@@ -70,13 +70,13 @@ describe('a suspicion of a peer', () => {
 
 describe('a refutation', () => {
   it('is pushed by a node that hears of a suspicion of itself, with a higher heartbeat', () => {
-    const { parts, suspicions, news } = node()
+    const { parts, suspicions, dissemination } = node()
     const { own } = parts
     suspicions.receive(ofP({ name: 'me', heartbeat: own.heartbeat + 20 }), channel)
     const refuted = own.heartbeat
     expect(refuted).toBe(22)
-    parts.nowMs = news.nextPushMs
-    news.push()
+    parts.nowMs = dissemination.nextPushMs
+    dissemination.push()
     expect(takeRumor(parts)[0]?.said.deltas).toMatchObject([{ name: 'me', heartbeat: refuted }])
   })
 
@@ -96,11 +96,14 @@ describe('a refutation', () => {
     expect(parts.effects.filter(({ kind }) => kind === 'heartbeat')).toHaveLength(1)
   })
 
-  it.each([Number.MAX_SAFE_INTEGER, 70_000])('is not given for an absurd heartbeat: %d', (heartbeat) => {
-    const { parts, suspicions } = node()
-    suspicions.receive(ofP({ name: 'me', heartbeat }), channel)
-    expect(parts.own.heartbeat).toBe(1)
-  })
+  it.each([Number.MAX_SAFE_INTEGER, 70_000])(
+    'is not sent if the suspicion has the implausible heartbeat %d',
+    (heartbeat) => {
+      const { parts, suspicions } = node()
+      suspicions.receive(ofP({ name: 'me', heartbeat }), channel)
+      expect(parts.own.heartbeat).toBe(1)
+    },
+  )
 })
 
 /** The length in rounds of a backoff that begins at the given time. */
@@ -111,14 +114,14 @@ const roundsOf = (backoff: SuspicionBackoff, fromMs: number): number => {
   return rounds
 }
 
-test('the backoff doubles with each refuted suspicion, up to a minute', () => {
+test('the suspicion backoff doubles with each refuted suspicion, up to 64 rounds', () => {
   const backoff = new SuspicionBackoff(1000)
   const lengths: number[] = []
   for (let nowMs = 0; lengths.length < 5; nowMs += 1000 * lengths.at(-1)!) lengths.push(roundsOf(backoff, nowMs))
   expect(lengths).toEqual([8, 16, 32, 64, 64])
 })
 
-test('the backoff resets when the peer answers this node', () => {
+test('the suspicion backoff resets when the peer answers this node', () => {
   const backoff = new SuspicionBackoff(1000)
   roundsOf(backoff, 0)
   backoff.begin('p', 8000)
@@ -127,7 +130,7 @@ test('the backoff resets when the peer answers this node', () => {
   expect(roundsOf(backoff, 9000)).toBe(8)
 })
 
-test('each peer has its own backoff', () => {
+test('each peer has its own suspicion backoff', () => {
   const backoff = new SuspicionBackoff(1000)
   backoff.begin('p', 0)
   expect([backoff.isActive('p', 1), backoff.isActive('q', 1)]).toEqual([true, false])

@@ -12,7 +12,7 @@ const drained = (queue: WriteQueue): unknown[] => {
 }
 
 describe('the queue of writes', () => {
-  it('has one slot a key: the latest write wins, in the place of the first', () => {
+  it('keeps only the latest write of a key, at the position of the first', () => {
     const queue = new WriteQueue()
     queue.put(write('a', 1), undefined, true)
     queue.put(write('b', 2), undefined, true)
@@ -25,7 +25,7 @@ describe('the queue of writes', () => {
     expect([queue.size, queue.newKeys]).toEqual([0, 0])
   })
 
-  it('lets those go first whose published value is nearest to expiring', () => {
+  it('returns first the keys whose published value expires soonest', () => {
     const queue = new WriteQueue()
     queue.put(write('new', 1), undefined, true)
     queue.put(write('lasting', 2), Infinity, false)
@@ -44,7 +44,7 @@ describe('the queue of writes', () => {
       taken.push(queue.take()!.key)
     }
     expect(taken.filter((key) => key.startsWith('lasting'))).toEqual(['lasting 0', 'lasting 1', 'lasting 2'])
-    expect(taken.slice(0, 3)).not.toContain('lasting 0') // what is about to expire goes before
+    expect(taken.slice(0, 3)).not.toContain('lasting 0') // values that expire soon come first
   })
 
   it('removes a dropped key', () => {
@@ -56,7 +56,7 @@ describe('the queue of writes', () => {
     expect(drained(queue)).toEqual([['a', 2]])
   })
 
-  it('keeps its order while many leave it', () => {
+  it('keeps its order after many keys are dropped', () => {
     const queue = new WriteQueue()
     for (const [key, until] of Object.entries({ late: 900, soon: 100 })) queue.put(write(key, 1), until, false)
     for (let i = 0; i < 100; i++) {
@@ -115,7 +115,7 @@ describe('the token bucket', () => {
 })
 
 describe('the wanted rate', () => {
-  it('is the rate of writes that keep coming, and forgets those that ceased', () => {
+  it('follows a steady write rate, and decays when the writes stop', () => {
     const rate = new WantedRate(3000, 0)
     for (let ms = 0; ms < 30_000; ms += 20) rate.add(ms)
     expect(rate.perSecond(30_000)).toBeGreaterThan(48)

@@ -1,7 +1,7 @@
 import { WriteThrottle } from '../../../src/core/flow-control/write-throttle.js'
 import { Parts } from '../support/context.js'
 
-/** Writes of a node whose limit is one a second, the first of which is used up. */
+/** A write throttle with a limit of one write per second, and no token left. */
 const make = () => {
   const parts = new Parts()
   const { own, context } = parts
@@ -18,8 +18,8 @@ const make = () => {
   return { parts, own, flow, set, offer }
 }
 
-describe('the keys that a node has or is about to have', () => {
-  it('count once where a tombstone still stands under a key that waits', () => {
+describe('the count of published and waiting keys', () => {
+  it('includes a key once if it has both a tombstone and a waiting write', () => {
     const { own, flow, set, offer } = make()
     set('k')
     own.delete('k', 10, 0)
@@ -27,7 +27,7 @@ describe('the keys that a node has or is about to have', () => {
     expect([flow.pressure.waitingKeys, flow.keyCount]).toEqual([1, 2])
   })
 
-  it('stay the same when what was published under them is collected while they wait', () => {
+  it('stays the same when the tombstones of waiting keys are collected', () => {
     const { parts, own, flow, set, offer } = make()
     const published = ['a', 'b', 'c'].map((key) => set(key, 1000)!)
     for (const { key } of published) offer(key)

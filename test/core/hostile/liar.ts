@@ -27,7 +27,7 @@ const hosts = ['a', 'b', 'me', '::1', 'x'.repeat(253)]
 /** Generates well-formed messages with false contents. It reads the state of its target, so that the messages are not ignored. */
 export class Liar {
   readonly #dice: Dice
-  /** What the victim asked lately. */
+  /** The recent digests of the victim. */
   readonly asked: DigestMessage[] = []
 
   constructor(
@@ -93,7 +93,7 @@ export class Liar {
   }
 
   #delta(): Delta {
-    const run = { name: this.#name(), address: this.#address(), generation: this.#generation() }
+    const peer = { name: this.#name(), address: this.#address(), generation: this.#generation() }
     const fromVersion = this.#dice.chance(0.6) ? this.#dice.between(0, 4) : this.#count()
     let last = fromVersion
     const used = this.#dice.some(keys, this.#dice.between(0, 4)).filter(() => last < most - 20)
@@ -102,7 +102,7 @@ export class Liar {
     const senderMaxVersion = Math.min(most, toVersion + (this.#dice.chance(0.4) ? this.#dice.between(0, 9) : 0))
     const gcVersion = this.#dice.chance(0.6) ? 0 : Math.min(senderMaxVersion, this.#count())
     return {
-      ...run,
+      ...peer,
       heartbeat: this.#count(),
       ...this.#life(),
       fromVersion,
@@ -113,15 +113,15 @@ export class Liar {
     }
   }
 
-  /** Of the victim, of those whom it holds and of others. */
+  /** Suspicions of the victim, of its peers, and of unknown nodes. */
   #suspicions(): readonly SuspicionReport[] | undefined {
     return this.#maybe(0.7, () => this.#list(5, () => this.#suspicion()))
   }
 
   #suspicion(): SuspicionReport {
     const { own, peers } = this.victim
-    const run = this.#dice.chance(0.8) ? peers.stateOf(this.#name()) : undefined
-    const { name, generation, heartbeat } = run ?? own
+    const peer = this.#dice.chance(0.8) ? peers.stateOf(this.#name()) : undefined
+    const { name, generation, heartbeat } = peer ?? own
     const names = () => (this.#dice.chance(0.3) ? [] : this.#list(6, () => this.#name()))
     const reporters = { unansweredBy: names(), unreachableFrom: names() }
     const near = heartbeat + this.#dice.one([-1, 0, 1, 20, 65_536, 65_537])

@@ -110,7 +110,7 @@ export class Victim {
     return { kind: 'unsent', address, detail: 'x' }
   }
 
-  /** What cannot be decoded goes no further than the codec. */
+  /** The next false message as an input; `undefined` if the codec rejects it. */
   #heard(): Input | undefined {
     const decoded = this.#codec.decode(this.#codec.encode(this.#liar.message()))
     if (!isRight(decoded)) return undefined

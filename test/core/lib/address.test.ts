@@ -15,7 +15,7 @@ describe('an address', () => {
     ['node_1-a:0', { host: 'node_1-a', port: 0 }],
     ['[::1]:9000', { host: '::1', port: 9000 }],
     ['[fe80::1%eth0]:1', { host: 'fe80::1%eth0', port: 1 }],
-  ])('%s is read', (text, address) => {
+  ])('%s is parsed and formatted', (text, address) => {
     expect(parseAddress(text)).toEqual(address)
     expect(formatAddress(address)).toBe(text)
   })
@@ -32,7 +32,7 @@ describe('an address', () => {
     ['an IPv6 host without brackets', '::1:9000'],
     ['a name in brackets', '[host]:80'],
     ['white space', 'ho st:80'],
-    ['a newline behind', 'host:80\n'],
+    ['a trailing newline', 'host:80\n'],
     ['a path', 'host/x:80'],
     ['a host that is too long', `${'x'.repeat(254)}:80`],
     ['a very long text', 'x'.repeat(100_000)],
@@ -40,7 +40,7 @@ describe('an address', () => {
     expect(parseAddress(text)).toBeUndefined()
   })
 
-  it('comes back as it was written, whatever it is', () => {
+  it('round-trips for any host and port', () => {
     const host = fc.oneof(fc.domain(), fc.ipV4(), fc.ipV6())
     fc.assert(
       fc.property(fc.record({ host, port: fc.nat(65_535) }), (address) => {
@@ -55,7 +55,7 @@ describe('an address', () => {
     expect(isDialable({ host: 'a', port: 1 })).toBe(true)
   })
 
-  it.each([65_536, -1, 1.5, NaN, Infinity])('has no port %p', (port) => {
+  it.each([65_536, -1, 1.5, NaN, Infinity])('with port %p is invalid', (port) => {
     expect(isAddress({ host: 'a', port })).toBe(false)
   })
 })
@@ -68,7 +68,7 @@ test.each([
   expect(hostOf(text)).toBe(host)
 })
 
-test('a text that was read before is the same address, however many were read since', () => {
+test('parseAddress caches its results, and stays correct when the cache overflows', () => {
   const texts = Array.from({ length: 10_000 }, (_, i) => `10.0.${i >> 8}.${i & 255}:${1 + i}`)
   expect(parseAddress('10.0.0.1:2')).toBe(parseAddress('10.0.0.1:2'))
   for (let turn = 0; turn < 2; turn++) {

@@ -11,7 +11,7 @@ describe('a heap', () => {
     expect(heap.pop()).toBeUndefined()
   })
 
-  it('hands out what was pushed, smallest first', () => {
+  it('pops its items in ascending order', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: -5, max: 5 })), (numbers) => {
         const heap = new Heap(smallest)

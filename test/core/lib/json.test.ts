@@ -36,17 +36,17 @@ describe('jsonFault', () => {
       })(),
       'not a plain object',
     ],
-    ['one of a class of another realm', runInNewContext('new (class Money {})()'), 'not a plain object'],
+    ['an instance of a class from another realm', runInNewContext('new (class Money {})()'), 'not a plain object'],
     ['an object that inherits', Object.create({ a: 1 }), 'not a plain object'],
     ['a toJSON method', { toJSON: () => 1 }, 'toJSON'],
-    ['one of a list', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
+    ['a toJSON method of an array', [Object.assign([1], { toJSON: () => 1 })], 'the value[0] has a toJSON method'],
     ['a hole', hole, 'the value[1] is of type undefined'],
     ['a cycle', cycle, 'deeper than 5'],
-  ])('names %s and where it is', (_, value, words) => {
+  ])('reports %s with its path', (_, value, words) => {
     expect(jsonFault(value, 5)).toContain(words)
   })
 
-  it('accepts exactly the nesting that is allowed', () => {
+  it('accepts nesting up to the maximum depth, and no deeper', () => {
     expect(jsonFault([[1]], 2)).toBeUndefined()
     expect(jsonFault([[[]]], 2)).toContain('deeper than 2')
   })
@@ -62,7 +62,7 @@ describe('jsonFault', () => {
     fc.assert(
       fc.property(anything, (value) => {
         if (jsonFault(value, 10) !== undefined) return
-        // JSON has one zero and one kind of object
+        // JSON keeps neither negative zero nor prototypes
         const plain = (part: unknown): unknown => JSON.parse(JSON.stringify(part)) as unknown
         expect(plain(plain(value))).toEqual(plain(value))
         expect(depthFirst(plain(value))).toEqual(depthFirst(value))
@@ -71,7 +71,7 @@ describe('jsonFault', () => {
   })
 })
 
-/** Every leaf with its path: what must survive the journey. JSON leaves out properties that are undefined. */
+/** Every leaf with its path. Like JSON, it leaves out properties that are undefined. */
 const depthFirst = (value: unknown, path = ''): string[] =>
   typeof value === 'object' && value !== null
     ? Object.entries(value)
@@ -90,7 +90,7 @@ describe('isWithinDepth', () => {
     [{ a: { b: 1 } }, 2, true],
     [[1, [2, [3]]], 3, true],
     [[1, [2, [3]]], 2, false],
-  ])('%j is within %i: %p', (value, depth, within) => {
+  ])('of %j with a maximum of %i is %p', (value, depth, within) => {
     expect(isWithinDepth(value, depth)).toBe(within)
   })
 
@@ -106,16 +106,16 @@ describe('isWithinDepth', () => {
 describe('jsonEqual', () => {
   it.each<[string, Json, Json, boolean]>([
     ['keys in another order', { a: 1, b: [2] }, { b: [2], a: 1 }, true],
-    ['a key more', { a: 1 }, { a: 1, b: 2 }, false],
-    ['a key less', { a: 1, b: 2 }, { a: 1 }, false],
+    ['objects with an extra key', { a: 1 }, { a: 1, b: 2 }, false],
+    ['objects with a missing key', { a: 1, b: 2 }, { a: 1 }, false],
     ['another key', { a: null }, { b: null }, false],
     ['elements in another order', [1, 2], [2, 1], false],
-    ['an element more', [1], [1, 2], false],
+    ['arrays of different lengths', [1], [1, 2], false],
     ['an array and an object', ['x'], { 0: 'x' }, false],
     ['an empty array and an empty object', [], {}, false],
     ['null and an object', null, {}, false],
     ['a number and its text', 1, '1', false],
-    ['the two zeros, which JSON has one form for', [0], [-0], true],
+    ['zero and negative zero', [0], [-0], true],
     ['an own and an inherited key', { toString: null }, { a: null }, false],
     ['valueOf', { valueOf: 1 }, { valueOf: 1 }, true],
     ['another valueOf', { valueOf: 1 }, { valueOf: 2 }, false],
@@ -124,16 +124,16 @@ describe('jsonEqual', () => {
     ['__proto__', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":1}') as Json, true],
     ['another __proto__', JSON.parse('{"__proto__":1}') as Json, JSON.parse('{"__proto__":2}') as Json, false],
     ['__proto__ and no key', JSON.parse('{"__proto__":{}}') as Json, JSON.parse('{"a":{}}') as Json, false],
-  ])('%s', (_, a, b, equal) => {
+  ])('compares %s', (_, a, b, equal) => {
     expect([jsonEqual(a, b), jsonEqual(b, a)]).toEqual([equal, equal])
     expect(jsonEqual([{ a }], [{ a: b }])).toBe(equal)
   })
 
-  it('an object without prototype is as any other', () => {
+  it('treats an object without a prototype like a plain object', () => {
     expect(jsonEqual(Object.assign(Object.create(null) as object, { a: 1 }), { a: 1 })).toBe(true)
   })
 
-  it('agrees with what travels', () => {
+  it('agrees with a comparison of JSON texts with sorted keys', () => {
     const value = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<Json>
     const sorted = (part: unknown): unknown => {
       if (typeof part !== 'object' || part === null) return part

@@ -3,7 +3,7 @@ import { pickOne, pickSome, randomBelow } from '../../../src/core/lib/random.js'
 import { seededRandom } from '../../../src/lib/random.js'
 
 describe('randomBelow', () => {
-  it('reaches every number below the bound and none else', () => {
+  it('returns every whole number below the bound, and no other', () => {
     const random = seededRandom(1)
     const seen = new Set(Array.from({ length: 1000 }, () => randomBelow(random, 5)))
     expect([...seen].sort((a, b) => a - b)).toEqual([0, 1, 2, 3, 4])
@@ -19,7 +19,7 @@ describe('pickOne', () => {
 })
 
 describe('pickSome', () => {
-  it('picks different ones, as many as there are at most, and leaves the source alone', () => {
+  it('returns up to `count` distinct items, and does not change its input', () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(fc.nat(), { maxLength: 20 }),
@@ -62,7 +62,7 @@ describe('seededRandom', () => {
     expect(Math.abs(below.length / 20_000 - 0.3)).toBeLessThan(0.02)
   })
 
-  it('starts anywhere: neighbouring seeds have nothing in common', () => {
+  it('gives evenly spread first numbers for consecutive seeds', () => {
     const firsts = Array.from({ length: 1000 }, (_, seed) => seededRandom(seed)())
     const mean = firsts.reduce((sum, first) => sum + first, 0) / firsts.length
     expect(new Set(firsts.map((first) => Math.floor(first * 1024))).size).toBeGreaterThan(500)

@@ -6,15 +6,15 @@ import { generationAt } from '../support/settings.js'
 
 const graceMs = 10_000
 const yearMs = 366 * 24 * 3_600_000
-const [run, laterRun] = [generationAt(0), generationAt(1000)]
+const [knownGeneration, laterGeneration] = [generationAt(0), generationAt(1000)]
 const farAhead = generationAt(2 * yearMs)
 
-/** A node that holds p, and may hold three in all. */
+/** A node that knows p, with a limit of three peers. */
 const node = () => {
   const parts = new Parts({ failedGraceMs: graceMs, maxPeers: 3 })
-  const p = parts.meet('p', { generation: run })
+  const p = parts.meet('p', { generation: knownGeneration })
   const admission = new Admission(parts.context, parts.peers)
-  /** Whether it still wants from p what it does not know. */
+  /** Whether the node still asks p for unknown peers. */
   const isOpenToP = (): boolean => parts.peers.asksForUnknownPeersAt(addressOf('p'))
   const reported = (): string[] => parts.diagnostics.map(({ kind }) => kind)
   return { parts, p, admission, isOpenToP, reported }
@@ -24,10 +24,10 @@ const failedFor = (ageMs: number): Partial<DigestRow> => ({ status: 'failed', ag
 
 describe('gossip about a peer', () => {
   it.each<[string, Partial<DigestRow>, boolean]>([
-    ['that is alive', {}, false],
-    ['that is failed for less than the grace', failedFor(graceMs - 1), false],
-    ['that is failed for the grace', failedFor(graceMs), true],
-    ['that left so long ago', { status: 'left', ageMs: graceMs }, true],
+    ['that is alive is accepted', {}, false],
+    ['that failed less than `failedGraceMs` ago is accepted', failedFor(graceMs - 1), false],
+    ['that failed `failedGraceMs` ago is ignored', failedFor(graceMs), true],
+    ['that left `failedGraceMs` ago is ignored', { status: 'left', ageMs: graceMs }, true],
   ])('%s', (_, life, isPassedOver) => {
     const { p, admission } = node()
     expect(admission.skipLongGone(row(life), p, 'p')).toBe(isPassedOver)
@@ -82,11 +82,11 @@ describe('an unknown peer', () => {
   })
 })
 
-describe('a run of a known peer', () => {
+describe('a generation of a known peer', () => {
   it.each<[string, number, boolean]>([
-    ['the same', run, true],
-    ['a later one', laterRun, true],
-    ['an earlier one', run - 1, false],
+    ['is accepted if it is the known one', knownGeneration, true],
+    ['is accepted if it is later', laterGeneration, true],
+    ['is ignored if it is earlier', knownGeneration - 1, false],
     ['one from more than a year ahead', farAhead, false],
   ])('%s', (_, generation, isTaken) => {
     const { parts, p, admission } = node()
@@ -94,7 +94,7 @@ describe('a run of a known peer', () => {
     expect(admission.acceptDelta(delta({ generation }), p, 'p')).toBe(isTaken)
   })
 
-  it('of a clock that is a year ahead is taken where that is the run that is held', () => {
+  it('of a clock that is a year ahead is taken where that is the generation that is held', () => {
     const { parts, admission } = node()
     const broken = parts.meet('broken', { generation: farAhead })
     expect(admission.acceptDelta(delta({ name: 'broken', generation: farAhead }), broken, 'p')).toBe(true)
@@ -104,11 +104,16 @@ describe('a run of a known peer', () => {
     const { parts, p, admission } = node()
     for (const name of ['q', 'r']) parts.meet(name)
     const isWanted = (generation: number): boolean => admission.acceptRow(row({ generation }), p, 'p')
-    expect(isWanted(laterRun)).toBe(false)
+    expect(isWanted(laterGeneration)).toBe(false)
     p.setStatus('failed', 0, 0)
     parts.nowMs = graceMs / 2 - 1
-    expect(isWanted(laterRun)).toBe(false)
+    expect(isWanted(laterGeneration)).toBe(false)
     parts.nowMs = graceMs / 2
-    expect([run - 1, run, laterRun, farAhead].map(isWanted)).toEqual([false, false, true, false])
+    expect([knownGeneration - 1, knownGeneration, laterGeneration, farAhead].map(isWanted)).toEqual([
+      false,
+      false,
+      true,
+      false,
+    ])
   })
 })

@@ -14,7 +14,7 @@ const offers = (seconds: number): number[] => {
   return open
 }
 
-describe('peers for whose maps there was no room', () => {
+describe('peers whose state did not fit', () => {
   it('are declined for twice as long each time, up to 16 rounds', () => {
     expect(offers(64)).toEqual([0, 1, 3, 7, 15, 31, 47, 63])
   })
@@ -25,7 +25,7 @@ describe('peers for whose maps there was no room', () => {
     expect([held.declinedPeers(999), held.declinedPeers(1000)]).toEqual([['a'], []])
   })
 
-  it('are offered at once when there was room, and begin again', () => {
+  it('are no longer declined once their state fits, and their backoff resets', () => {
     const held = heldBack()
     for (const ms of [0, 1000, 3000]) held.decline('a', ms)
     held.accept('a')

@@ -22,7 +22,7 @@ describe('the silence of a peer', () => {
     return parts
   }
 
-  it('is judged by the digests of the time it lasted, not by that of the moment', () => {
+  it('is judged by the digest coverage during the silence, not by the current coverage', () => {
     const parts = met()
     const { settings, coverage } = parts.context
     coverage.record(0.1, 0)
@@ -32,12 +32,12 @@ describe('the silence of a peer', () => {
     expect(silentFor(parts, 60_000)).toBeGreaterThan(settings.suspectPhi)
   })
 
-  it('says as much in the same time where digests hold all', () => {
+  it('exceeds `suspectPhi` after 20.5 s with full digest coverage', () => {
     const parts = met()
     expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.suspectPhi)
   })
 
-  it('that began while digests held all says what it did when they hold fewer now', () => {
+  it('stays suspicious if the digest coverage falls only at its end', () => {
     const parts = met()
     parts.context.coverage.record(0.1, 20_000)
     expect(silentFor(parts, 20_500)).toBeGreaterThan(parts.context.settings.suspectPhi)
@@ -52,7 +52,7 @@ test('a failure reports the silence in whole milliseconds', () => {
   expect(parts.effects).toMatchObject([{ kind: 'membership', event: { kind: 'failed', phi: 12.5, silentForMs: 8500 } }])
 })
 
-test('a copy that is made again for longer than tombstones are kept is reported, once', () => {
+test('a resync that takes longer than `tombstoneGraceMs` is reported once', () => {
   const parts = new Parts()
   const peer = parts.meet('peer', { entries: [set(1, 'a')] })
   const piece = delta({ name: 'peer', gcVersion: 6, entries: [set(7, 'b')], senderMaxVersion: 9, toVersion: 7 })
@@ -101,7 +101,7 @@ test('a heartbeat that does not refute the suspicion does not end a failure, as 
   expect([100, 101].map((heartbeat) => isStale(peer, heartbeat))).toEqual([true, false])
 })
 
-test('phi counts the silence, the failed probes, and what other nodes found out', () => {
+test('phi adds up the silence, the failed probes, and a suspicion from another node', () => {
   const parts = new Parts()
   const { context } = parts
   const peer = parts.meet('peer', { heartbeat: 10 })

@@ -6,7 +6,7 @@ const make = (names: readonly string[], isAlive?: (peer: string) => boolean) =>
   new Seeds(names.map(addressOf), firstBackoffMs, 4000, isAlive)
 const named = (name: string) => ({ name, address: addressOf(name) })
 
-/** Which seeds a node asks that knows nobody, and when, as long as none answers. */
+/** The time and host of each attempt of a node without peers, while no seed answers. */
 const attempts = (seeds: Seeds, untilMs: number): [number, string][] => {
   const asked: [number, string][] = []
   for (let nowMs = 0; nowMs <= untilMs; nowMs = seeds.nextMs) {
@@ -29,7 +29,7 @@ describe('seeds', () => {
     ])
   })
 
-  it('are asked after twice the time each time, up to a limit, as long as the node runs', () => {
+  it('are retried without end, with an exponential backoff up to a limit', () => {
     const times = attempts(make(['a']), 20_000).map(([ms]) => ms)
     expect(times).toEqual([0, 250, 750, 1750, 3750, 7750, 11_750, 15_750, 19_750])
   })
@@ -44,7 +44,7 @@ describe('seeds', () => {
     expect(seeds.pick(() => 0, 800 + firstBackoffMs)).toEqual(addressOf('a'))
   })
 
-  it('are not asked while they are the address of a live peer: that leads to nobody else', () => {
+  it('are skipped while their address belongs to a live peer', () => {
     const alive = new Set(['a', 'b'])
     const seeds = make(['a', 'service'], (peer) => alive.has(peer))
     seeds.answered('a:1', named('a'))
@@ -67,7 +67,7 @@ describe('seeds', () => {
     expect(times).toEqual([0, 250, 750, 1750, 3750, 5750, 7750, 9750])
   })
 
-  it('are reported when they stop answering, and not for each attempt', () => {
+  it('are reported once per outage, after 10 s of silence', () => {
     const seeds = make(['a'])
     const failedAt = (...times: number[]): boolean[] =>
       times.map((atMs) => {
@@ -80,7 +80,7 @@ describe('seeds', () => {
     expect([seeds.failed('unknown:1'), seeds.recordSelf('unknown:1')]).toEqual([false, false])
   })
 
-  it('may be missing', () => {
+  it('are never due if the list is empty', () => {
     expect(make([]).pick(() => 0, 0)).toBeUndefined()
     expect(make([]).nextMs).toBe(Infinity)
   })

@@ -1,12 +1,15 @@
 import { WallClocks } from '../../../src/core/membership/wall-clocks.js'
-import type { Run } from '../../../src/core/state/fingerprint.js'
+import type { PeerGeneration } from '../../../src/core/state/fingerprint.js'
 import { Parts } from '../support/context.js'
 import { generationAt } from '../support/settings.js'
 
 const year = 365 * 86_400_000
 
-const ahead = (index: number): Run => ({ name: `ahead-${index}`, generation: generationAt(2 * year + index) })
-const right = Array.from({ length: 3 }, (_, i): Run => ({ name: `right-${i}`, generation: generationAt(i) }))
+const ahead = (index: number): PeerGeneration => ({
+  name: `ahead-${index}`,
+  generation: generationAt(2 * year + index),
+})
+const right = Array.from({ length: 3 }, (_, i): PeerGeneration => ({ name: `right-${i}`, generation: generationAt(i) }))
 
 describe('wall clocks', () => {
   it('are compared with all others once a step, however many runs a message speaks of', () => {

@@ -37,7 +37,7 @@ const busyCluster = ({
 }
 
 describe('a busy cluster on a lossy network', () => {
-  it('agrees in every map once the loss ends, and no message was ever too long', () => {
+  it('converges when the loss ends, and never exceeds `maxMessageBytes`', () => {
     fc.assert(
       fc.property(faults, (plan) => {
         const { lab, nodes } = busyCluster(plan)

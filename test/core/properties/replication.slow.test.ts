@@ -19,8 +19,8 @@ const isBefore = (a: Position, b: Position): boolean => {
   return i !== -1 && a[i]! < b[i]!
 }
 
-/** What an observer was told of the owner since its last restart. */
-const ofThisRun = (node: LabNode, from: ReadonlyMap<LabNode, number>) => node.updates.slice(from.get(node) ?? 0)
+/** The updates that a node emitted since the owner last restarted. */
+const ofThisGeneration = (node: LabNode, from: ReadonlyMap<LabNode, number>) => node.updates.slice(from.get(node) ?? 0)
 
 const seed = fc.nat(1000)
 const steps = (one: fc.Arbitrary<Step>) => fc.array(one, { minLength: 40, maxLength: 120, size: 'max' })
@@ -51,7 +51,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
         const story = new Story(seed)
         for (const each of all) story.take(each)
         story.calm()
-        // what reached somebody late may live as much longer there
+        // a value that arrived late expires late by the same delay
         story.lab.advance(100_000)
         for (const copy of story.copies) {
           expect(copy.map('owner')).toEqual(story.owner.map('owner'))
@@ -72,10 +72,10 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     fc.assert(
       fc.property(seed, steps(stepOrRestart), (seed, all) => {
         const story = new Story(seed)
-        const runStart = new Map<LabNode, number>()
+        const generationStart = new Map<LabNode, number>()
         const check = (): void => {
           for (const copy of story.copies) {
-            const updates = ofThisRun(copy, runStart)
+            const updates = ofThisGeneration(copy, generationStart)
             const written = updates.filter(({ kind }) => kind === 'set').map(({ version }) => version)
             const fresh = updates.filter(({ kind }) => kind !== 'expired').map(({ version }) => version)
             expect(written).toEqual([...new Set(written)].sort((a, b) => a - b))
@@ -90,7 +90,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
           story.take(each)
           for (const copy of story.copies) {
             const count = copy.eventsOf('owner').filter((kind) => kind === 'restarted').length
-            if (count > (restarts.get(copy) ?? 0)) runStart.set(copy, before.get(copy)!)
+            if (count > (restarts.get(copy) ?? 0)) generationStart.set(copy, before.get(copy)!)
             restarts.set(copy, count)
           }
         }
@@ -101,7 +101,7 @@ describe('under any interleaving of writes, expiry, collection, cuts, loss, repe
     )
   })
 
-  it('what is shown was written by the owner, and nothing deleted or expired comes back without a newer write', () => {
+  it('replicas show only values that the owner wrote, and a removed key returns only with a newer write', () => {
     fc.assert(
       fc.property(seed, steps(step), (seed, all) => {
         const story = new Story(seed)

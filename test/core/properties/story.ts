@@ -36,7 +36,7 @@ export const stepOrRestart: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constant<Step>({ kind: 'restart' }) },
 )
 
-/** An owner and three who copy it, over a network on which anything may happen to a message. */
+/** An owner and three replicas, on a network that loses, repeats and reorders messages. */
 export class Story {
   readonly lab: Lab
   owner: LabNode
@@ -46,7 +46,7 @@ export class Story {
   #writes = 0
 
   constructor(seed: number) {
-    // little grace, and room for two or three entries in a message
+    // a short tombstone grace, and room for two or three entries in a message
     this.lab = new Lab({ maxMessageBytes: 1150, tombstoneGraceMs: 300, failedGraceMs: 1e9, suspectPhi: 1e9 }, seed)
     this.owner = this.lab.add('owner')
     this.copies = ['p', 'q', 'r'].map((name) => this.lab.add(name))
@@ -70,7 +70,7 @@ export class Story {
       case 'exchange': {
         const [from, to] = [nodes[step.from]!, nodes[step.to]!]
         if (from === to) return
-        // the latter overtakes whatever is under way
+        // a whole exchange overtakes the messages in transit
         return step.kind === 'begin' ? lab.begin(from, to) : this.#overtake(() => lab.exchange(from, to))
       }
       case 'deliver':
@@ -88,7 +88,7 @@ export class Story {
     const nodes = [this.owner, ...this.copies]
     for (let i = 0; i < 5; i++) {
       for (const from of nodes) for (const to of nodes) if (from !== to) lab.exchange(from, to)
-      lab.advance(lab.settings.evaluationIntervalMs) // who was paused before takes a moment to believe what expires
+      lab.advance(lab.settings.evaluationIntervalMs) // after a pause, a node ignores expiring entries for one evaluation interval
     }
   }
 
@@ -113,7 +113,7 @@ export class Story {
   }
 }
 
-/** What an observer who folds updates holds. */
+/** The map that a subscriber gets by applying the updates in order. */
 export const fold = (updates: readonly Update[]): Record<string, unknown> => {
   const map = new Map<string, unknown>()
   for (const { kind, key, value } of updates) {

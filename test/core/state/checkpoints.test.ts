@@ -2,7 +2,7 @@ import { Checkpoints } from '../../../src/core/state/checkpoints.js'
 
 const spanMs = 100
 
-/** A map of which a version is written each 10 ms, from `fromMs` on. */
+/** Checkpoints of a map with one write every 10 ms, from `fromMs` on. */
 const steady = (untilMs: number, fromMs = 10): { checkpoints: Checkpoints; version: number } => {
   const checkpoints = new Checkpoints(0, 0)
   let version = 0
@@ -56,7 +56,7 @@ describe('checkpoints', () => {
     expect(checkpoints.versionBefore(version + 2, 820, spanMs)).toBe(version)
   })
 
-  it('count all that there was as old when the map goes on after long: this node may have been away', () => {
+  it('count all versions of the sender as old after a long time without changes', () => {
     const { checkpoints, version } = steady(500)
     checkpoints.advance(version, version + 100, 800, spanMs)
     expect(checkpoints.versionBefore(version + 20, 810, spanMs)).toBe(version + 100)
@@ -67,11 +67,8 @@ describe('checkpoints', () => {
   it.each([
     [399, 28],
     [400, 30],
-  ])(
-    'count all of a map as old that has been at rest for a span, a version of it each 10 ms before: at %i up to version %i',
-    (ms, reached) => {
-      const { checkpoints, version } = steady(300)
-      expect(checkpoints.versionBefore(version, ms, spanMs)).toBe(reached)
-    },
-  )
+  ])('of a map that last changed at 300 ms count, at %i ms, versions up to %i as old', (ms, reached) => {
+    const { checkpoints, version } = steady(300)
+    expect(checkpoints.versionBefore(version, ms, spanMs)).toBe(reached)
+  })
 })

@@ -26,14 +26,14 @@ const dueAt = (deadlines: Deadlines, nowMs: number): number[] => {
 }
 
 describe('deadlines', () => {
-  it('have nothing to wait for at first, nor for what never expires', () => {
+  it('ignore entries that never expire', () => {
     const deadlines = new Deadlines()
     deadlines.watch('p', new VersionedMap(), entry(1, 'a', Infinity))
     expect(deadlines.nextMs).toBe(Infinity)
     expect(deadlines.takeDue(1e12)).toBeUndefined()
   })
 
-  it('hand out what is due, soonest first, each once', () => {
+  it('return each expired entry once, soonest first', () => {
     const deadlines = new Deadlines()
     const map = new VersionedMap()
     for (const each of [entry(1, 'a', 30), entry(2, 'b', 10), entry(3, 'c', 20)]) {
@@ -47,7 +47,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1000)).toEqual([1])
   })
 
-  it('pass over what its map no longer holds', () => {
+  it('skip entries that were overwritten', () => {
     const deadlines = new Deadlines()
     const map = new VersionedMap()
     for (const each of [entry(1, 'a', 10), entry(2, 'a', 50)]) {
@@ -58,7 +58,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 50)).toEqual([2])
   })
 
-  it('keep little of what was overwritten, also after very many have expired', async () => {
+  it('release most overwritten entries, even after 20,000 others have expired', async () => {
     const deadlines = new Deadlines()
     const map = new VersionedMap()
     const write = (version: number, key: string, deadlineMs: number): WeakRef<Entry> => {
@@ -71,7 +71,7 @@ describe('deadlines', () => {
     expect(dueAt(deadlines, 1000)).toHaveLength(20_000)
     map.clear()
     const rewritten = Array.from({ length: 10_000 }, (_, i) => write(20_001 + i, 'k', 1e9))
-    await new Promise(setImmediate) // until then the references count
+    await new Promise(setImmediate) // a WeakRef keeps its target until the current task ends
     collectGarbage()
     expect(rewritten.filter((each) => each.deref() !== undefined).length).toBeLessThan(2000)
     expect(dueAt(deadlines, 1e9)).toEqual([30_000])

@@ -11,7 +11,7 @@ const moments = (values: readonly number[]): { mean: number; deviation: number }
   return { mean, deviation: Math.sqrt(values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / values.length) }
 }
 
-describe('the arrivals of a peer', () => {
+describe('the estimate of heartbeat intervals', () => {
   it('measures from the moment the peer became known', () => {
     const window = met(10, 100).arrived(1100, 2300)
     expect([window.weight, window.meanMs]).toEqual([2, 1100])

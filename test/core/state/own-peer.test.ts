@@ -22,7 +22,7 @@ const make = () => {
   return { own, write, expireUntil, kinds }
 }
 
-describe('the own peer: writes', () => {
+describe('the state of this node', () => {
   it('counts one version for each write', () => {
     const { own, write, kinds } = make()
     write('a', 1)
@@ -65,7 +65,7 @@ describe('the own peer: writes', () => {
     expect(write('a', 1)?.version).toBe(3)
   })
 
-  it('lets a key set again before it expires live on', () => {
+  it('uses the new deadline of a key that is set again before it expires', () => {
     const { own, write, expireUntil, kinds } = make()
     write('longer', 1, 100)
     write('longer', 1, 300, 50)
@@ -79,19 +79,19 @@ describe('the own peer: writes', () => {
   })
 })
 
-describe('the own peer: tombstones', () => {
+describe('the tombstones of this node', () => {
   it('have the size of their key alone', () => {
     const { own, expireUntil } = make()
     const bytes = jsonSizes.entry('a', null)
     for (const key of ['a', 'b']) own.set({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)
-    own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // its time ran out while it waited
+    own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // the write expired while it waited
     expect(own.entries.get('b')).toMatchObject({ kind: 'expired', bytes })
     expireUntil(100)
     expect(own.entries.get('a')).toMatchObject({ kind: 'expired', bytes })
   })
 })
 
-describe('the own peer: owner-issued collection', () => {
+describe('the collection of tombstones by their owner', () => {
   it('raises the gc version once a tombstone is older than the grace, not before', () => {
     const { own, write, kinds } = make()
     write('a', 1)
@@ -115,7 +115,7 @@ describe('the own peer: owner-issued collection', () => {
     expect(own.entries.size).toBe(0)
   })
 
-  it('is no change of the map while it collects nothing', () => {
+  it('does not mark the map as changed if it collects nothing', () => {
     const { own, write, expireUntil } = make()
     write('late', 1, 900)
     write('early', 1)
@@ -127,7 +127,7 @@ describe('the own peer: owner-issued collection', () => {
     expect([own.gcVersion, own.changedMs]).toEqual([3, 900 + graceMs])
   })
 
-  it('drops at once what expires below the gc version', () => {
+  it('keeps no tombstone for a value that expires below the gc version', () => {
     const { own, write, expireUntil, kinds } = make()
     write('late', 1, 5000)
     write('early', 1)
@@ -148,7 +148,7 @@ describe('the own peer: owner-issued collection', () => {
     expect(own.gcVersion).toBe(0)
   })
 
-  it('copes with more tombstones than a call can have arguments', () => {
+  it('handles 150,000 tombstones without a stack overflow', () => {
     const { own, write } = make()
     for (let i = 0; i < 150_000; i++) {
       write(`k${i}`, 1)
@@ -160,8 +160,8 @@ describe('the own peer: owner-issued collection', () => {
   })
 })
 
-describe('the own peer: a later run', () => {
-  it('issues the live entries again from version 1; tombstones and what has run out go', () => {
+describe('this node', () => {
+  it('renumbers its live entries from 1 in a new generation, and drops the others', () => {
     const { own, write, expireUntil } = make()
     write('a', 1)
     write('b', 2)
@@ -180,7 +180,7 @@ describe('the own peer: a later run', () => {
     expect(liveMap(own.entries)).toEqual({ a: 1, b: 6 })
   })
 
-  it('collects its own tombstones afterwards', () => {
+  it('still collects tombstones after it raises its generation', () => {
     const { own, write } = make()
     write('a', 1)
     own.delete('a', 5, 0)

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { estimate, field, PeerRecords, SlotGroup } from '../../../src/core/state/peer-records.js'
 
-test('records keep what was put into them as they grow, each number in its place', () => {
+test('peer records keep every field when their arrays grow', () => {
   const records = new PeerRecords()
   const fields = Object.values(field)
   const estimates = Object.values(estimate)
@@ -20,7 +20,7 @@ test('records keep what was put into them as they grow, each number in its place
   }
 })
 
-test('a generation is kept to the bit', () => {
+test('peer records store the largest generation exactly', () => {
   const records = new PeerRecords()
   records.reserve(1)
   records.set(0, field.generation, Number.MAX_SAFE_INTEGER)
@@ -29,7 +29,7 @@ test('a generation is kept to the bit', () => {
 
 const members = (group: SlotGroup): number[] => Array.from({ length: group.size }, (_, place) => group.at(place))
 
-test('groups behave like sets', () => {
+test('slot groups behave like sets under any sequence of moves', () => {
   const move = fc.record({ slot: fc.nat(40), to: fc.constantFrom(0, 1, undefined) })
   fc.assert(
     fc.property(fc.array(move, { maxLength: 200 }), (moves) => {
@@ -55,7 +55,7 @@ test('groups behave like sets', () => {
   )
 })
 
-test('new slots stay at the end while others are removed', () => {
+test('a slot group keeps new slots at its end while others are removed', () => {
   const move = fc.oneof(fc.nat(20), fc.constant('look' as const))
   fc.assert(
     fc.property(fc.array(move, { maxLength: 200 }), (moves) => {

@@ -13,7 +13,7 @@ describe('recent changes', () => {
     expect(changes.since(0)).toEqual([1, 3, 2])
   })
 
-  it('exclude a peer that is gone', () => {
+  it('exclude a slot that was forgotten', () => {
     const changes = new RecentChanges()
     changes.changed(1, 10)
     changes.changed(2, 20)
@@ -48,7 +48,7 @@ describe('recent changes', () => {
     expect([changes.since(0), changes.lastMs]).toEqual([[1], 30])
   })
 
-  it('return at most the newest thousand', () => {
+  it('return at most the newest 1,024 peers', () => {
     const changes = new RecentChanges()
     for (let slot = 0; slot < 100_000; slot++) changes.changed(slot, slot)
     const kept = changes.since(0)

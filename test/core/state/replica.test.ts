@@ -21,11 +21,14 @@ describe('a replica', () => {
   it.each<[string, Parameters<typeof delta>[0]]>([
     ['twice', { entries: [set(1, 'a'), set(3, 'b')] }],
     ['an older one', { entries: [set(1, 'a')], senderMaxVersion: 1 }],
-    ['one behind a gap', { fromVersion: 4, entries: [set(5, 'c')] }],
+    ['one after a gap', { fromVersion: 4, entries: [set(5, 'c')] }],
     ['an empty one', { fromVersion: 3 }],
-    ['one that starts earlier and tells nothing new', { fromVersion: 1, entries: [set(3, 'b')] }],
-    ['a gc version beyond what is held, not from 0', { fromVersion: 3, gcVersion: 5, entries: [set(6, 'c')] }],
-  ])('is changed by nothing old, late or out of order: %s', (_, parts) => {
+    ['an overlapping one without new entries', { fromVersion: 1, entries: [set(3, 'b')] }],
+    [
+      'one with a gc version above the local max that does not start at 0',
+      { fromVersion: 3, gcVersion: 5, entries: [set(6, 'c')] },
+    ],
+  ])('ignores a delta that is old or out of order: %s', (_, parts) => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const before = shown(replica)
     const applied = replica.apply(delta(parts), 10, 0)
@@ -33,7 +36,7 @@ describe('a replica', () => {
     expect(shown(replica)).toEqual(before)
   })
 
-  it('takes what is new out of a delta that overlaps', () => {
+  it('applies only the new entries of an overlapping delta', () => {
     const replica = replicaOf(delta({ entries: [set(1, 'a'), set(3, 'b')] }))
     const { changes } = replica.apply(delta({ fromVersion: 1, entries: [set(3, 'b', 'forged'), set(4, 'a')] }), 10, 0)
     expect(changes).toHaveLength(1)
@@ -58,7 +61,7 @@ describe('a replica', () => {
   })
 })
 
-describe('a replica: expiry', () => {
+describe('an expiring entry of a replica', () => {
   const expiring: DeltaEntry = set(2, 'k', 'v', 500)
 
   it('counts the remaining time from the arrival, and keeps the version in the tombstone', () => {
@@ -78,15 +81,15 @@ describe('a replica: expiry', () => {
     expect(replica.bytes).toBe(2 * deleted(2, 'b').bytes)
   })
 
-  it('leaves nothing behind where the gc version covers it already', () => {
+  it('leaves no tombstone if the gc version covers it', () => {
     const replica = replicaOf(delta({ entries: [expiring, set(3, 'b')] }), delta({ fromVersion: 3, gcVersion: 3 }))
     expect(replica.expire(replica.entries.get('k')!)).toMatchObject({ kind: 'expired', version: 2 })
     expect(replica.entries.get('k')).toBeUndefined()
   })
 })
 
-describe('a replica: limits and counts', () => {
-  it('takes no key beyond the cap, and still new values of those it has', () => {
+describe('a replica', () => {
+  it('refuses new keys at the limit of keys, but updates existing keys', () => {
     const replica = replicaOf(delta())
     const full = delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'a', 'new')] })
     const applied = replica.apply({ ...full, entries: full.entries.slice(1) }, 1, 0)
@@ -103,7 +106,7 @@ describe('a replica: limits and counts', () => {
     expect(liveMap(replica.entries)).toEqual({ a: 1, b: 2, d: 4 })
   })
 
-  it('takes no key beyond the cap in a resync either', () => {
+  it('enforces the limit of keys during a resync', () => {
     const replica = replicaOf(delta())
     const whole = delta({ gcVersion: 1, entries: [set(2, 'a'), set(3, 'b'), set(4, 'c')] })
     const applied = replica.apply(whole, 2, 0)
@@ -123,7 +126,7 @@ describe('a replica: limits and counts', () => {
     expect([recentChanges.lastMs, shown(replica)]).toEqual([200, [9, 3, { a: 4, b: 9 }]])
   })
 
-  it('shows in its row what it holds, and for how long it has been gone', () => {
+  it('has a digest row with its versions, its status and the age of a failure', () => {
     const replica = replicaOf(delta({ entries: [set(4, 'a')] }), delta({ fromVersion: 4, gcVersion: 2 }))
     expect(digestRowOf(replica, 50)).toMatchObject({ maxVersion: 4, gcVersion: 2, status: 'alive', ageMs: 0 })
     replica.setStatus('failed', 10, 20)

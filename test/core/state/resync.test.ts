@@ -5,7 +5,7 @@ import { deleted, delta, expired, liveMap, replicaOf, set } from '../support/mak
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
   changes.map(({ kind, key, version }) => `${kind} ${key}@${version}`)
 
-/** Holds versions up to 4, when its owner has collected up to 6 and stands at 10. */
+/** A replica at version 4. Its owner is at version 10, with gc version 6. */
 const behind = () => replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b'), set(3, 'c'), set(4, 'd')] }))
 
 describe('a resync', () => {
@@ -21,7 +21,7 @@ describe('a resync', () => {
     expect(digestRowOf(replica, 0)).toMatchObject({ maxVersion: 3, gcVersion: 10 })
   })
 
-  it('swaps at its goal, and tells the difference in version order; removals carry the gc version', () => {
+  it('replaces the map at its goal, and emits the changes in version order, with the gc version for collected keys', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const rest = delta({ fromVersion: 3, gcVersion: 6, entries: [set(5, 'd'), deleted(8, 'b'), set(10, 'e')] })
@@ -30,7 +30,7 @@ describe('a resync', () => {
     expect([replica.maxVersion, replica.gcVersion, replica.resync]).toEqual([10, 6, undefined])
   })
 
-  it('begins only with a delta from 0 whose gc version is above what is held', () => {
+  it('starts only with a delta from version 0 whose gc version exceeds the local max version', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
     replica.apply(delta({ fromVersion: 1, gcVersion: 6, entries: [set(7, 'e')] }), 100, 0)
@@ -49,13 +49,13 @@ describe('a resync', () => {
   })
 
   it.each([
-    ['what continues it, of a sender at its goal', { fromVersion: 3, senderMaxVersion: 10 }, true],
-    ['what begins before the end of what is there', { fromVersion: 0, senderMaxVersion: 10 }, true],
-    ['what is collected up to its goal', { fromVersion: 3, gcVersion: 10, senderMaxVersion: 12 }, true],
+    ['the next part from a sender at the goal', { fromVersion: 3, senderMaxVersion: 10 }, true],
+    ['an overlapping part', { fromVersion: 0, senderMaxVersion: 10 }, true],
+    ['a gc version equal to the goal', { fromVersion: 3, gcVersion: 10, senderMaxVersion: 12 }, true],
     ['a sender that is behind its goal', { fromVersion: 3, senderMaxVersion: 9 }, false],
-    ['what is collected beyond its goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
+    ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
     ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
-  ])('is continued, or not, by %s', (_, parts, isContinued) => {
+  ])('applies a delta only if it continues the new copy: %s', (_, parts, isContinued) => {
     const resync = new Resync(delta({ gcVersion: 6, toVersion: 3, senderMaxVersion: 10 }), 0)
     resync.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
@@ -119,7 +119,7 @@ describe('a resync', () => {
     expect([...resync.entries].map(({ key }) => key)).toEqual(['a', 'd', 'e'])
   })
 
-  it('keeps what is not collected yet, and what has not run out', () => {
+  it('keeps uncollected tombstones and unexpired values', () => {
     const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }), 0)
     const begun = [deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }, deleted(6, 'd')]
     resync.apply(delta({ gcVersion: 2, toVersion: 6, senderMaxVersion: 9, entries: begun }), 3, 0)
@@ -129,7 +129,7 @@ describe('a resync', () => {
     expect([...resync.entries].map(({ key }) => key)).toEqual(['c', 'd'])
   })
 
-  it('goes on towards the same goal when the gc version rises below it', () => {
+  it('keeps its goal if the gc version rises but stays below the goal', () => {
     const replica = behind()
     replica.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     replica.apply(
@@ -157,7 +157,7 @@ describe('a resync', () => {
   })
 })
 
-describe('a swap', () => {
+describe('the end of a resync', () => {
   const expiring = (remainingMs: number) => set(3, 'k', 'v', remainingMs)
   const swapWith = (visibleMs: number, stagedMs: number, expiredBefore: boolean) => {
     const replica = replicaOf(delta({ entries: [expiring(visibleMs), set(4, 'd')] }))
@@ -166,13 +166,13 @@ describe('a swap', () => {
     return { replica, applied: replica.apply(whole, 100, 0) }
   }
 
-  it('does not bring back what has expired here', () => {
+  it('does not restore a value that has expired on this node', () => {
     const { replica, applied } = swapWith(100, 900, true)
     expect(liveMap(replica.entries)).toEqual({ e: 10 })
     expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
   })
 
-  it('does not bring back what was removed here and left no trace', () => {
+  it('does not restore a value that expired without a tombstone', () => {
     const replica = replicaOf(
       delta({ entries: [expiring(100), deleted(4, 'x')] }),
       delta({ fromVersion: 4, gcVersion: 4 }),
@@ -186,7 +186,7 @@ describe('a swap', () => {
   it.each([
     [100, 900],
     [900, 100],
-  ])('keeps the earlier deadline of the same write: %i here, %i there', (here, there) => {
+  ])('keeps the earlier deadline of a write: %i ms in the old copy, %i ms in the new one', (here, there) => {
     const { replica, applied } = swapWith(here, there, false)
     expect(replica.entries.get('k')?.deadlineMs).toBe(100)
     expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])

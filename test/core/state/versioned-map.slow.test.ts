@@ -35,7 +35,7 @@ describe('a versioned map', () => {
     expect(map.bytes).toBe(12 + 13 + 14)
   })
 
-  it('shows a value until its time has come, and no tombstone', () => {
+  it('treats neither expired values nor tombstones as live', () => {
     const map = new VersionedMap()
     map.put(entry(1, 'a', 'set', 100))
     map.put(entry(2, 'b', 'deleted'))
@@ -45,7 +45,7 @@ describe('a versioned map', () => {
     expect(map.live('c', 0)).toBeUndefined()
   })
 
-  it('stops a walk when told to', () => {
+  it('stops `eachSince` when the visitor returns false', () => {
     const map = new VersionedMap()
     for (let version = 1; version <= 5; version++) map.put(entry(version, `k${version}`))
     const seen: number[] = []
@@ -83,7 +83,7 @@ describe('a versioned map', () => {
     expect(map.get('a')?.version).toBe(2)
   })
 
-  it('keeps its log in proportion to what it holds', () => {
+  it('keeps its log at about twice the number of keys', () => {
     const map = new VersionedMap()
     for (let version = 1; version <= 10_000; version++) map.put(entry(version, `k${version % 30}`))
     expect(map.depthSince(0)).toBeLessThanOrEqual(2 * 30 + 17)

@@ -21,7 +21,7 @@ import { at, generationAt, testSettings } from './settings.js'
 /** An `Identity` that sends no probes. */
 export const makeIdentity = (context: Context): Identity => new Identity(context, new NameClaim(context, () => {}))
 
-/** What the parts of a node share, around a clock that the test sets. */
+/** The context and the peer table of one node, with a clock that the test sets. */
 export class Parts {
   readonly effects: Effect[] = []
   readonly own: OwnPeer

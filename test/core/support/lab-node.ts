@@ -9,7 +9,7 @@ import { liveMap } from './make.js'
 /** A node of the lab, with a record of its effects. */
 export class LabNode {
   up = true
-  /** Suspended: it neither ticks nor hears. */
+  /** A paused node runs no timers and receives no messages. */
   paused = false
   readonly updates: Update[] = []
   readonly events: MembershipEvent[] = []
@@ -21,11 +21,11 @@ export class LabNode {
     readonly node: GossipNode,
     /** How far this machine's wall clock is off; a test may step it. */
     public wallOffsetMs: number,
-    /** By how much its ticks lead those of others. */
+    /** The offset of this node's timers, so that nodes do not tick at the same time. */
     readonly phaseMs: number,
   ) {}
 
-  /** As whom it speaks. */
+  /** The sender in this node's messages. */
   get sender(): Sender {
     return senderOf(this.node.own)
   }
@@ -49,7 +49,7 @@ export class LabNode {
     return holding === undefined ? undefined : liveMap(holding.entries)
   }
 
-  /** Every peer it holds, with what it thinks of it. */
+  /** The status of each peer, by name. */
   get statuses(): Record<string, string> {
     return Object.fromEntries([...this.node.peers.all()].map(({ name, status }) => [name, status]))
   }

@@ -39,12 +39,12 @@ export class Lab {
   readonly nodes: LabNode[] = []
   readonly settings: Settings
   wire: Parcel[] = []
-  /** All that was ever put onto the wire. */
+  /** Every message that was sent. */
   readonly sent: Parcel[] = []
   /** How many messages were dialled to each address, whether somebody listened there or not. */
   readonly dialled = new Map<string, number>()
   nowMs = 0
-  /** Whether what one node sends can reach another; one-way cuts, partitions, and firewalls, through which answers pass. */
+  /** Whether a message arrives. Tests replace it to model one-way links, partitions and firewalls. */
   reaches: (from: LabNode, to: LabNode, isAnswer: boolean) => boolean = () => true
   readonly #codec
   #seed: number
@@ -57,7 +57,7 @@ export class Lab {
     this.#codec = jsonCodec({ ...bounds, maxMessageBytes })
   }
 
-  /** Starts a node. Of a name that runs already: a later run, which takes its address over. */
+  /** Starts a node. If the name is in use, the new generation takes over its address. */
   add(name: string, { seeds = [], wallOffsetMs = 0, address = addressOf(name), generation }: NodePlan = {}): LabNode {
     const random = seededRandom(Math.imul(this.#seed++, 0x9e3779b1))
     const now = { monotonicMs: this.nowMs, wallMs: wallStartMs + wallOffsetMs + this.nowMs }
@@ -131,7 +131,7 @@ export class Lab {
     this.deliverAll()
   }
 
-  /** Takes one parcel off the wire and delivers it; a copy stays if it is to come twice. */
+  /** Delivers one message. With `keep` it stays on the wire, to arrive again. */
   deliver(index = 0, { keep = false } = {}): void {
     const parcel = this.wire[index]
     if (parcel === undefined) return
@@ -153,7 +153,7 @@ export class Lab {
     for (let left = this.wire.length; left > 0; left--) this.deliver()
   }
 
-  /** Raises a node's heartbeat, at which it also collects what it may. */
+  /** Raises a node's heartbeat, which also collects old tombstones. */
   beat(at: LabNode): void {
     this.step(at, { kind: 'heartbeat' })
   }
@@ -166,7 +166,7 @@ export class Lab {
     }
   }
 
-  /** Lets time pass in which nodes do nothing but wake for what expires. */
+  /** Advances the time without rounds or heartbeats. Nodes get only the `wake` inputs that are due. */
   advance(ms: number): void {
     this.nowMs += ms
     for (const node of this.nodes) {
@@ -185,7 +185,7 @@ export class Lab {
     }
   }
 
-  /** A node comes 60 ms late to the push of its news: the pause after it takes 960 ms. */
+  /** Delays a node's push by 60 ms, so that its next push waits for 960 ms. */
   pushLate(node: LabNode): void {
     node.paused = true
     this.advance(80)
@@ -213,7 +213,7 @@ export class Lab {
     this.sent.push(parcel)
   }
 
-  /** As if with a certificate, so that a test can introduce any peer with one message. */
+  /** A channel with a certificate, so that a test can introduce any peer with one message. */
   #channel(from: LabNode, to: LabNode): Channel {
     return {
       from: from.address,

@@ -32,7 +32,7 @@ const tombstone =
 export const deleted = tombstone('deleted')
 export const expired = tombstone('expired')
 
-/** A delta of peer p's first run; complete up to the last entry unless said otherwise. */
+/** A delta of peer p's first generation; complete up to the last entry unless said otherwise. */
 export const delta = (parts: Partial<Delta> = {}): Delta => {
   const entries = parts.entries ?? []
   const fromVersion = parts.fromVersion ?? 0
@@ -78,6 +78,6 @@ export const replicaOf = (...deltas: readonly Delta[]): Replica => {
   return replica
 }
 
-/** What somebody who asks `get` of every key is told: live values only. */
+/** The values by key, without tombstones. */
 export const liveMap = (entries: Iterable<{ key: string; kind: string; value: Json }>): Record<string, Json> =>
   Object.fromEntries([...entries].filter(({ kind }) => kind === 'set').map(({ key, value }) => [key, value]))

@@ -10,24 +10,24 @@ import { Dissemination } from '../../../src/core/dissemination/dissemination.js'
 import { Exchange } from '../../../src/core/anti-entropy/exchange.js'
 import { Deadlines } from '../../../src/core/state/deadlines.js'
 
-/** What a node makes its verdicts with, and what it learns by. */
+/** Connects the failure detector, the dissemination and the exchange of one node. */
 export const membershipOf = ({ context, peers }: Parts) => {
-  const news = new Dissemination(context, peers)
+  const dissemination = new Dissemination(context, peers)
   const backoff = new SuspicionBackoff(context.settings.roundIntervalMs)
-  const suspicions = new Suspicions(context, peers, news, backoff)
-  const learning = new StateMerger(context, peers, new Deadlines(), news, suspicions)
-  const exchange = new Exchange(context, peers, learning, makeIdentity(context), new Seeds([], 1000, 1000))
+  const suspicions = new Suspicions(context, peers, dissemination, backoff)
+  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
+  const exchange = new Exchange(context, peers, merger, makeIdentity(context), new Seeds([], 1000, 1000))
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const partners = new ActiveView(context, peers)
   const detector = new FailureDetector(context, peers, exchange, partners, indirectProbes, suspicions, backoff)
-  return { news, suspicions, learning, exchange, indirectProbes, partners, detector, backoff }
+  return { dissemination, suspicions, merger, exchange, indirectProbes, partners, detector, backoff }
 }
 
-/** What was sent since this was last called: to whom, and the message. */
+/** The messages sent since the last call, with their receivers. */
 export const takeSent = ({ effects }: Parts) =>
   effects.splice(0).flatMap((effect) => (effect.kind === 'send' ? [{ to: effect.to.host, said: effect.message }] : []))
 
-/** The same of news alone. */
+/** The rumors sent since the last call, with their receivers. */
 export const takeRumor = (parts: Parts): { to: string; said: RumorMessage }[] =>
   takeSent(parts).flatMap(({ to, said }) => (said.type === 'rumor' ? [{ to, said }] : []))
 

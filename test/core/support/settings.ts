@@ -8,7 +8,7 @@ export const wallStartMs = 1_700_000_000_000
 
 export const at = (monotonicMs: number): Instant => ({ monotonicMs, wallMs: wallStartMs + monotonicMs })
 
-/** A generation that began so long after `wallStartMs`. */
+/** A generation that started `ms` after `wallStartMs`. */
 export const generationAt = (ms: number): number => (wallStartMs + ms) * 1024
 
 const parsed = parseOptions({ cluster: 'test' }, { failedGraceMs: 60_000, tombstoneGraceMs: 10_000 })

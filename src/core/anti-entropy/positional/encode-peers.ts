@@ -38,7 +38,10 @@ export const positionalCapacity = (
   return { maxPeers: isAtRest ? Math.min(settings.maxDigestPeers, maxPeers) : maxPeers, isWide }
 }
 
-/** A positional digest that was sent. The reply tells how far its heartbeats are behind, so this node keeps them. */
+/**
+ * A positional digest that was sent. The node keeps its heartbeats, because the reply has only increments. See lines 2
+ * and 6 of the example in positional-digest.ts.
+ */
 export interface SentPositionalDigest {
   readonly digest: PositionalDigest
   /** The whole heartbeats by position in the digest; 0 for a peer that is not alive. Zeros at the end may be left out. */

@@ -35,7 +35,7 @@ const wideBase = base * base
 /** Two heartbeats may differ by this much for one of them to be restored from the other and its last digit. */
 export const truncationWindow = (base - 1) / 2
 
-/** The same for two digits. */
+/** The `truncationWindow` for heartbeats of two digits. */
 export const wideWindow = (wideBase - 1) / 2
 
 /**
@@ -60,7 +60,10 @@ export const restore = (truncated: number, known: number, isWide = false): numbe
 
 type Truncated = Pick<WholeListDigest, 'truncatedHeartbeats' | 'upperDigits' | 'checksum'>
 
-/** Encodes heartbeats as text, with one or two digits each, and their checksum; 0 stands for none. */
+/**
+ * Encodes heartbeats with one or two digits each, and adds their checksum. 0 means no heartbeat. See line 3 of the
+ * example in positional-digest.ts.
+ */
 export const truncateHeartbeats = (heartbeats: readonly number[], isWide = false): Truncated => {
   const lower = codesFor(heartbeats.length)
   const upper = isWide ? codesFor(heartbeats.length) : undefined
@@ -75,8 +78,8 @@ export const truncateHeartbeats = (heartbeats: readonly number[], isWide = false
 }
 
 /**
- * Restores heartbeats with the help of those that this node knows at the same positions; 0 stands for none. `undefined` if the checksum
- * does not match: then none of them can be used.
+ * Restores heartbeats from those that this node knows at the same positions. 0 means no heartbeat. Returns `undefined`
+ * if the checksum does not match. See line 5 of the example in positional-digest.ts.
  */
 export const restoreHeartbeats = (
   { truncatedHeartbeats, upperDigits, checksum }: Truncated,
@@ -123,17 +126,20 @@ export const maxIncrement = base - 1
 /** The largest increment of two digits. */
 export const maxWideIncrement = base * base - 1
 
-/** A reply has second digits if more than this share of the increments needs one. The others learn the rest in the next exchange. */
+/** A reply has second digits if more than this share of the increments needs one. Otherwise it caps the large increments. */
 const wideShare = 1 / 6
 
-/** How far the heartbeats of a digest are behind those of this node, by position. They travel as a text of digits. */
+/**
+ * How far this node's heartbeats are ahead of those in a digest, by position. See line 6 of the example in
+ * positional-digest.ts.
+ */
 export class HeartbeatIncrements {
   /** The largest increment that can be sent. */
   readonly max: number
   readonly #increments: number[] = []
   /** How many increments need two digits. */
   #wideCount = 0
-  /** The position after the last of them. */
+  /** The position after the last increment that needs two digits. */
   #wideEnd = 0
 
   /**

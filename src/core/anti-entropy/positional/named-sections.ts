@@ -18,7 +18,7 @@ export const membersOf = ({ own }: Context, peers: PeerTable, index: number, cou
     .filter((peer) => peers.isGossiped(peer))
 }
 
-/** The sections for which a reply lists all peers by name; none if it answers another digest than `digest`. */
+/** The sections for which a reply lists all peers by name; none if the reply is not for `digest`. */
 export const namedIn = (
   reply: PositionalReply | null | undefined,
   digest: PositionalDigest | undefined,

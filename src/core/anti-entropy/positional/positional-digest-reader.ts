@@ -23,9 +23,9 @@ export const unknownSlot = -2
 
 /** A positional digest with the peers that its positions refer to. */
 export interface ResolvedDigest {
-  /** By position in the digest. */
+  /** The slot of the peer at each position of the digest. */
   readonly slots: readonly number[]
-  /** By position; 0 for none. */
+  /** The whole heartbeat at each position; 0 for none. */
   readonly heartbeats: readonly number[]
   /** The sections that differ here; `undefined` if the whole membership list is the same. */
   readonly differentSections: readonly number[] | undefined
@@ -98,7 +98,10 @@ interface Comparing {
   readonly increments: HeartbeatIncrements
 }
 
-/** Reads positional digests, compares them with the state here, and reads the replies to those that this node sent. */
+/**
+ * Answers positional digests, and merges the replies to this node's own. See lines 4 to 7 of the example in
+ * positional-digest.ts.
+ */
 export class PositionalDigestReader {
   /** @param receiveOwnName Called with what a digest says about this node itself. */
   constructor(

@@ -30,7 +30,10 @@ import { type Digest, goneOf, requestRow } from '../digest.js'
 import { recentRounds } from '../../tuning.js'
 import { RowList } from '../message-budget.js'
 
-/** Encodes peers. `isAll`: from the first position on, and `undefined` if not all fit. Otherwise from a random position on. */
+/**
+ * Encodes peers. With `isAll` it starts at position 0, and may return `undefined` if not all fit. Otherwise it starts
+ * at a random position.
+ */
 type Encode = (context: Context, peers: PeerTable, isAll: boolean, budget: number) => EncodedPeers | undefined
 
 /** One of the forms of a positional digest. */

@@ -25,7 +25,7 @@ type ConnectionContext = Pick<Context, 'codec' | 'options' | 'watchdog'>
 
 /**
  * The most consecutive repeated or misaddressed messages that a connection ignores before it closes. After a restart, a peer
- * addresses the earlier run until this node has answered its next digest.
+ * addresses the earlier generation until this node has answered its next digest.
  */
 const maxIgnored = 64
 

@@ -14,7 +14,7 @@ const versionsCheckOf = (versions: readonly (readonly [max: number, gc: number])
 }
 
 describe('the heartbeat checksum', () => {
-  it('is that of the wire format', () => {
+  it('matches the vectors of the wire format', () => {
     expect([checkOf([]), checkOf([1]), checkOf([7, 2 ** 40])]).toEqual([0x811c9dc5, 2_826_309_874, 829_630_743])
   })
 
@@ -46,7 +46,7 @@ describe('the heartbeat checksum', () => {
 })
 
 describe('the versions checksum', () => {
-  it('is that of the wire format', () => {
+  it('matches the vectors of the wire format', () => {
     expect([
       versionsCheckOf([]),
       versionsCheckOf([[3, 1]]),

@@ -22,23 +22,23 @@ const peerBytes = bytesOf(1234, 567, 50)
 describe('the byte budget of digest columns', () => {
   it.each([
     ['a section', sectionBytes, [true, false, false]],
-    ['a peer of it beside it', sectionBytes + peerBytes, [true, true, false]],
-    ['another section beside these', 2 * sectionBytes + peerBytes, [true, true, true]],
-  ])('holds %s where that fits to the byte, and not with a byte less', (_, bytes, fits) => {
+    ['a section with one peer', sectionBytes + peerBytes, [true, true, false]],
+    ['a second section', 2 * sectionBytes + peerBytes, [true, true, true]],
+  ])('admits %s at the exact size, and not with one byte less', (_, bytes, fits) => {
     expect(fill(bytes)).toEqual(fits)
     const last = fits.lastIndexOf(true)
     expect(fill(bytes - 1)[last]).toBe(false)
   })
 })
 
-describe('a column', () => {
+describe('a column of numbers in a digest', () => {
   it('leaves zeros at the end out', () => {
     const column = new Column(jsonSizes)
     for (const number of [0, 7, 0, 0, 12, 0, 0]) column.push(number)
     expect(column.numbers).toEqual([0, 7, 0, 0, 12])
   })
 
-  it('reports its size, also with one more number', () => {
+  it('predicts its encoded size before each number is added', () => {
     const numbers = fc.array(fc.oneof(fc.constant(0), fc.nat(), fc.maxSafeNat()))
     fc.assert(
       fc.property(numbers, (all) => {
@@ -48,7 +48,7 @@ describe('a column', () => {
           column.push(number)
           expect(column.bytes).toBe(foretold)
         }
-        // each number with a comma behind it, and the last one has none
+        // the size includes one comma per number
         expect(column.bytes).toBe(JSON.stringify([...column.numbers, 0]).length - '[0]'.length)
       }),
     )

@@ -39,7 +39,7 @@ describe('the heartbeats of a positional digest', () => {
     expect(places(100, 401, budgetOf(1001), false)).toEqual({ maxPeers: 500, isWide: true })
   })
 
-  it('have two digits where there is room for fewer than a quarter', () => {
+  it('have two digits if the budget covers less than a quarter of the peers', () => {
     expect(places(2000, 400, budgetOf(100))).toEqual({ maxPeers: 100, isWide: false })
     expect(places(2000, 401, budgetOf(100))).toEqual({ maxPeers: 50, isWide: true })
   })

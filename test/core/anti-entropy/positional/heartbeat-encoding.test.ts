@@ -24,15 +24,15 @@ import { Parts } from '../../support/context.js'
 
 const digits = Array.from({ length: base }, (_, digit) => digit)
 
-describe('digits', () => {
-  it('are a printable character each, that JSON does not escape', () => {
+describe('digits in base 91', () => {
+  it('are distinct printable characters that JSON does not escape', () => {
     const text = textOf(Buffer.from([gapCode, ...digits.map(codeOf)]))
     expect(new Set(text).size).toBe(base + 1)
     expect(text).toMatch(/^[!-~]+$/)
     expect(JSON.stringify(text)).toHaveLength(base + 3)
   })
 
-  it('are read as they were written, and gapCode as none', () => {
+  it('round-trip, and the gap character reads as no digit', () => {
     const text = textOf(Buffer.from([...digits.map(codeOf), gapCode]))
     expect(digits.map((digit) => digitAt(text, digit))).toEqual(digits)
     expect(digitAt(text, base)).toBeLessThan(0)
@@ -71,7 +71,7 @@ describe('a heartbeat truncated to two digits', () => {
     )
   })
 
-  it('round-trips, as does a gap', () => {
+  it('round-trips, also next to a position without a heartbeat', () => {
     const held = [5000, 7, 2 ** 40, 12]
     const said = [5000 - wideWindow, 4000, 0, 12]
     const columns = truncateHeartbeats(said, true)
@@ -107,9 +107,9 @@ describe('invalid truncated heartbeats', () => {
   }
 
   it.each([
-    ['beyond the greatest there is', Number.MAX_SAFE_INTEGER - 10, Number.MAX_SAFE_INTEGER + 35],
-    ['below the least', 5, -1],
-  ])('are not read: %s', (_, held, said) => {
+    ['above the largest safe integer', Number.MAX_SAFE_INTEGER - 10, Number.MAX_SAFE_INTEGER + 35],
+    ['negative', 5, -1],
+  ])('are rejected if the restored value is %s', (_, held, said) => {
     const truncatedHeartbeats = textOf(Buffer.from([codeOf(((said % base) + base) % base)]))
     expect(restoreHeartbeats({ truncatedHeartbeats, checksum: checkOf(said) }, [held])).toBeUndefined()
     expect(
@@ -143,7 +143,7 @@ describe('lists of truncated heartbeats', () => {
     }
   })
 
-  it('are not read when they begin or end behind the last place', () => {
+  it('are rejected if they start or end beyond the membership list', () => {
     const { inOrder, parts, read } = reader([1, 2, 3])
     expect(read([...inOrder, 1])).toBeUndefined()
     const { sent } = withVersions.encode(parts.context, parts.peers, true, 10_000)!

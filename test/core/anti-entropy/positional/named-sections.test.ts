@@ -36,8 +36,8 @@ const naming = (count: number, differentSections: readonly number[], peerCount =
   return { within, rowsOf, needed, bytes }
 }
 
-describe('sections that differ', () => {
-  it('are named as far as they fit, with the answer and the number of each', () => {
+describe('sections that differ between two membership lists', () => {
+  it('are listed by name as far as the budget of the reply allows', () => {
     const others = Array.from({ length: 16 }, (_, i) => i)
     const { within, bytes } = naming(16, others)
     for (let budget = bytes; budget < 5000; budget += 7) {
@@ -50,7 +50,7 @@ describe('sections that differ', () => {
     expect(within(5000).named.length).toBe(16)
   })
 
-  it('are named up to the last byte', () => {
+  it('are listed if they fit exactly, and not with one byte less', () => {
     const { within, needed, rowsOf } = naming(16, [11])
     const exactly = within(needed(11))
     expect(exactly).toMatchObject({ named: [11], rows: rowsOf(11), bytes: needed(11) })
@@ -68,7 +68,7 @@ describe('sections that differ', () => {
       expect(taken).toBeLessThanOrEqual(bytes + few)
       for (const { name } of rows) told.add(name)
     }
-    expect(told.size).toBeGreaterThan(90) // not always the same
+    expect(told.size).toBeGreaterThan(90) // the choice of rows varies
   })
 
   it('send no further rows if a whole section fits', () => {

@@ -27,13 +27,13 @@ const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) 
   const { context, peers } = parts
   for (const name of ['a', 'b', 'c']) parts.meet(name, { heartbeat: 10, entries: [set(1, 'k'), deleted(2, 'l')] })
   const columns: PositionalDigest = makePositionalDigest(context, peers, 10_000, columnar).positional!.digest
-  const news = new Dissemination(context, peers)
-  const suspicions = new Suspicions(context, peers, news, new SuspicionBackoff(1000))
-  const learning = new StateMerger(context, peers, new Deadlines(), news, suspicions)
+  const dissemination = new Dissemination(context, peers)
+  const suspicions = new Suspicions(context, peers, dissemination, new SuspicionBackoff(1000))
+  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
   const reader = new PositionalDigestReader(
     context,
     peers,
-    learning,
+    merger,
     new VersionsFingerprint(context, peers),
     () => undefined,
   )
@@ -49,7 +49,7 @@ const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) 
 }
 
 describe('the reply to a positional digest', () => {
-  it('ends with the last heartbeat that is ahead, and is empty where none is', () => {
+  it('ends at the last newer heartbeat, and is empty if none is newer', () => {
     const { parts, read, peer, placeOf } = holding()
     const { positional } = parts.context.sizes
     expect(read()).toMatchObject({ by: '', bytes: positional })
@@ -77,7 +77,7 @@ describe('the reply to a positional digest', () => {
     expect(comparison.newer).toMatchObject([{ name: 'b', status: 'failed', heartbeat: 13 }])
   })
 
-  it('uses rows for newer max and gc versions', () => {
+  it('finds the peers for which the initiator lacks writes or a gc version', () => {
     const { read, peer } = holding()
     expect(read().comparison).toMatchObject({ requests: [], newer: [], missing: [] })
     peer('b').apply(delta({ name: 'b', fromVersion: 2, entries: [set(3, 'm')] }), Infinity, 0)
@@ -110,7 +110,7 @@ describe('the reply about a heartbeat that is far ahead', () => {
     expect(saidOfB(4000, withVersions, 0)).toEqual([4000, []])
   })
 
-  it('takes as many bytes as it says', () => {
+  it('counts the second digits in its size', () => {
     const { parts, read, peer } = holding(withVersions, 0)
     for (const name of ['a', 'b', 'c']) peer(name).heartbeat = 10 + 200
     const { by, upper, bytes } = read()
@@ -139,7 +139,7 @@ describe('positional digests', () => {
   })
 })
 
-/** What a node with so many peers reads of columns in two sections, whose sizes and fingerprints are its own but for these. */
+/** Resolves a digest of two sections at a node with 20 peers. The digest matches the node's list, except for the given fields. */
 const read = ({ listFingerprint, sizes, fingerprints, start = 0, spare = 0 }: Parameters<typeof columnsOf>[1]) => {
   const parts = new Parts()
   for (let i = 0; i < 20; i++) parts.meet(`p${i}`)
@@ -183,7 +183,7 @@ describe('digests with sections', () => {
     expect(reading).toMatchObject({ slots, differentSections: undefined })
   })
 
-  it('are refused if they exceed the list', () => {
+  it('are refused if their positions exceed the membership list', () => {
     expect(read({ start: 21 }).reading).toBeUndefined()
     expect(read({ spare: 1 }).reading).toBeUndefined()
   })

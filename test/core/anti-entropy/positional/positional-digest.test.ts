@@ -59,7 +59,7 @@ describe('a digest in sections', () => {
     expect(sections.fingerprints).toEqual(known.map(({ fingerprint }) => fingerprint))
   })
 
-  it.each([200, 600, 1200])('begins with any and ends anywhere when %i bytes cannot hold all', (budget) => {
+  it.each([200, 600, 1200])('starts at a random section and stays within %i bytes if not all peers fit', (budget) => {
     const parts = withPeers(299)
     parts.nowMs = 60_000
     const { context, peers } = parts
@@ -126,20 +126,23 @@ describe('a positional digest', () => {
 
   it.each([
     ['versions', withVersions, 5],
-    ['a fingerprint of maps', withVersionsFingerprint(2 ** 53 - 1), 20],
-  ] as const)('stays within its budget with %s, and holds many more than one by name', (_, gather, times) => {
-    const parts = new Parts({ maxDigestPeers: 1500 })
-    for (let i = 0; i < 1500; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i, entries: [set(i % 4, 'k')] })
-    parts.nowMs = 60_000
-    const { context, peers } = parts
-    const budget = 1200
-    const byPlace = makePositionalDigest(context, peers, budget, gather)
-    expect(bytesOf(byPlace)).toBeLessThanOrEqual(budget)
-    expect(bytesOf(byPlace)).toBeGreaterThan(budget - 40)
-    const { heartbeats } = saidIn(byPlace)
-    expect(heartbeats.length).toBeGreaterThan(times * partialDigest(context, peers, budget).rows.length)
-    expect(byPlace.peers).toBe(heartbeats.length)
-  })
+    ['a versions fingerprint', withVersionsFingerprint(2 ** 53 - 1), 20],
+  ] as const)(
+    'with %s fills its budget, and covers several times as many peers as a digest with names',
+    (_, gather, times) => {
+      const parts = new Parts({ maxDigestPeers: 1500 })
+      for (let i = 0; i < 1500; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i, entries: [set(i % 4, 'k')] })
+      parts.nowMs = 60_000
+      const { context, peers } = parts
+      const budget = 1200
+      const byPlace = makePositionalDigest(context, peers, budget, gather)
+      expect(bytesOf(byPlace)).toBeLessThanOrEqual(budget)
+      expect(bytesOf(byPlace)).toBeGreaterThan(budget - 40)
+      const { heartbeats } = saidIn(byPlace)
+      expect(heartbeats.length).toBeGreaterThan(times * partialDigest(context, peers, budget).rows.length)
+      expect(byPlace.peers).toBe(heartbeats.length)
+    },
+  )
 
   it.each([withVersions, withVersionsFingerprint(7)])('starts at a random position if not all peers fit', (gather) => {
     const parts = withPeers(300)
@@ -154,7 +157,7 @@ describe('a positional digest', () => {
     expect(told.size).toBe(301)
   })
 
-  it('holds no more than `maxDigestPeers` at rest, from any place on', () => {
+  it('covers at most `maxDigestPeers` at rest, from a random position', () => {
     const parts = new Parts({ maxDigestPeers: 40 })
     for (let i = 0; i < 99; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i })
     parts.nowMs = 60_000
@@ -168,9 +171,9 @@ describe('a positional digest', () => {
   })
 
   it.each([
-    ['with versions: those who differ are to be found', withVersions],
-    ['in sections, for the same reason', inSections(8)],
-  ])('holds as many as there is room for %s', (_, gather) => {
+    ['if it lists versions', withVersions],
+    ['if it has sections', inSections(8)],
+  ])('may exceed `maxDigestPeers` %s', (_, gather) => {
     const parts = new Parts({ maxDigestPeers: 40 })
     for (let i = 0; i < 99; i++) parts.meet(`p${i}`)
     expect(makePositionalDigest(parts.context, parts.peers, 10_000, gather).peers).toBe(100)
@@ -180,7 +183,7 @@ describe('a positional digest', () => {
     [159, false],
     [160, false],
     [161, true],
-  ])('of 40 among %i says heartbeats in two digits: %p', (size, isWide) => {
+  ])('that covers 40 of %i nodes uses two digits per heartbeat: %p', (size, isWide) => {
     const parts = new Parts({ maxDigestPeers: 40 })
     for (let i = 1; i < size; i++) parts.meet(`p${i}`, { heartbeat: 1000 + i })
     parts.nowMs = 60_000
@@ -191,7 +194,7 @@ describe('a positional digest', () => {
     }
   })
 
-  it('says nothing at all where there is no room for a character', () => {
+  it('covers no peer if not even one digit fits', () => {
     const { context, peers } = withPeers(3)
     const { sizes } = context
     for (const gather of [withVersions, withVersionsFingerprint(7)]) {
@@ -200,7 +203,7 @@ describe('a positional digest', () => {
     }
   })
 
-  it('names those who changed most recently when it cannot hold all', () => {
+  it('has rows for recently changed peers if it cannot cover all peers', () => {
     const parts = withPeers(300)
     parts.nowMs = 500
     parts.meet('p177', { entries: [set(1, 'k')] })
@@ -208,7 +211,7 @@ describe('a positional digest', () => {
     parts.peers.get('p177')!.changed(parts.nowMs)
     const { rows } = makePositionalDigest(parts.context, parts.peers, 200, withVersions)
     expect(rows.map(({ name }) => name)).toEqual(['p177'])
-    // a fingerprint of maps says whether that is known
+    // the versions fingerprint already shows whether the receiver has the change
     expect(makePositionalDigest(parts.context, parts.peers, 200, withVersionsFingerprint(7)).rows).toEqual([])
   })
 
@@ -230,9 +233,9 @@ describe('a positional digest', () => {
 
   it.each([
     ['versions', withVersions],
-    ['a fingerprint of maps', withVersionsFingerprint(2 ** 53 - 1)],
+    ['a versions fingerprint', withVersionsFingerprint(2 ** 53 - 1)],
     ['sections', inSections(8)],
-  ] as const)('stays within its budget with %s, whatever has rows beside them', (_, gather) => {
+  ] as const)('with %s stays within its budget when it also has rows for requests and failed peers', (_, gather) => {
     const parts = withPeers(100)
     for (let i = 0; i < 20; i++) parts.meet(`gone${i}`, { status: 'failed', ageMs: 5000 })
     for (let budget = 400; budget <= 4000; budget += 20) {

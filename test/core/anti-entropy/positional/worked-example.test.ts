@@ -21,7 +21,7 @@ const nodeOf = (ownName: string, known: Record<string, number>) => {
     else parts.meet(name, { heartbeat })
   }
   const versions = new VersionsFingerprint(context, peers)
-  const reader = new PositionalDigestReader(context, peers, membershipOf(parts).learning, versions, () => undefined)
+  const reader = new PositionalDigestReader(context, peers, membershipOf(parts).merger, versions, () => undefined)
   const { slots } = peers.store.membershipList
   const sent = makePositionalDigest(context, peers, budgetBytes, withVersionsFingerprint(versions.value)).positional!
   return {
