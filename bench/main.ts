@@ -1,54 +1,130 @@
-import { runBusyWriters, runClusters } from './all-runs.js'
-import { busyWriterTable } from './busy-writer-table.js'
-import { detectionTable, falseFailuresTable } from './detection/tables.js'
-import { writeTable } from './document.js'
-import { type Benchmark, type Flags, help, parseFlags } from './flags.js'
-import { documentPath } from './folders.js'
-import { idleFigures } from './idle/measure.js'
-import { idleTable } from './idle/table.js'
-import { ownershipTable } from './ownership.js'
-import { messagingTables, stopMessaging } from './messages/main.js'
-import { stopAll } from './runs.js'
-import { clusterTable } from './table.js'
+import { execFileSync } from 'node:child_process'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { Command, Option } from 'commander'
+import { integerIn } from '../src/cli/command.js'
+import type { Run, RunOptions } from './lib/report.js'
 
-/** Each function runs one benchmark and returns its tables in Markdown. */
-const run: Readonly<Record<Benchmark, (flags: Flags) => string | Promise<string>>> = {
-  cluster: async (flags) => clusterTable(await runClusters(flags)),
-  detection: ({ sizes }) => detectionTable(sizes),
-  'false-failures': ({ sizes }) => falseFailuresTable(sizes),
-  idle: async () => idleTable(await idleFigures()),
-  'busy-writer': async (flags) => busyWriterTable(await runBusyWriters(flags)),
-  ownership: ({ runs }) => ownershipTable([3, 10, 30], 5 * runs),
-  messages: ({ runs }) => messagingTables(runs),
+interface Benchmark {
+  readonly description: string
+  /** `--write` puts the result into this page, between `<!-- NAME -->` and `<!-- end -->`. */
+  readonly page: string
+  /** Whether it loads the package from `dist`, as users get it. */
+  readonly needsBuild?: boolean
+  readonly load: () => Promise<{ readonly run: Run }>
 }
 
-const main = async (flags: Flags): Promise<void> => {
-  for (const name of flags.benchmarks) {
-    console.log(`${name} ...`)
-    const table = await run[name](flags)
-    console.log(`\n${table}\n`)
-    if (flags.write) writeTable(documentPath, name, table)
+/** To add a benchmark, export `run` from `bench/NAME/main.ts`, list it here, and put the two markers into its page. */
+export const benchmarks: Readonly<Record<string, Benchmark>> = {
+  cluster: {
+    description: 'start, writes, idle cost and crashes, beside grapevine 1.0.6',
+    page: 'docs/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./cluster/main.js'),
+  },
+  idle: {
+    description: 'CPU and memory of an idle process, beside Serf if installed (Linux)',
+    page: 'docs/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./idle/main.js'),
+  },
+  writer: {
+    description: 'a node that writes thousands of values per second',
+    page: 'docs/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./writer/main.js'),
+  },
+  security: {
+    description: 'the cost of encryption (Linux)',
+    page: 'docs/security.md',
+    needsBuild: true,
+    load: () => import('./security/main.js'),
+  },
+  messages: {
+    description: 'messages between Socket.IO servers, beside Redis (needs redis-server)',
+    page: 'docs/socket.io.md',
+    load: async () => {
+      const { messagingTables, stopMessaging } = await import('./messages/main.js')
+      process.on('exit', stopMessaging)
+      return { run: ({ runs }) => messagingTables(runs) }
+    },
+  },
+  detection: {
+    description: 'detection times, false failures and partitions (simulated)',
+    page: 'docs/at-scale.md',
+    load: () => import('./detection/main.js'),
+  },
+  ownership: {
+    description: 'how long nodes disagree about the owners of keys (simulated)',
+    page: 'docs/ownership.md',
+    load: () => import('./ownership/main.js'),
+  },
+  charts: {
+    description: 'times and traffic by cluster size and packet loss (simulated)',
+    page: 'docs/at-scale.md',
+    load: () => import('./charts/main.js'),
+  },
+}
+
+interface Flags extends RunOptions {
+  readonly build: boolean
+  readonly baseline?: string
+}
+
+/** Returns the flags, and the names of the benchmarks that they select. */
+export const parseFlags = (argv: readonly string[], program = new Command('npm run bench --')) => {
+  program
+    .description('Runs the named benchmarks, or all of them. Those that are not simulated need a quiet machine.')
+    .addOption(new Option('--write', 'replace the results in docs/').default(false).conflicts('quick'))
+    .option('--quick', 'small and short, to check that a benchmark works', false)
+    .option('--runs <n>', 'take this many times more samples', integerIn(1, 100), 1)
+    .option('--no-build', 'use dist/ as it is')
+    .optionsGroup('Benchmarks:')
+  for (const [name, { description }] of Object.entries(benchmarks)) program.option(`--${name}`, description)
+  program.option('--baseline <folder>', 'idle CPU and crash detection, beside another built checkout (Linux)')
+  const flags = program.parse(argv, { from: 'user' }).opts<Flags>()
+  const all = Object.keys(benchmarks)
+  const named = all.filter((name) => argv.includes(`--${name}`))
+  return { ...flags, names: named.length > 0 || flags.baseline !== undefined ? named : all }
+}
+
+/** Replaces the text between `<!-- NAME -->` and the next `<!-- end -->`. Throws if the page lacks these markers. */
+export const withResult = (page: string, name: string, result: string): string => {
+  const block = new RegExp(`(?<=<!-- ${name} -->).*?(?=<!-- end -->)`, 's')
+  if (!block.test(page)) throw new Error(`the page has no block from <!-- ${name} --> to <!-- end -->`)
+  return page.replace(block, () => `\n\n${result}\n\n`)
+}
+
+const writeResult = (path: string, name: string, result: string, { runs }: RunOptions): void => {
+  const command = `npm run bench -- --${name}${runs === 1 ? '' : ` --runs ${runs}`}`
+  const machine = `Node ${process.version}, ${availableParallelism()} cores`
+  const source = `Measured with \`${command}\` in the repository on ${new Date().toISOString().slice(0, 10)} (${machine}).`
+  writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
+}
+
+/** Prints the results to the standard output, and the progress to the standard error. */
+export const main = async (argv: readonly string[]): Promise<void> => {
+  const { names, baseline, build, ...options } = parseFlags(argv)
+  if (build && (baseline !== undefined || names.some((name) => benchmarks[name]!.needsBuild))) {
+    console.error('building the package')
+    execFileSync(process.execPath, ['scripts/build.mjs'])
+  }
+  if (baseline !== undefined) {
+    const { compareWith } = await import('./baseline/main.js')
+    await print('baseline', () => compareWith(baseline, options))
+  }
+  for (const name of names) {
+    const { page, load } = benchmarks[name]!
+    const result = await print(name, async () => (await load()).run(options))
+    if (options.write) writeResult(page, name, result, options)
   }
 }
 
-for (const [signal, code] of [
-  ['SIGINT', 130],
-  ['SIGTERM', 143],
-] as const) {
-  process.on(signal, () => {
-    stopAll()
-    stopMessaging()
-    process.exit(code)
-  })
-}
-
-try {
-  const flags = parseFlags(process.argv.slice(2))
-  if (flags.help) console.log(help)
-  else await main(flags)
-} catch (cause) {
-  stopAll()
-  stopMessaging()
-  console.error(cause instanceof Error ? cause.message : cause)
-  process.exitCode = 1
+const print = async (name: string, measure: () => Promise<string>): Promise<string> => {
+  console.error(name)
+  const startMs = performance.now()
+  const result = await measure()
+  console.log(`\n${result}\n`)
+  console.error(`${name} took ${Math.round((performance.now() - startMs) / 1000)} s`)
+  return result
 }

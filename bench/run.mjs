@@ -1,28 +1,19 @@
-// Compiles the sources and the benchmark with tsc and runs the output, so that no loader affects the measurements.
-// Each run gets its own folder in node_modules/.cache, which git and the other tools ignore.
-import { spawn, spawnSync } from 'node:child_process'
-import { createRequire } from 'node:module'
+// Compiles the benchmarks and the sources to plain JavaScript and runs that, so that no loader affects the measurements.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { buildSync } from 'esbuild'
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..')
-const cache = join(root, 'node_modules/.cache/grapevine-rx-bench')
-const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc')
-
+const cache = resolve('node_modules/.cache/grapevine-rx-bench')
 mkdirSync(cache, { recursive: true })
-const js = mkdtempSync(join(cache, 'run-'))
-process.on('exit', () => rmSync(js, { recursive: true, force: true }))
-writeFileSync(join(js, 'package.json'), '{"type":"module"}\n')
-const { status } = spawnSync(process.execPath, [tsc, '-p', join(root, 'bench/tsconfig.json'), '--outDir', js], {
-  stdio: 'inherit',
-})
-if (status !== 0) process.exit(status ?? 1)
+const outdir = mkdtempSync(join(cache, 'run-'))
 
-const heapLimit = '--max-old-space-size=8192' // for 3,000 simulated nodes
-const bench = spawn(process.execPath, [heapLimit, join(js, 'bench/main.js'), ...process.argv.slice(2)], {
-  stdio: 'inherit',
-})
-// Ctrl-C reaches the whole group; this process only waits until the benchmark has cleaned up.
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => bench.kill(signal))
-bench.on('exit', (code) => process.exit(code ?? 1))
+// Benchmarks clean up in listeners of `exit`, which a signal alone would skip.
+process.on('SIGINT', () => process.exit(130))
+process.on('SIGTERM', () => process.exit(143))
+process.on('exit', () => rmSync(outdir, { recursive: true, force: true }))
+
+writeFileSync(join(outdir, 'package.json'), '{"type":"module"}\n')
+buildSync({ entryPoints: ['bench/**/*.ts', 'src/**/*.ts', 'test/**/certificates.ts'], outdir, target: 'node20' })
+const { main } = await import(pathToFileURL(join(outdir, 'bench/main.js')).href)
+await main(process.argv.slice(2))

@@ -1,11 +1,90 @@
-import { type Box } from './axes.js'
 import { element, line, polyline, type Svg, text } from './svg.js'
 
-/** A point of a curve, with its label. */
+/** The area of a chart in the drawing. */
+export interface Box {
+  readonly left: number
+  readonly top: number
+  readonly right: number
+  readonly bottom: number
+}
+
+/** Maps values to coordinates, and lists the ticks. */
+export interface Axis {
+  readonly place: (value: number) => number
+  readonly ticks: readonly { readonly value: number; readonly label: string }[]
+}
+
+/** A logarithmic axis from one place to another, over at least the given values. */
+export const logAxis = (values: readonly number[], from: number, to: number, ticks: readonly number[]): Axis => {
+  const [min, max] = [Math.log(Math.min(...values)), Math.log(Math.max(...values))]
+  const span = Math.max(max - min, 1e-9)
+  return {
+    place: (value) => from + ((Math.log(value) - min) / span) * (to - from),
+    ticks: ticks.map((value) => ({ value, label: shortest(value) })),
+  }
+}
+
+const maxSteps = 8
+
+/** A linear axis from 0 to the first whole step above the largest value. */
+export const linearAxis = (values: readonly number[], from: number, to: number): Axis => {
+  const max = Math.max(...values)
+  const power = 10 ** Math.floor(Math.log10(max / maxSteps))
+  const step = power * ([1, 2, 5].find((digit) => max / (digit * power) <= maxSteps) ?? 10)
+  const count = Math.ceil(max / step)
+  return {
+    place: (value) => from + (value / (count * step)) * (to - from),
+    ticks: Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(6))).map((value) => ({
+      value,
+      label: shortest(value),
+    })),
+  }
+}
+
+/** 1, 2, 5, 10, 20, 50 ... that enclose the values. */
+export const roundSteps = (values: readonly number[]): number[] => {
+  const steps: number[] = []
+  const [min, max] = [Math.min(...values), Math.max(...values)]
+  for (let power = Math.floor(Math.log10(min)) - 1; power <= Math.ceil(Math.log10(max)); power++) {
+    for (const digit of [1, 2, 5]) steps.push(Number((digit * 10 ** power).toPrecision(1)))
+  }
+  const first = steps.findLastIndex((step) => step <= min)
+  const last = steps.findIndex((step) => step >= max)
+  return steps.slice(Math.max(0, first), last === -1 ? undefined : last + 1)
+}
+
+const shortest = (value: number): string =>
+  value >= 1e6 || (value > 0 && value < 1e-3) ? value.toExponential(0) : value.toLocaleString('en')
+
+const grid = { stroke: '#ddd', 'stroke-width': 1 }
+const frame = { stroke: '#666', 'stroke-width': 1 }
+
+/** The grid, the numbers and the names of both axes. */
+export const axes = (
+  box: Box,
+  x: Axis,
+  y: Axis,
+  { title, across, up }: { readonly title: string; readonly across: string; readonly up: string },
+): Svg[] => [
+  text(box.left, box.top - 38, title, { 'font-size': 15, 'font-weight': 600 }),
+  text(box.left, box.top - 14, up, { fill: '#555' }),
+  ...y.ticks.flatMap(({ value, label }) => [
+    line(box.left, y.place(value), box.right, y.place(value), grid),
+    text(box.left - 8, y.place(value) + 4, label, { 'text-anchor': 'end' }),
+  ]),
+  ...x.ticks.flatMap(({ value, label }) => [
+    line(x.place(value), box.top, x.place(value), box.bottom, grid),
+    text(x.place(value), box.bottom + 20, label, { 'text-anchor': 'middle' }),
+  ]),
+  line(box.left, box.bottom, box.right, box.bottom, frame),
+  line(box.left, box.top, box.left, box.bottom, frame),
+  text((box.left + box.right) / 2, box.bottom + 44, across, { 'text-anchor': 'middle', fill: '#555' }),
+]
+
+/** A point of a curve. */
 export interface Point {
   readonly x: number
   readonly y: number
-  readonly label?: string
 }
 
 /** A curve with its name and style. */
@@ -17,7 +96,7 @@ export interface Series {
 }
 
 /** A palette for colour-blind readers (Okabe and Ito). */
-export const colors = { blue: '#0072b2', sky: '#56b4e9', green: '#009e73', orange: '#e69f00', red: '#d55e00' } as const
+export const colors = { blue: '#0072b2', sky: '#56b4e9', green: '#009e73', red: '#d55e00' } as const
 
 /** A curve with a dot at each point. */
 export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
@@ -27,9 +106,6 @@ export const curve = ({ color, dashed = false, points }: Series): Svg[] => [
   ),
   ...points.map(({ x, y }) =>
     element('circle', { cx: x, cy: y, r: 3.5, fill: dashed ? '#fff' : color, stroke: color, 'stroke-width': 1.5 }),
-  ),
-  ...points.flatMap(({ x, y, label }) =>
-    label === undefined ? [] : [text(x, y - 9, label, { fill: color, 'font-size': 11, 'text-anchor': 'middle' })],
   ),
 ]
 

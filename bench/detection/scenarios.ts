@@ -1,5 +1,5 @@
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
-import { median } from '../stats.js'
+import { median } from '../lib/report.js'
 
 /** The time from a fault until half of the other nodes, and all of them, have reported the failure. */
 export interface Detection {

@@ -1,6 +1,5 @@
-import { redisFolder } from '../folders.js'
-import { digits, markdown, megabytes, milliseconds, ratio, seconds } from '../show.js'
-import { median } from '../stats.js'
+import { resolve } from 'node:path'
+import { digits, markdown, median, megabytes, milliseconds, ratio, seconds } from '../lib/report.js'
 import { type Redis, startRedis } from './redis.js'
 import type { Load } from './server.js'
 import { type Servers, startServers, stopServers } from './servers.js'
@@ -10,6 +9,9 @@ const flood: Load = { messages: 10_000, bytes: 200, perTurn: 100 }
 const twelveSeconds: Load = { messages: 30_000, bytes: 1000, perTurn: 25, intervalMs: 10 }
 /** Until the compiler has optimized the code that runs once for each turn. */
 const warmUp: Load = { messages: 10_000, bytes: 200, perTurn: 1 }
+
+/** The Redis client packages are installed here. */
+const redisFolder = resolve('node_modules/.cache/grapevine-rx-bench/redis')
 
 let redis: Redis | undefined
 

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { parseFlags } from '../../bench/flags.js'
+import { parseFlags } from '../../bench/main.js'
 import { setupOf, withSimulationFlags } from '../../src/cli/commands/simulate.js'
 import { campaignMain } from '../storms/campaign/index.js'
 import { pages, read } from './support.js'
@@ -7,7 +7,7 @@ import { pages, read } from './support.js'
 /** Reads flags as the command would, without running it; throws when they are wrong. */
 const parsers: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
   simulate: (args) => setupOf(withSimulationFlags(new Command().exitOverride()).parse(args, { from: 'user' }).opts()),
-  bench: parseFlags,
+  bench: (args) => parseFlags(args, new Command().exitOverride()),
   campaign: (args) => {
     const said: string[] = []
     const status = campaignMain([...args, '--help'], { line: (text) => said.push(text), progress: () => undefined })

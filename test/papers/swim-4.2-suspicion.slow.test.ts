@@ -1,5 +1,5 @@
 import { Scenarios } from '../../bench/detection/scenarios.js'
-import { median } from '../../bench/stats.js'
+import { median } from '../../bench/lib/report.js'
 
 const clustersOf = (size: number, count = 5): Scenarios[] =>
   Array.from({ length: count }, (_, i) => new Scenarios(size, i + 1))

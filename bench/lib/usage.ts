@@ -10,8 +10,8 @@ export class Traffic {
   readonly #open = new Set<Socket>()
   #bytes = 0
 
-  /** Begins to count; sockets that are open already are not seen. */
-  start(): void {
+  /** Counts only sockets that open from now on. */
+  constructor() {
     const watch = (socket: Socket): void => void this.#open.add(socket)
     subscribe('net.server.socket', (message) => watch((message as { socket: Socket }).socket))
     patch(Socket.prototype, 'connect', (socket) => watch(socket))
@@ -22,19 +22,14 @@ export class Traffic {
 
   /** Bytes sent so far. */
   get bytes(): number {
-    this.letGo()
+    this.#releaseClosed()
     let open = 0
     for (const socket of this.#open) open += socket.bytesWritten
     return this.#bytes + open
   }
 
-  get openSockets(): number {
-    this.letGo()
-    return this.#open.size
-  }
-
-  /** Counts the bytes of closed sockets and releases them. Call it before measuring memory. */
-  letGo(): void {
+  /** Counts the bytes of closed sockets and releases them. */
+  #releaseClosed(): void {
     for (const socket of this.#open) {
       if (!socket.destroyed) continue
       this.#bytes += socket.bytesWritten
@@ -43,7 +38,7 @@ export class Traffic {
   }
 }
 
-/** Does something before each call of a method. */
+/** Calls `before` ahead of each call of a method. */
 const patch = <T extends object>(of: T, method: keyof T, before: (self: T, parameters: unknown[]) => void): void => {
   const original = of[method] as (...parameters: unknown[]) => unknown
   const patched = function (this: T, ...parameters: unknown[]): unknown {
@@ -51,4 +46,23 @@ const patch = <T extends object>(of: T, method: keyof T, before: (self: T, param
     return original.apply(this, parameters)
   }
   of[method] = patched as T[keyof T]
+}
+
+/** The CPU time of this process so far, user and system. */
+export const cpuMs = (): number => {
+  const { user, system } = process.cpuUsage()
+  return (user + system) / 1000
+}
+
+/** The current heap and external memory, garbage included. */
+export const heapBytes = (): number => {
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
+
+/** The same after a full collection. Needs `--expose-gc`. */
+export const liveHeapBytes = (): number => {
+  globalThis.gc!()
+  globalThis.gc!() // the first collection only schedules the release of buffers
+  return heapBytes()
 }

@@ -1,6 +1,6 @@
-import { SimulatedCluster } from '../src/testing/simulated-cluster.js'
-import { markdown, seconds, whole } from './show.js'
-import { median } from './stats.js'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { markdown, median, medianAndMax, paragraphs, progress, type Run, whole } from '../lib/report.js'
 
 const keys = Array.from({ length: 500 }, (_, i) => `key-${i}`)
 const stepMs = 20
@@ -66,22 +66,24 @@ const measure = (size: number, seed: number, disturb: Disturb): Disagreement => 
   return { noneMs, twoMs, moved }
 }
 
-/** How long nodes disagree about owners after each event, in virtual time: medians, and the longest in brackets. */
-export const ownershipTable = (sizes: readonly number[], runs: number): string => {
-  const show = (times: readonly number[]): string =>
-    Math.max(...times) === 0 ? 'never' : `${seconds(median(times))} (${seconds(Math.max(...times))})`
-  const rows = sizes.flatMap((size) =>
-    Object.entries(events).map(([title, disturb]) => {
-      const found = Array.from({ length: runs }, (_, run) => measure(size, run + 1, disturb))
-      const moved = (100 * median(found.map((one) => one.moved))) / keys.length
-      return [
-        whole(size),
-        title,
-        `${whole(moved)} %`,
-        show(found.map((one) => one.noneMs)),
-        show(found.map((one) => one.twoMs)),
-      ]
-    }),
+const show = (timesMs: readonly number[]): string => (Math.max(...timesMs) === 0 ? 'never' : medianAndMax(timesMs))
+
+export const run: Run = async ({ quick, runs }) => {
+  const seeds = 5 * runs
+  const rows: string[][] = []
+  for (const size of quick ? [3] : [3, 30]) {
+    progress(`${size} nodes`)
+    for (const [title, disturb] of Object.entries(events)) {
+      const found = Array.from({ length: seeds }, (_, i) => measure(size, i + 1, disturb))
+      const of = (figure: keyof Disagreement): number[] => found.map((one) => one[figure])
+      const moved = `${whole((100 * median(of('moved'))) / keys.length)} %`
+      rows.push([whole(size), title, moved, show(of('noneMs')), show(of('twoMs'))])
+      await nextTurn() // lets Ctrl-C take effect
+    }
+  }
+  return paragraphs(
+    markdown(['nodes', 'event', 'keys that move', 'a key has no live owner', 'a key has two owners'], rows),
+    `Simulated, with default options, ${keys.length} keys and a latency of 1 ms. The times are medians of ${seeds} runs, ` +
+      `sampled every ${stepMs} ms, with the longest in brackets.`,
   )
-  return markdown(['nodes', 'event', 'keys that move', 'a key has no live owner', 'a key has two owners'], rows)
 }

@@ -1,0 +1,98 @@
+import { writeFileSync } from 'node:fs'
+import { type Measures, median, type Sample } from '../../src/cli/simulate/measures.js'
+import { runSimulation } from '../../src/cli/simulate/run.js'
+import { defaultSetup } from '../../src/cli/simulate/setup.js'
+import { kilobytes, markdown, medianAndMax, paragraphs, progress, type Run, whole } from '../lib/report.js'
+import { axes, type Axis, type Box, colors, curve, legend, linearAxis, logAxis, roundSteps } from './chart.js'
+import { drawing, type Svg } from './svg.js'
+
+/** Relative to `docs/`. */
+const figure = 'curves/scale.svg'
+const title = 'Median times by cluster size and packet loss'
+const setup = { ...defaultSetup, idleMs: 30_000, writes: 9, newcomers: 3, crashes: 3 }
+
+interface Result {
+  readonly nodes: number
+  readonly lossPercent: number
+  readonly measures: Measures
+}
+
+export const run: Run = async ({ quick, runs, write }) => {
+  const measure = async (nodes: number, lossPercent: number): Promise<Result> => {
+    progress(`${nodes} nodes, ${lossPercent} % loss`)
+    const link = { ...setup.link, loss: lossPercent / 100 }
+    return { nodes, lossPercent, measures: await runSimulation({ ...setup, nodes, link, repeats: runs }) }
+  }
+  const bySize: Result[] = []
+  for (const nodes of quick ? [5, 10] : [10, 30, 100, 300]) bySize.push(await measure(nodes, 1))
+  const byLoss: Result[] = []
+  for (const lossPercent of [0, 5, 15, 25]) byLoss.push(await measure(quick ? 5 : 50, lossPercent))
+  const svg = plot(bySize, byLoss)
+  if (write) writeFileSync(`docs/${figure}`, svg)
+  return paragraphs(
+    `![${title}](${figure})`,
+    `Each row has ${setup.writes * runs} writes, ${setup.newcomers * runs} new nodes and up to ${setup.crashes * runs} crashes. ` +
+      `The latency is ${setup.link.latencyMs} ms, with ${setup.link.jitterMs} ms of jitter. Times are medians, with the longest in brackets. ` +
+      `Traffic is per node. Idle traffic covers the first ${setup.idleMs / 1000} s after all nodes know each other.`,
+    markdown(
+      ['nodes', 'loss', 'all have a write', 'all know a new node', 'traffic per write', 'idle traffic per second'],
+      [...bySize, ...byLoss].map(rowOf),
+    ),
+  )
+}
+
+const showTimes = (samples: readonly Sample[]): string => medianAndMax(samples.map((ms) => ms ?? Infinity))
+
+const rowOf = ({ nodes, lossPercent, measures }: Result): string[] => [
+  whole(nodes),
+  `${lossPercent} %`,
+  showTimes(measures.writeAllMs),
+  showTimes(measures.newPeerAllMs),
+  kilobytes(measures.rumorBytes / measures.rumorNodeWrites),
+  kilobytes(measures.idleBytes / measures.idleNodeSeconds),
+]
+
+const curves = [
+  { measure: 'crashAllMs', label: 'all report a crash', color: colors.red },
+  { measure: 'newPeerAllMs', label: 'all know a new node', color: colors.green },
+  { measure: 'writeAllMs', label: 'all have a write', color: colors.blue },
+  { measure: 'writeHalfMs', label: 'half have a write', color: colors.sky, dashed: true },
+] as const
+
+/** The median in seconds. The list is empty after a timeout. */
+const secondsOf = (samples: readonly Sample[]): number[] => {
+  const ms = median(samples)
+  return ms === undefined ? [] : [Math.max(1, ms) / 1000]
+}
+
+/** Two charts with the same time axis. */
+const plot = (bySize: readonly Result[], byLoss: readonly Result[]): Svg => {
+  const left: Box = { left: 70, top: 70, right: 560, bottom: 390 }
+  const right: Box = { ...left, left: 670, right: 1160 }
+  const steps = roundSteps(
+    [...bySize, ...byLoss].flatMap(({ measures }) => curves.flatMap(({ measure }) => secondsOf(measures[measure]))),
+  )
+  const y = logAxis(steps, left.bottom, left.top, steps)
+  const draw = (box: Box, x: Axis, results: readonly Result[], varied: 'nodes' | 'lossPercent'): Svg[] => {
+    const series = curves.map(({ measure, ...style }) => ({
+      ...style,
+      points: results.flatMap((result) =>
+        secondsOf(result.measures[measure]).map((time) => ({ x: x.place(result[varied]), y: y.place(time) })),
+      ),
+    }))
+    return [...series.flatMap(curve), ...legend(box, series)]
+  }
+  const [sizes, losses] = [bySize.map(({ nodes }) => nodes), byLoss.map(({ lossPercent }) => lossPercent)]
+  const sizeAxis = logAxis(sizes, left.left, left.right, sizes)
+  const lossAxis = linearAxis(losses, right.left, right.right)
+  const up = 'seconds (median)'
+  return drawing(
+    1200,
+    510,
+    title,
+    ...axes(left, sizeAxis, y, { title: `At ${bySize[0]!.lossPercent} % loss`, across: 'nodes', up }),
+    ...draw(left, sizeAxis, bySize, 'nodes'),
+    ...axes(right, lossAxis, y, { title: `With ${byLoss[0]!.nodes} nodes`, across: 'packet loss in %', up }),
+    ...draw(right, lossAxis, byLoss, 'lossPercent'),
+  )
+}

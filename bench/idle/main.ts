@@ -1,0 +1,32 @@
+import { spawn, spawnSync } from 'node:child_process'
+import { markdown, mean, megabytes, milliseconds, paragraphs, progress, type Run } from '../lib/report.js'
+import { type Group, measureIdle, nodeGroup } from './processes.js'
+
+const floor: Group = { start: () => spawn(process.execPath, ['bench/idle/floor.mjs'], { stdio: 'inherit' }) }
+
+const serf: Group = {
+  start: (index) => {
+    const host = `127.0.2.${index + 1}`
+    const identity = [`-node=n${index}`, `-bind=${host}:7200`, `-rpc-addr=${host}:7201`]
+    return spawn('serf', ['agent', ...identity, '-retry-join=127.0.2.1:7200', '-retry-interval=1s'], {
+      stdio: 'ignore',
+    })
+  },
+}
+
+export const run: Run = async (options) => {
+  const hasSerf = spawnSync('serf', ['version']).status === 0
+  if (!hasSerf) progress('no Serf to compare with: apt-get install serf')
+  const groups = {
+    'a node over TCP': nodeGroup({ protocol: 'TCP' }),
+    'a node over UDP': nodeGroup({ protocol: 'UDP' }),
+    'only RxJS and one connection': floor,
+    ...(hasSerf && { 'a Serf agent': serf }),
+  }
+  const { costs, method } = await measureIdle(Object.values(groups), options)
+  const rows = Object.keys(groups).map((title, i) => {
+    const { cpuMsPerSecond, residentBytes, privateBytes } = costs[i]!
+    return [title, milliseconds(mean(cpuMsPerSecond)), megabytes(residentBytes), megabytes(privateBytes)]
+  })
+  return paragraphs(method, markdown(['process', 'CPU per second', 'resident memory', 'private memory'], rows))
+}

@@ -1,0 +1,77 @@
+import { type ChildProcess, fork } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { nextMessage } from '../lib/child.js'
+import { median, progress, type RunOptions } from '../lib/report.js'
+import type { NodeReport, NodeSetup } from './node.js'
+
+const size = 5
+
+/** Processes of one kind. */
+export interface Group {
+  readonly start: (index: number) => ChildProcess | Promise<ChildProcess>
+  /** Rejects if the process was not in the state that the benchmark claims to measure. */
+  readonly check?: (child: ChildProcess) => Promise<void>
+}
+
+/** A cluster with one node in each process. The names fit a certificate for `node`. */
+export const nodeGroup = (setup: NodeSetup): Group => {
+  const seeds: string[] = []
+  return {
+    start: async (index) => {
+      const options = { ...setup.options, name: `node:${index + 1}`, seeds }
+      const child = fork(new URL('node.js', import.meta.url), [JSON.stringify({ ...setup, options })])
+      const { port } = await nextMessage<NodeReport>(child)
+      seeds[0] ??= `127.0.0.1:${port}`
+      return child
+    },
+    check: async (child) => {
+      child.send('report')
+      const { livePeers } = await nextMessage<NodeReport>(child)
+      if (livePeers !== size - 1)
+        throw new Error(`a node sees ${livePeers} of ${size - 1} peers over ${setup.protocol}`)
+    },
+  }
+}
+
+/**
+ * Measures the cost of each group, and describes the method. All groups run at the same time, so that other load on the machine
+ * affects them alike. It reads `/proc`, which works for any program, but only on Linux.
+ */
+export const measureIdle = async (groups: readonly Group[], { quick, runs }: RunOptions) => {
+  const [settleS, idleS] = quick ? [2, 3] : [30, 90 * runs]
+  const running = groups.map((group) => ({ ...group, children: [] as ChildProcess[] }))
+  const stop = (): void => running.flatMap(({ children }) => children).forEach((child) => child.kill('SIGKILL'))
+  process.on('exit', stop)
+  for (let i = 0; i < size; i++) for (const { start, children } of running) children.push(await start(i))
+  progress(`idle for ${settleS + idleS} s`)
+  await delay(settleS * 1000)
+  const costs = await Promise.all(running.map(({ children }) => costOf(children, idleS)))
+  for (const { check, children } of running) for (const child of children) await check?.(child)
+  stop()
+  const method =
+    `${size} idle processes of each kind run at the same time, on loopback. ` +
+    `The measurement begins after ${settleS} s and lasts ${idleS} s. The figures are for one process.`
+  return { costs, method }
+}
+
+const costOf = async (children: readonly ChildProcess[], idleS: number) => {
+  const beforeMs = children.map(cpuMsOf)
+  await delay(idleS * 1000)
+  return {
+    /** One sample for each process. */
+    cpuMsPerSecond: children.map((child, i) => (cpuMsOf(child) - beforeMs[i]!) / idleS),
+    residentBytes: median(children.map((child) => memoryBytesOf(child, 'VmRSS'))),
+    /** Excludes mapped files, such as the Node binary. */
+    privateBytes: median(children.map((child) => memoryBytesOf(child, 'RssAnon'))),
+  }
+}
+
+/** User and system time. Linux counts both in hundredths of a second. */
+const cpuMsOf = ({ pid }: ChildProcess): number => {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]!.split(' ')
+  return (Number(fields[11]) + Number(fields[12])) * 10
+}
+
+const memoryBytesOf = ({ pid }: ChildProcess, field: string): number =>
+  Number(new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024

@@ -1,0 +1,96 @@
+import { type EventEmitter, once } from 'node:events'
+import { createRequire } from 'node:module'
+import { type AddressInfo, createServer } from 'node:net'
+import { resolve } from 'node:path'
+import type * as Library from '../../src/index.js'
+
+export const protocols = ['TCP', 'UDP'] as const
+
+/** A build of this library, and its transport. */
+export interface Variant {
+  readonly protocol: (typeof protocols)[number]
+  /** The folder of a built checkout; by default this one. */
+  readonly checkout?: string
+  readonly tls?: Library.TlsCredentials
+}
+
+/** Loads the built package, and returns a function that creates nodes. */
+export const loadLibrary = ({ protocol, checkout = '.', tls }: Variant) => {
+  const library = createRequire(resolve(checkout, 'package.json'))('grapevine-rx') as typeof Library
+  return (options: Library.GossipOptions): Library.Gossip =>
+    library.createGossip(options, {
+      transport: protocol === 'UDP' ? library.udpTransport() : library.nssocketTransport(tls && { tls }),
+    })
+}
+
+/** A running node of this library or of grapevine 1.0.6. */
+export interface BenchNode {
+  /** Its address, as `host:port`. */
+  readonly name: string
+  readonly set: (key: string, value: number) => void
+  /** Closes its sockets without a goodbye. */
+  readonly kill: () => void
+}
+
+/** An event about a peer, as a node reports it. */
+export interface NodeEvent {
+  readonly kind: 'joined' | 'updated' | 'failed'
+  readonly peer: string
+  readonly value?: unknown
+}
+
+/** Starts a node with default options on loopback. */
+export type StartNode = (seeds: readonly string[], report: (event: NodeEvent) => void) => Promise<BenchNode>
+
+export const grapevineRx = (variant: Variant, cluster = 'bench'): StartNode => {
+  const create = loadLibrary(variant)
+  return async (seeds, report) => {
+    const gossip = create({ cluster, seeds })
+    gossip.membership$.subscribe(({ kind, peer }) => {
+      if (kind === 'joined' || kind === 'failed') report({ kind, peer })
+    })
+    gossip.updates$.subscribe(({ peer, value }) => report({ kind: 'updated', peer, value }))
+    await gossip.start()
+    return { name: gossip.name, set: (key, value) => gossip.set(key, value), kill: () => void gossip.stop() }
+  }
+}
+
+/** The part of grapevine 1.0.6 that the benchmark uses. */
+interface Gossiper extends EventEmitter {
+  readonly peer_name: string
+  start(callback: () => void): void
+  stop(callback: () => void): void
+  setLocalState(key: string, value: unknown): void
+  allPeers(): string[]
+}
+
+interface GrapevineModule {
+  readonly Gossiper: new (options: { port: number; seeds: readonly string[] }) => Gossiper
+}
+
+export const grapevine1 = (): StartNode => {
+  const { Gossiper } = createRequire(import.meta.url)('grapevine') as GrapevineModule
+  return async (seeds, report) => {
+    const gossiper = new Gossiper({ port: await freePort(), seeds })
+    for (const peer of gossiper.allPeers()) report({ kind: 'joined', peer })
+    gossiper.on('new_peer', ({ name }: { name: string }) => report({ kind: 'joined', peer: name }))
+    gossiper.on('update', (peer: string, _key, value: unknown) => report({ kind: 'updated', peer, value }))
+    gossiper.on('peer_failed', (peer: string) => report({ kind: 'failed', peer }))
+    await new Promise<void>((started) => gossiper.start(started))
+    return {
+      name: gossiper.peer_name,
+      set: (key, value) => gossiper.setLocalState(key, value),
+      kill: () => gossiper.stop(() => undefined),
+    }
+  }
+}
+
+/** grapevine 1.0.6 cannot listen on port 0. */
+const freePort = async (): Promise<number> => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  server.close()
+  await once(server, 'close')
+  return port
+}
