@@ -5,19 +5,19 @@ import { RateLimiter } from './lib/pacing.js'
 import type { WireError } from './protocol/codec.js'
 import type { PeerTable } from './membership/peer-table.js'
 import type { DigestMessage, InnerMessage, PeerName, RefusalMessage, Sender } from './protocol/message.js'
-import { protocolVersion } from './protocol/protocol-version.js'
+import { commonVersion, formatVersions, protocolVersions } from './protocol/version.js'
 import { senderOf } from './state/peer-state.js'
 import type { Channel, Context } from './step.js'
 
 /** How many reported addresses are remembered. */
 const maxReported = 1024
 
-const oneVersion = 'give all nodes one version of the library'
+const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
 
 /** What to do after a refusal. */
 const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name' | 'receiver'>, string>> = {
   cluster: 'check "cluster" and "seeds" here',
-  'protocol-version': oneVersion,
+  'protocol-version': upgradeInSteps,
   key: 'give all nodes the same "encryptionKeys"',
   certificate: 'give each node a certificate for its name, and check the clocks',
   admission: 'check the option "admit" there',
@@ -25,12 +25,12 @@ const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name' | 
 
 const unknownSender = 'find out which program connects to this port'
 
-/** The advice for each kind of invalid message. Duplicates are not reported, because networks produce them. */
-const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'possible-replay'>, string>> = {
+/** The advice for each kind of invalid message. Duplicates and unknown types are not reported: networks and upgrades cause them. */
+const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'possible-replay' | 'unknown-type'>, string>> = {
   'not-json': unknownSender,
   'wrong-shape': unknownSender,
-  'out-of-bounds': 'give all nodes the same limits',
-  'unknown-version': oneVersion,
+  'out-of-bounds': unknownSender,
+  'unknown-version': upgradeInSteps,
   'other-key': refusalAdvice.key,
   'refused-key': refusalAdvice.key,
   'not-admitted': 'if it belongs to the cluster, correct its certificate or the option "admit"',
@@ -93,13 +93,20 @@ export class Gate {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
     if (reason === 'receiver' || !this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
-    const message = `${from} refuses this node: ${reason} is ${received} here, ${expected} there; ${refusalAdvice[reason]}`
+    const mismatch = reason === 'protocol-version' ? `it speaks ${expected}, this node ${received}` : `${reason} is ${received} here, ${expected} there`
+    const message = `${from} refuses this node: ${mismatch}; ${refusalAdvice[reason]}`
     this.context.report({ kind: 'refused-by-peer', message, address: channel.from })
   }
 
   /** Reports something that is not an acceptable message, and tells its sender why if that helps. */
-  refuse({ kind, detail, refusal }: WireError, channel: Channel): void {
-    if (kind === 'possible-replay') return
+  refuse({ kind, detail, refusal, versions }: WireError, channel: Channel): void {
+    if (kind === 'possible-replay' || kind === 'unknown-type') return
+    if (versions !== undefined) {
+      const [expected, received] = [formatVersions(protocolVersions), formatVersions(versions)]
+      this.#answer({ reason: 'protocol-version', expected, received }, channel)
+      // The refusal makes the sender change to the common version, so there is no problem to report.
+      if (commonVersion(versions) !== undefined) return
+    }
     const { monotonicMs } = this.context.now
     // These refusals are not authenticated, so an attacker could flood the log with them.
     if (kind === 'refused-key' && !this.#keyRefusals.tryAcquire(hostOf(channel.from), monotonicMs)) return
@@ -110,10 +117,6 @@ export class Gate {
       message,
       address: channel.from,
     })
-    if (kind === 'unknown-version') {
-      const expected = `protocol version ${protocolVersion}`
-      this.#answer({ reason: 'protocol-version', expected, received: detail }, channel)
-    }
     // The source address may be forged, so this node sends it at most one refusal a minute.
     if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) {
       this.#answer(refusal, channel)

@@ -63,7 +63,7 @@ describe('the gate', () => {
 
   it('answers another protocol version with both version numbers', () => {
     const { parts, gate } = make()
-    gate.refuse({ kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1' }, channel)
+    gate.refuse({ kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1', versions: [2, 2] }, channel)
     expect(answers(parts)).toMatchObject([{ type: 'refusal', reason: 'protocol-version' }])
     expect(JSON.stringify(answers(parts))).toMatch(/version 1.*version 2/)
     expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['refused-message'])
@@ -71,8 +71,8 @@ describe('the gate', () => {
 
   it.each([
     ['not-json', 'find out which program connects to this port'],
-    ['out-of-bounds', 'give all nodes the same limits'],
-    ['unknown-version', 'give all nodes one version of the library'],
+    ['out-of-bounds', 'find out which program connects to this port'],
+    ['unknown-version', 'upgrade one major version of grapevine-rx at a time'],
   ] as const)('gives advice in the diagnostic for a message that is %s', (kind, advice) => {
     const { parts, gate } = make()
     gate.refuse({ kind, detail: 'so it was' }, channel)

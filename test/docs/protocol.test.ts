@@ -5,7 +5,7 @@ import { VersionsChecksum } from '../../src/core/anti-entropy/positional/checksu
 import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { hashOf, addHash } from '../../src/core/state/fingerprint.js'
 import { unframe } from '../../src/network/transport/tcp/frame.js'
-import type { WireBounds } from '../../src/network/wire/bounds.js'
+import { protocolVersions } from '../../src/core/protocol/version.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
@@ -13,11 +13,9 @@ const page = read('docs/protocol.md')
 const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
 
 interface Vectors {
-  readonly bounds: WireBounds
   readonly accepted: readonly { readonly text: string; readonly message: Message }[]
 }
 const vectors = JSON.parse(read('test/network/wire/vectors/wire-v1.json')) as Vectors
-const { bounds } = vectors
 const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<string, unknown>)
 
 /** The names in `[name, "host:port", ...]`, as docs and sources write a tuple. */
@@ -39,8 +37,8 @@ describe('the wire format in docs/protocol.md', () => {
   })
 
   it.each([
-    ['row', 'src/network/wire/codecs/row.ts'],
-    ['delta', 'src/network/wire/codecs/delta.ts'],
+    ['row', 'src/network/wire/rows.ts'],
+    ['delta', 'src/network/wire/deltas.ts'],
   ])('has the parts of a %s in their order', (what, file) => {
     const tuple = /`(\[(?:shared|name), .*?\])`/
     const inSource = namesIn(tuple.exec(read(file))?.[1] ?? '')
@@ -56,9 +54,9 @@ describe('the wire format in docs/protocol.md', () => {
   })
 
   it('has the version that the code speaks', () => {
-    const version = /protocolVersion = (\d+)/.exec(read('src/core/protocol/protocol-version.ts'))?.[1]
+    const [, version] = protocolVersions
     expect(page).toContain(`## The wire format, version ${version}`)
-    expect(texts.every(({ v }) => v === Number(version))).toBe(true)
+    expect(texts.every(({ v }) => v === version)).toBe(true)
   })
 
   it('gives hashes to check another implementation by', () => {
@@ -85,8 +83,7 @@ describe('the wire format in docs/protocol.md', () => {
 
   it('says how long the texts of a refusal may be', () => {
     const bytes = Number(/of at most ([\d,]+) bytes, and may be empty/.exec(wire)?.[1]?.replace(',', ''))
-    const name = { maxClusterBytes: 765, maxNameBytes: 765 }
-    const { decode } = jsonCodec({ ...bounds, ...name, maxMessageBytes: 65_536 })
+    const { decode } = jsonCodec()
     const refusal = { v: 1, c: 'demo', t: 'refusal', s: ['a', 'a:1', 1], reason: 'cluster', received: '' }
     const read = (expected: string) => decode(JSON.stringify({ ...refusal, expected }))._tag
     expect([read('x'.repeat(bytes)), read('x'.repeat(bytes + 1)), read('\u2028')]).toEqual(['Right', 'Left', 'Left'])
@@ -94,7 +91,7 @@ describe('the wire format in docs/protocol.md', () => {
 
   it('shows a frame that a decoder reads', () => {
     const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/how-a-write-travels.md'))?.[1] ?? ''
-    const message = pipe(unframe(line), chain(jsonCodec({ ...bounds, maxMessageBytes: 65_536 }).decode))
+    const message = pipe(unframe(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
 })

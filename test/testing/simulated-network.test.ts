@@ -10,8 +10,7 @@ import { jsonCodec } from '../../src/network/wire/codec.js'
 import { message } from '../network/transport/messages.js'
 
 const port = 7000
-const bounds = { maxEntryBytes: 8192, maxKeyBytes: 512, maxNameBytes: 1024, maxClusterBytes: 256, maxDepth: 32 }
-const codec = jsonCodec({ ...bounds, maxMessageBytes: 65_536 })
+const codec = jsonCodec()
 
 /** A few ends and what each of them was told, as `time from:number`. */
 const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b', 'c']) => {

@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { isOneLine } from '../../network/wire/codecs/text.js'
+import { isOneLine } from '../../network/wire/scalars.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
 

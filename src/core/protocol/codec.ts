@@ -1,13 +1,15 @@
 import type { Either } from 'fp-ts/lib/Either.js'
 import type { DigestMessage, Message, RefusalMessage } from './message.js'
+import type { VersionRange } from './version.js'
 
 /** Why something from the network is not a message that this node accepts. */
 export interface WireError {
   readonly kind:
     | 'not-json'
     | 'wrong-shape'
-    | 'out-of-bounds' // a number, a length or a size exceeds this node's limits
-    | 'unknown-version' // this node does not support the protocol version
+    | 'out-of-bounds' // the message is too long
+    | 'unknown-version' // the sender may speak a common protocol version as well, so keep the connection
+    | 'unknown-type' // a type of message that a later release has added; skip it, and keep the connection
     | 'other-key' // encrypted with a key that this node does not have, or not encrypted where it must be
     | 'refused-key' // another node reports that it cannot decrypt this node's messages
     | 'not-admitted' // its sender may not take part, by its certificate or by the option `admit`
@@ -17,6 +19,8 @@ export interface WireError {
   readonly detail: string
   /** The refusal to send back, if the sender can correct the problem. */
   readonly refusal?: Pick<RefusalMessage, 'reason' | 'expected' | 'received'>
+  /** For `unknown-version`: the versions that the sender speaks. */
+  readonly versions?: VersionRange
   /** Set if the message starts a handshake. */
   readonly misaddressed?: MisaddressedDigest
 }

@@ -18,7 +18,6 @@ import {
   wallMsOf,
 } from './sealed-frame.js'
 import { binary, otherKey, refusedKey } from './plain-codec.js'
-import { restore, shorten } from './short-text.js'
 
 type Decoded = Either<WireError, Message>
 
@@ -62,7 +61,7 @@ export class SealingCodec implements Codec {
     if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#salt) }
     const receiverId = message.receiver === undefined ? noReceiver : receiverIdOf(message.receiver)
     const header = { keyId: key.id, salt: this.#salt, receiverId, counter: this.#counter.next(this.wallMs()) }
-    return seal(this.#own.secret, header, shorten(text))
+    return seal(this.#own.secret, header, text)
   }
 
   readonly decode = (data: Encoded): Decoded => {
@@ -100,7 +99,7 @@ export class SealingCodec implements Codec {
     const text = open(secret, bytes)?.toString()
     if (text === undefined) return left(forged)
     if (!runs.tryAccept(frame, key, secret)) return left(repeated)
-    const decoded = this.json.decode(restore(text))
+    const decoded = this.json.decode(text)
     if (isForThisRun || isLeft(decoded) || needsNoReceiver(decoded.right)) return decoded
     if (decoded.right.type !== 'digest') return left(forOtherRun)
     const misaddressed = { digest: decoded.right, sentWallMs: wallMsOf(frame.counter) }

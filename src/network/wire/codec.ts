@@ -1,57 +1,73 @@
-import * as E from 'fp-ts/lib/Either.js'
+import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import * as t from 'io-ts'
 import type { Encoded, TextCodec, WireError } from '../../core/protocol/codec.js'
 import type { Message } from '../../core/protocol/message.js'
-import type { WireBounds } from './bounds.js'
-import { isCount } from './codecs/count.js'
-import { describe, firstError } from './codecs/fault.js'
-import { fitsBytes } from './codecs/text.js'
-import { messageCodec } from './messages/message.js'
-import { flatten } from './messages/envelope.js'
-import { protocolVersion } from '../../core/protocol/protocol-version.js'
+import { commonVersion, formatVersions, protocolVersions } from '../../core/protocol/version.js'
+import { fitsBytes, wireLimits } from './bytes.js'
+import { describe, firstError, optional, tuple } from './combinators.js'
+import { messages } from './messages.js'
+import { integer } from './scalars.js'
 
 /**
- * Encodes each message as one JSON object, with the protocol version first. `decode` never throws, and refuses everything beyond `bounds`.
+ * Encodes each message as one JSON object. `decode` never throws.
  *
- * @example
- * const codec = jsonCodec(bounds)
- * codec.decode('{"v":2,"t":"digest"}') // left({ kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1' })
+ * @example jsonCodec().decode('{"v":2,"t":"digest"}') // left({ kind: 'unknown-version', ... })
  */
-export const jsonCodec = (bounds: WireBounds): TextCodec => {
-  const { maxMessageBytes } = bounds
-  const messages = messageCodec(bounds)
+export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): TextCodec => ({
+  maxMessageBytes,
+  encode,
+  decode: (data) => {
+    const json = parse(data, maxMessageBytes)
+    return isLeft(json) ? json : decode(json.right)
+  },
+})
 
-  const decode = (data: Encoded): E.Either<WireError, Message> => {
-    const text = typeof data === 'string' ? data : textOf(data)
-    if (!fitsBytes(text, maxMessageBytes)) {
-      return E.left({ kind: 'out-of-bounds', detail: `a message of more than ${maxMessageBytes} bytes` })
-    }
-    const parsed = parse(text)
-    if (E.isLeft(parsed)) return parsed
-    const version = versionFault(parsed.right)
-    return version === undefined ? E.mapLeft(firstError)(messages.decode(parsed.right)) : E.left(version)
+/** The size of a message without encryption. */
+export const messageBytes = (message: Message): number => Buffer.byteLength(encode(message))
+
+const codecOf = (type: Message['type']) => messages[type] as t.Type<Message, unknown>
+
+const encode = (message: Message): string => JSON.stringify(codecOf(message.type).encode(message))
+
+const parse = (data: Encoded, maxBytes: number): Either<WireError, unknown> => {
+  const text = typeof data === 'string' ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString()
+  if (!fitsBytes(text, maxBytes)) {
+    return left({ kind: 'out-of-bounds', detail: `a message of more than ${maxBytes} bytes` })
   }
-
-  return { encode: (message) => flatten(messages.encode(message)), decode, maxMessageBytes }
-}
-
-const textOf = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
-  Buffer.from(buffer, byteOffset, byteLength).toString()
-
-/** The message of JSON.parse would quote the input, so it is replaced. */
-const parse = (text: string): E.Either<WireError, unknown> => {
   try {
-    return E.right(JSON.parse(text) as unknown)
+    return right(JSON.parse(text))
   } catch {
-    return E.left({ kind: 'not-json', detail: `${text.length} characters that are not JSON` })
+    // The error of JSON.parse quotes the input, which must not reach a log.
+    return left({ kind: 'not-json', detail: `${text.length} characters that are not JSON` })
   }
 }
 
-/** Refuses other versions of the protocol without reading further. Only a refusal has the same form in all of them. */
-const versionFault = (message: unknown): WireError | undefined => {
-  if (typeof message !== 'object' || message === null || !('v' in message)) return undefined
-  const { v } = message
-  if (v === protocolVersion || ('t' in message && message.t === 'refusal')) return undefined
-  return isCount(v)
-    ? { kind: 'unknown-version', detail: `protocol version ${v}, this node speaks ${protocolVersion}` }
-    : { kind: 'wrong-shape', detail: `v: expected a protocol version, got ${describe(v)}` }
+const protocolVersion = integer('a protocol version')
+
+/**
+ * What a node can read of a message in any version. `v` is the version of this message. `vs` is the range that its sender speaks,
+ * left out if that is `v` alone.
+ */
+const header = t.type(
+  { v: protocolVersion, vs: optional(tuple('a range of versions', [protocolVersion, protocolVersion])), t: t.string },
+  'a message',
+)
+
+const knownType = t.keyof(messages)
+
+const decode = (json: unknown): Either<WireError, Message> => {
+  const start = header.decode(json)
+  if (isLeft(start)) return wrongShape(start.left)
+  const { v, vs, t: type } = start.right
+  if (type !== 'refusal' && commonVersion([v, v]) === undefined) {
+    const versions = vs ?? [v, v]
+    const detail = `it speaks ${formatVersions(versions)}, this node ${formatVersions(protocolVersions)}`
+    return left({ kind: 'unknown-version', detail, versions })
+  }
+  if (!knownType.is(type)) return left({ kind: 'unknown-type', detail: `a message of the type ${describe(type)}` })
+  const message = codecOf(type).decode(json)
+  return isLeft(message) ? wrongShape(message.left) : message
 }
+
+const wrongShape = (errors: t.Errors): Either<WireError, never> =>
+  left({ kind: 'wrong-shape', detail: firstError(errors) })

@@ -1,6 +1,6 @@
 import type { Delta, Message } from '../../../src/core/protocol/message.js'
 import type { Effect } from '../../../src/core/step.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'
 import type { LabNode } from '../../core/support/lab-node.js'

@@ -1,5 +1,5 @@
 import type { DigestMessage, ReplyMessage } from '../../../src/core/protocol/message.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 import { Lab } from '../../core/support/lab.js'
 import type { LabNode } from '../../core/support/lab-node.js'
 import { delta } from '../../core/support/make.js'

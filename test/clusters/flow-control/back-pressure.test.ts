@@ -1,6 +1,6 @@
 import type { FlatOptions } from '../../../src/api/options/config.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)

@@ -84,10 +84,10 @@ describe('invalid data', () => {
   test('of another protocol version gets a refusal that names both versions', () =>
     inVirtualTime((time) => {
       const detail = 'protocol version 2, this node speaks 1'
-      const received = time.hot('-j---', { j: junk({ kind: 'unknown-version', detail }) })
+      const received = time.hot('-j---', { j: junk({ kind: 'unknown-version', detail, versions: [2, 2] }) })
       const replies = '          -r---'
       const expected = 'protocol version 1'
-      const r = refusalFrom('a', { reason: 'protocol-version', expected, received: detail })
+      const r = refusalFrom('a', { reason: 'protocol-version', expected, received: 'protocol version 2' })
       const { replies$ } = play(time, nodeA(), { received })
       time.expectObservable(replies$).toBe(replies, { r: { to: 'somewhere:40000', message: r } })
     }))

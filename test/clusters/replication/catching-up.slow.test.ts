@@ -1,6 +1,6 @@
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 200 }, (_, i) => `k${i}`)

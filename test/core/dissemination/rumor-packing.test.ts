@@ -1,4 +1,4 @@
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 import { Parts } from '../support/context.js'
 import type { LabNode } from '../support/lab-node.js'
 import { Lab } from '../support/lab.js'

@@ -17,7 +17,6 @@ import { addressOf } from '../support/make.js'
 import { generationAt, testSettings, wallStartMs } from '../support/settings.js'
 import { Liar } from './liar.js'
 
-const bounds = { maxEntryBytes: 128, maxKeyBytes: 512, maxNameBytes: 765, maxClusterBytes: 765, maxDepth: 5 }
 const keys = ['a', 'b', '__proto__', 'c']
 const addresses = ['a:1', 'b:1', 'seed:1', '[::1]:2']
 
@@ -56,7 +55,7 @@ export class Victim {
     const random = seededRandom(seed)
     this.#dice = new Dice(random)
     const settings = settingsOf(this.#dice)
-    this.#codec = jsonCodec({ ...bounds, maxMessageBytes: settings.maxMessageBytes })
+    this.#codec = jsonCodec(settings.maxMessageBytes)
     const identity = { name: 'me', address: addressOf('me'), generation: generationAt(0), seeds: [addressOf('seed')] }
     const environment = { settings, random: seededRandom(Math.imul(seed + 1, 0x9e3779b1)), sizes: jsonSizes }
     this.#node = new GossipNode(environment, identity, this.#now)

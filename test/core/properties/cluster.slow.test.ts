@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { seededRandom } from '../../../src/lib/random.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
 import { Lab } from '../support/lab.js'
 
 const faults = fc.record({

@@ -53,8 +53,7 @@ export class Lab {
     this.settings = { ...testSettings, ...settings }
     this.#seed = seed
     const { maxMessageBytes } = this.settings
-    const bounds = { maxEntryBytes: 8192, maxKeyBytes: 512, maxNameBytes: 1024, maxClusterBytes: 256, maxDepth: 32 }
-    this.#codec = jsonCodec({ ...bounds, maxMessageBytes })
+    this.#codec = jsonCodec(maxMessageBytes)
   }
 
   /** Starts a node. If the name is in use, the new generation takes over its address. */

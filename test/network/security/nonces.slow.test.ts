@@ -5,10 +5,9 @@ import { readFrame } from '../../../src/network/security/sealed-frame.js'
 import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
 import { numbered } from '../../../src/testing/conformance/messages.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { wideBounds } from '../wire/arbitraries.js'
 
 const keys = [readKey(generateKey())!, readKey(generateKey())!] as const
-const json = jsonCodec(wideBounds)
+const json = jsonCodec()
 const message = numbered(1)
 const [runs, phasesPerRun, messagesPerPhase] = [10, 50, 2000]
 

@@ -11,7 +11,6 @@ import { framed } from '../../../src/network/transport/tcp/frame.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { rawUdp } from '../transport/datagrams.js'
 import { cleanUp, closeAll } from '../transport/sockets.js'
-import { wideBounds } from '../wire/arbitraries.js'
 import type { Report } from './target-process.js'
 
 afterEach(closeAll)
@@ -24,7 +23,7 @@ const common = {
   encryptionKeys: [generateKey()],
   limits: { maxMessageBytes: 60_000 },
 }
-const json = jsonCodec(wideBounds)
+const json = jsonCodec()
 
 /** Delivers messages to a port, and returns the number of bytes that came back. */
 type Attack = (port: number, messages: readonly Encoded[]) => Promise<number>

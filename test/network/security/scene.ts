@@ -7,12 +7,11 @@ import type { Input } from '../../../src/core/step.js'
 import { plainCodec } from '../../../src/network/security/plain-codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { wideBounds } from '../wire/arbitraries.js'
 
 export const names = ['a', 'b', 'c'] as const
 export const nameOf = (host: string): string => `${host}:7000`
 export const attacker = { host: 'attacker', port: 1 }
-const codec = plainCodec(jsonCodec(wideBounds))
+const codec = plainCodec(jsonCodec())
 
 /** Three nodes that know each other, and somebody else on their network. */
 export class Scene {

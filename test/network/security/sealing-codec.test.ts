@@ -9,9 +9,9 @@ import { plainCodec } from '../../../src/network/security/plain-codec.js'
 import { ReplayWindow } from '../../../src/network/security/replay-filter.js'
 import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { message as anyMessage, wideBounds } from '../wire/arbitraries.js'
+import { message as anyMessage } from '../wire/arbitraries.js'
 
-const json = jsonCodec(wideBounds)
+const json = jsonCodec()
 const [key, otherKey] = [readKey(generateKey())!, readKey(generateKey())!]
 
 const nowMs = 1_790_000_000_000
@@ -51,13 +51,13 @@ const answerTo = (asked: Either<WireError, Message>): Message => {
 }
 
 describe('encrypted messages', () => {
-  test('arrive as they were sent, and are 23 bytes longer', () => {
+  test('arrive as they were sent, and are 41 bytes longer', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const sealed = run().encode({ ...message, receiver: sender })
         const text = json.encode(message)
         expect(run().decode(sealed)).toEqual(json.decode(text))
-        expect(sealed.length - Buffer.byteLength(text)).toBe(23)
+        expect(sealed.length - Buffer.byteLength(text)).toBe(41)
       }),
       { numRuns: 50 },
     )
@@ -84,7 +84,7 @@ describe('encrypted messages', () => {
   })
 
   test('of another protocol version are recognized as such', () => {
-    const future = new SealingCodec({ ...json, encode: () => '{"v":2,"c":"test"}' }, new Keyring([key]), () => nowMs)
+    const future = new SealingCodec({ ...json, encode: () => '{"v":2,"t":"digest"}' }, new Keyring([key]), () => nowMs)
     expect(faultOf(run().decode(future.encode(question(1))))).toBe('unknown-version')
   })
 

@@ -7,12 +7,11 @@ import { udpTransport } from '../../../src/network/transport/udp/index.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, next } from '../transport/sockets.js'
-import { wideBounds } from '../wire/arbitraries.js'
 
 afterEach(closeAll)
 
 const host = '127.0.0.1'
-const json = jsonCodec({ ...wideBounds, maxMessageBytes: 60_000 })
+const json = jsonCodec(60_000)
 
 test.each([
   ['TCP', nssocketTransport],

@@ -18,18 +18,7 @@ import type {
   Versions,
 } from '../../../src/core/protocol/message.js'
 import { base, codeOf } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
-import type { WireBounds } from '../../../src/network/wire/bounds.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-
-/** Generous, so that whatever the arbitraries below make is an honest message. */
-export const wideBounds: WireBounds = {
-  maxMessageBytes: 1_000_000,
-  maxEntryBytes: 20_000,
-  maxKeyBytes: 300,
-  maxNameBytes: 300,
-  maxClusterBytes: 300,
-  maxDepth: 10,
-}
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']
 

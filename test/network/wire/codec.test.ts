@@ -2,11 +2,14 @@ import fc from 'fast-check'
 import * as E from 'fp-ts/lib/Either.js'
 import type { WireError } from '../../../src/core/protocol/codec.js'
 import type { Delta, Message, DigestRow } from '../../../src/core/protocol/message.js'
+import { wireLimits } from '../../../src/network/wire/bytes.js'
+import { isOneLine } from '../../../src/network/wire/scalars.js'
+import { guard, list } from '../../../src/network/wire/combinators.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-import { anyText, message, wideBounds } from './arbitraries.js'
+import { anyText, message } from './arbitraries.js'
 
-const codec = jsonCodec(wideBounds)
+const codec = jsonCodec()
 const sender = { name: 'a', address: { host: 'a', port: 1 }, generation: 1 }
 
 const refusalOf = (text: string): WireError | undefined => {
@@ -14,7 +17,7 @@ const refusalOf = (text: string): WireError | undefined => {
   return E.isLeft(decoded) ? decoded.left : undefined
 }
 
-/** What must hold of whatever a codec lets through. */
+/** An error must be safe to log, and an accepted message safe to relay. */
 const expectHarmless = (text: string): void => {
   const decoded = codec.decode(text)
   if (E.isLeft(decoded)) {
@@ -29,7 +32,7 @@ const expectHarmless = (text: string): void => {
   expect(E.isRight(reread) && codec.encode(reread.right)).toBe(again)
   const deltas = 'deltas' in decoded.right ? decoded.right.deltas : []
   for (const entry of deltas.flatMap(({ entries }) => entries)) {
-    expect(entry.bytes).toBeLessThanOrEqual(wideBounds.maxEntryBytes)
+    expect(entry.bytes).toBeLessThanOrEqual(wireLimits.maxEntryBytes)
   }
 }
 
@@ -94,8 +97,7 @@ describe('jsonCodec', () => {
   })
 })
 
-describe('bounds', () => {
-  const tight = (maxMessageBytes: number) => jsonCodec({ ...wideBounds, maxMessageBytes })
+describe('the decoder', () => {
   const rumor = (deltas: readonly Delta[], cluster = 'demo'): Message => ({ type: 'rumor', cluster, sender, deltas })
   const bytesOf = (m: Message): number => Buffer.byteLength(codec.encode(m))
 
@@ -104,25 +106,25 @@ describe('bounds', () => {
     ['three bytes a character', rumor([], '漢'.repeat(50))],
   ])('counts a message in bytes: %s', (_, m) => {
     const bytes = bytesOf(m)
-    expect(E.isRight(tight(bytes).decode(codec.encode(m)))).toBe(true)
-    expect(tight(bytes - 1).decode(codec.encode(m))).toMatchObject(E.left({ kind: 'out-of-bounds' }))
-    expect(tight(bytes).maxMessageBytes).toBe(bytes)
-  })
-
-  it('counts an entry as a relay will have to write it', () => {
-    const delta = {
-      ...{ name: 'a', address: sender.address, generation: 1, heartbeat: 1, status: 'alive' as const, ageMs: 0 },
-      ...{ fromVersion: 0, gcVersion: 0, toVersion: 1, senderMaxVersion: 1 },
-      entries: [{ key: 'k', version: 1, kind: 'set' as const, value: 'v', remainingMs: 5, bytes: 0 }],
-    }
-    const text = codec.encode(rumor([delta]))
-    const bytes = jsonSizes.entry('k', 'v')
-    const atMost = (maxEntryBytes: number) => jsonCodec({ ...wideBounds, maxEntryBytes }).decode(text)
-    expect(E.isRight(atMost(bytes))).toBe(true)
-    expect(atMost(bytes - 1)).toMatchObject(E.left({ kind: 'out-of-bounds' }))
+    expect(E.isRight(jsonCodec(bytes).decode(codec.encode(m)))).toBe(true)
+    expect(jsonCodec(bytes - 1).decode(codec.encode(m))).toMatchObject(E.left({ kind: 'out-of-bounds' }))
+    expect(jsonCodec(bytes).maxMessageBytes).toBe(bytes)
   })
 
   const envelope = '{"v":1,"c":"demo","t":"rumor","s":["a","a:1",1],"deltas":'
+
+  it('limits an entry by its size when it is encoded again', () => {
+    const room = wireLimits.maxEntryBytes - jsonSizes.entry('k', [1e20, ''])
+    const text = (length: number) => `${envelope}[["a","a:1",1,1,0,0,0,0,1,1,[[1,"k",[1e20,"${'x'.repeat(length)}"]]]]]}`
+    expect(refusalOf(text(room))).toBeUndefined()
+    expect(refusalOf(text(room + 1))?.detail).toBe('deltas[0][10][0]: the entry has more than 4194304 bytes')
+  })
+
+  it('accepts the longest name, the longest key and the deepest value', () => {
+    const entry = `[1,"${'é'.repeat(2048)}",${'['.repeat(500)}${']'.repeat(500)}]`
+    expect(refusalOf(`${envelope}[["${'漢'.repeat(255)}","a:1",1,1,0,0,0,0,1,1,[${entry}]]]}`)).toBeUndefined()
+  })
+
   const open = 100_000
   it.each([
     ['in place of a message', '['.repeat(open) + ']'.repeat(open)],
@@ -144,12 +146,12 @@ describe('bounds', () => {
     const rows = Array.from({ length: 10_000 }, () => [1, '', -1])
     const text = JSON.stringify({ v: 1, c: 'demo', t: 'digest', s: ['a', 'a:1', 1], x: 1, to: 'a:1', full: true, rows })
     expect(refusalOf(text)).toEqual({
-      kind: 'out-of-bounds',
-      detail: 'rows[0][2]: expected an offset of a generation, got -1',
+      kind: 'wrong-shape',
+      detail: 'rows[0][2]: expected the offset of a generation, got -1',
     })
   })
 
-  it('does not change what every object inherits', () => {
+  it('does not pollute Object.prototype', () => {
     const value = '{"__proto__":{"polluted":1},"constructor":{"prototype":{"polluted":1}}}'
     const text = `${envelope}[["__proto__","a:1",1,1,0,0,0,0,1,1,[[1,"__proto__",${value}]]]]}`
     const decoded = codec.decode(text)
@@ -158,58 +160,57 @@ describe('bounds', () => {
   })
 })
 
-describe('a fault', () => {
+describe('the error', () => {
   const digest = { v: 1, c: 'demo', t: 'digest', s: ['a', 'a:1', 1], x: 1, to: 'a:1', full: true, g: 9 }
   const detailOf = (message: object): string | undefined => refusalOf(JSON.stringify(message))?.detail
   const isRead = (message: object): boolean => E.isRight(codec.decode(JSON.stringify(message)))
 
   it.each<[unknown, string, string]>([
-    [[0], '', 'a row of 2 to 8 parts, got an array of 1'],
-    [[0, 'b', 1, 1, 1, 1, 1, 1, 1], '', 'a row of 2 to 8 parts, got an array of 9'],
-    ['b', '', 'a row of 2 to 8 parts, got "b"'],
-    [[3, 'b'], '[0]', '0 to 2 characters of the name before, got 3'],
-    [[-1, 'b'], '[0]', '0 to 2 characters of the name before, got -1'],
-    [[0, 1], '[1]', 'the rest of a name, got 1'],
-    [[0, ''], '[1]', 'a name, got ""'],
-    [[0, '\n'], '[1]', 'a name without control characters, got "\\n"'],
-    [[0, 'b', 0.5], '[2]', 'an offset of a generation, got 0.5'],
-    [[0, 'b', 2 ** 53 - 1], '[2]', 'an offset of a generation from 9, got 9007199254740991'],
-    [[0, 'b', 1, -1], '[3]', 'a heartbeat, got -1'],
-    [[0, 'b', 1, 1, '1'], '[4]', 'a version, got "1"'],
-    [[0, 'b', 1, 1, 1, null], '[5]', 'a gc version, got null'],
-    [[0, 'b', 1, 1, 1, 1, 3], '[6]', 'a status of 0 to 2, got 3'],
-    [[0, 'b', 1, 1, 1, 1, 1, -5], '[7]', 'an age, got -5'],
-    [[0, 'b', 1, 1, 1, 1, 0, 5], '[7]', 'no age of a peer that is alive, got 5'],
-    [[0, 'b', 0, 1], '', 'nothing but a name to be asked for, got an array of 4'],
-    [[0, 'b', 0, 0, 1], '', 'nothing but a name to be asked for, got an array of 5'],
-    [[0, 'b', 0, 0, 0, 1], '', 'nothing but a name to be asked for, got an array of 6'],
-    [[0, 'b', 0, 0, 0, 0, 2], '', 'nothing but a name to be asked for, got an array of 7'],
+    [[0], '[1]', 'expected one line of 0 to 765 bytes, got nothing'],
+    [[0, 'b', 1, 1, 1, 1, 1, 1, 1], '', 'expected a row, got an array of 9'],
+    ['b', '', 'expected a row, got "b"'],
+    [[3, 'b'], '', 'the prefix is longer than the previous name'],
+    [[-1, 'b'], '[0]', 'expected the length of a prefix, got -1'],
+    [[0, ''], '', 'the name is empty or too long'],
+    [[0, '\n'], '[1]', 'expected one line of 0 to 765 bytes, got "\\n"'],
+    [[0, 'b', 0.5], '[2]', 'expected the offset of a generation, got 0.5'],
+    [[0, 'b', 2 ** 53 - 1], '', 'the generation is above 2^53 - 1'],
+    [[0, 'b', 1, -1], '[3]', 'expected a heartbeat, got -1'],
+    [[0, 'b', 1, 1, '1'], '[4]', 'expected a version, got "1"'],
+    [[0, 'b', 1, 1, 1, null], '[5]', 'expected a version, got null'],
+    [[0, 'b', 1, 1, 1, 1, 3], '[6]', 'expected a status of 0 to 2, got 3'],
+    [[0, 'b', 1, 1, 1, 1, 1, -5], '[7]', 'expected a duration, got -5'],
+    [[0, 'b', 1, 1, 1, 1, 0, 5], '', 'a live peer has an age'],
+    [[0, 'b', 0, 1], '', 'a request has more than a name'],
+    [[0, 'b', 0, 0, 1], '', 'a request has more than a name'],
+    [[0, 'b', 0, 0, 0, 1], '', 'a request has more than a name'],
+    [[0, 'b', 0, 0, 0, 0, 2], '', 'a request has more than a name'],
   ])('of a row includes its path: %j', (row, place, what) => {
     const rows = [[0, 'ab', 1, 5], row]
-    expect(detailOf({ ...digest, rows })).toBe(`rows[1]${place}: expected ${what}`)
+    expect(detailOf({ ...digest, rows })).toBe(`rows[1]${place}: ${what}`)
     expect(isRead({ ...digest, rows: rows.slice(0, 1) })).toBe(true)
   })
 
   it('of a row without a base includes its path', () => {
     const { g: _, ...withoutBase } = digest
-    const detail = 'rows[0][2]: expected an offset of 0, as there is no base, got 4'
+    const detail = 'rows[0]: the offset has no base'
     expect(detailOf({ ...withoutBase, rows: [[0, 'b', 4]] })).toBe(detail)
   })
 
   const envelope = { v: 1, c: 'demo', s: ['a', 'a:1', 1] }
   const refusal = { ...envelope, t: 'refusal', reason: 'cluster', expected: 'demo', received: '' }
-  const long = 'x'.repeat(2 * wideBounds.maxClusterBytes + 257)
+  const long = 'x'.repeat(2 * wireLimits.maxNameBytes + 257)
   it.each<[object, string]>([
     [{ v: 1.5 }, 'v: expected a protocol version, got 1.5'],
-    [{ c: '' }, 'c: expected a name of a cluster, got ""'],
+    [{ c: '' }, 'c: expected one line of 1 to 765 bytes, got ""'],
     [{ s: ['a', 'a:1', 0] }, 's[2]: expected a generation, got 0'],
-    [{ s: ['a', 'a'] }, 's: expected a sender of 3 parts, got an array of 2'],
-    [{ x: -1 }, 'x: expected a number of an exchange, got -1'],
+    [{ s: ['a', 'a'] }, 's[1]: expected an address to dial, got "a"'],
+    [{ x: -1 }, 'x: expected the number of an exchange, got -1'],
     [{ reason: 'mood' }, 'reason: expected a known reason, got "mood"'],
-    [{ expected: 1 }, 'expected: expected a few words, got 1'],
-    [{ received: 'a\u2028b' }, 'received: expected a few words without control characters, got "a\\u2028b"'],
-    [{ expected: long }, `expected: expected a few words of at most ${long.length - 1} bytes, got `],
-    [{ received: long }, `received: expected a few words of at most ${long.length - 1} bytes, got `],
+    [{ expected: 1 }, 'expected: expected one line of 0 to 1786 bytes, got 1'],
+    [{ received: 'a\u2028b' }, 'received: expected one line of 0 to 1786 bytes, got "a\\u2028b"'],
+    [{ expected: long }, `expected: expected one line of 0 to ${long.length - 1} bytes, got `],
+    [{ received: long }, `received: expected one line of 0 to ${long.length - 1} bytes, got `],
   ])('of a refusal includes its path: %j', (part, detail) => {
     expect(isRead(refusal)).toBe(true)
     expect(isRead({ ...refusal, v: 77 })).toBe(true) // a refusal keeps its shape in every version
@@ -221,7 +222,7 @@ describe('a fault', () => {
   })
 })
 
-describe('encoding', () => {
+describe('the encoder', () => {
   const row = (part: Partial<DigestRow>): DigestRow => {
     return { name: 'b', generation: 9, heartbeat: 0, maxVersion: 0, gcVersion: 0, status: 'alive', ageMs: 0, ...part }
   }
@@ -235,7 +236,7 @@ describe('encoding', () => {
     ['an age in whole milliseconds', row({ status: 'left', ageMs: 7.4 }), '[0,"b",1,0,0,0,2,7]'],
     ['no age of a peer that is alive', row({ ageMs: 7 }), '[[0,"b",1]]'],
     ['no impossible age', row({ status: 'failed', ageMs: Infinity }), `[0,"b",1,0,0,0,1,${Number.MAX_SAFE_INTEGER}]`],
-    ['no more of the name than the sender has not', row({ name: 'abc' }), '[[1,"bc",1]]'],
+    ['only the suffix of a name that starts like the sender', row({ name: 'abc' }), '[[1,"bc",1]]'],
     ['nothing of a name that is the sender', row({ name: 'a' }), '[[1,"",1]]'],
   ])('writes %s', (_, r, rows) => {
     expect(written(r)).toContain(`"x":1,${rows.startsWith('"') ? '' : '"g":9,"rows":'}`)
@@ -256,7 +257,7 @@ describe('encoding', () => {
     expect(written(...rows)).toContain('[[0,"\u{1f600}",1],[0,"\u{1f601}",1],[0,"x\u{1f601}",1],[3,"\\ud83d",1]]')
   })
 
-  it('makes no long message of many long names', () => {
+  it('writes the common prefix of many names once', () => {
     const long = Array.from({ length: 100 }, (_, i) => row({ name: `${'x'.repeat(250)}${i}`, heartbeat: 1000 }))
     expect(written(...long).length).toBeLessThan(2500)
   })
@@ -269,4 +270,19 @@ describe('encoding', () => {
     }
     expect(codec.encode({ type: 'rumor', cluster: 'demo', sender, deltas: [delta] })).toContain('[[1,"k",1,1]]')
   })
+})
+
+test('a list reads no item after its first invalid one', () => {
+  const seen = new Set<unknown>()
+  const small = guard('a small number', (input) => {
+seen.add(input)
+return input === 1})
+  expect(list(small).decode([1, 20, 30])).toMatchObject(E.left([{ value: 20 }]))
+  expect([...seen]).toEqual([1, 20])
+})
+
+test('a line may hold every character except control characters and line separators', () => {
+  const codes = Array.from({ length: 0x10000 }, (_, code) => code)
+  const isControl = (code: number) => code <= 0x1f || (code >= 0x7f && code <= 0x9f) || code === 0x2028 || code === 0x2029
+  expect(codes.filter((code) => !isOneLine(`a${String.fromCharCode(code)}`))).toEqual(codes.filter(isControl))
 })

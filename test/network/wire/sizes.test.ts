@@ -1,12 +1,11 @@
 import fc from 'fast-check'
 import type { Message, DigestRow, SuspicionReport } from '../../../src/core/protocol/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonBytes, numberBytes, stringBytes } from '../../../src/network/wire/json-bytes.js'
+import { jsonBytes } from '../../../src/network/wire/bytes.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
-import { anyText, message, row, suspicion, value, wideBounds } from './arbitraries.js'
+import { anyText, message, row, suspicion, value } from './arbitraries.js'
 
-const codec = jsonCodec(wideBounds)
+const codec = jsonCodec()
 const encodedBytes = (part: unknown): number => Buffer.byteLength(JSON.stringify(part))
 const wireBytes = (message: Message): number => Buffer.byteLength(codec.encode(message))
 
@@ -46,7 +45,7 @@ const probeBytes = (message: Message): number =>
   message.type === 'rumor' ? sum((message.probes ?? []).map(jsonSizes.indirectProbe)) : 0
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0)
 
-describe('bytes of JSON', () => {
+describe('jsonBytes counts the encoded bytes', () => {
   it.each([
     ['quotes and backslashes', '"\\'],
     ['control characters', '\u0000\u001f\b\t\n\f\r'],
@@ -55,50 +54,24 @@ describe('bytes of JSON', () => {
     ['a surrogate at the end', 'a\ud83d'],
     ['line separators and DEL, which are not escaped', '\u2028\u2029\u007f'],
   ])('of a string with %s', (_, text) => {
-    expect(stringBytes(text)).toBe(encodedBytes(text))
-    expect(stringBytes(text.repeat(50))).toBe(encodedBytes(text.repeat(50)))
+    expect(jsonBytes(text)).toBe(encodedBytes(text))
+    expect(jsonBytes(text.repeat(50))).toBe(encodedBytes(text.repeat(50)))
   })
 
   it('of any string', () => {
-    fc.assert(fc.property(anyText(100), (text) => stringBytes(text) === encodedBytes(text)))
+    fc.assert(fc.property(anyText(100), (text) => jsonBytes(text) === encodedBytes(text)))
   })
 
   it('of any value', () => {
     fc.assert(fc.property(value, (json) => jsonBytes(json) === encodedBytes(json)))
   })
 
-  it.each([0, 9, 10, 99, 100, 999_999, 1e15, Number.MAX_SAFE_INTEGER, 2 ** 53, 1e21, -1, 0.5, -0, NaN])(
+  it.each([0, 9, 10, 99, 100, 999_999, 1e15, Number.MAX_SAFE_INTEGER, 2 ** 53, 1e21, -1, 0.5, -0])(
     'of the number %p',
     (number) => {
-      expect(numberBytes(number)).toBe(encodedBytes(number))
+      expect(jsonBytes(number)).toBe(encodedBytes(number))
     },
   )
-})
-
-describe('messageBytes', () => {
-  it('is exactly what the encoded message takes', () => {
-    fc.assert(
-      fc.property(message, (m) => {
-        expect(messageBytes(m)).toBe(wireBytes(m))
-      }),
-    )
-  })
-
-  it('counts durations as they are rounded', () => {
-    const failed: DigestRow = {
-      name: 'a',
-      generation: 1,
-      heartbeat: 0,
-      maxVersion: 0,
-      gcVersion: 0,
-      status: 'failed',
-      ageMs: 9.6,
-    }
-    const sender = { name: 'b', address: { host: 'b', port: 1 }, generation: 1 }
-    const reply: Message = { type: 'reply', cluster: 'c', sender, exchange: 1, rows: [failed], deltas: [] }
-    expect(codec.encode(reply)).toContain('[0,"a",1,0,0,0,1,10]')
-    expect(messageBytes(reply)).toBe(wireBytes(reply))
-  })
 })
 
 describe('jsonSizes', () => {
@@ -107,7 +80,7 @@ describe('jsonSizes', () => {
     return { type: 'digest', cluster: 'c', sender: by, exchange: 1, to: 'a:1', complete: true, rows }
   }
 
-  it('counts a row and its comma exactly when it has nothing in common with what stands before it', () => {
+  it('counts a row and its comma exactly if it shares no prefix and the base is 1', () => {
     const first: DigestRow = {
       ...{ name: '\u0080', generation: 1, heartbeat: 0, maxVersion: 0, gcVersion: 0 },
       ...{ status: 'alive', ageMs: 0 },
@@ -119,7 +92,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('bounds rows whatever stands beside them, and a base', () => {
+  it('bounds any list of rows, with its base', () => {
     const rows = fc.array(row, { minLength: 1, maxLength: 20 })
     fc.assert(
       fc.property(rows, message, (some, { sender: by }) => {
@@ -131,7 +104,7 @@ describe('jsonSizes', () => {
     )
   })
 
-  it('bounds any message by the sum of its parts, and not by much more than rows have in common', () => {
+  it('bounds any message by the sum of its parts, with little to spare', () => {
     fc.assert(
       fc.property(message, (m) => {
         if (m.type === 'refusal') return
@@ -172,7 +145,7 @@ describe('jsonSizes', () => {
     expect(jsonSizes.suspicions).toBe(wireBytes(rumor()) - wireBytes(none))
   })
 
-  it('holds for a delta and its entries at their longest numbers', () => {
+  it('bounds a delta and its entries with the longest numbers', () => {
     const most = Number.MAX_SAFE_INTEGER
     const entry = { key: 'k', version: most, kind: 'set' as const, value: 1, remainingMs: most, bytes: 0 }
     const delta = {

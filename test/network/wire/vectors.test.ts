@@ -3,12 +3,11 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { WireError } from '../../../src/core/protocol/codec.js'
 import type { Message } from '../../../src/core/protocol/message.js'
-import type { WireBounds } from '../../../src/network/wire/bounds.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 
 interface Vectors {
-  readonly bounds: WireBounds
+  readonly maxMessageBytes: number
   readonly accepted: readonly Accepted[]
   readonly tolerated: readonly Accepted[]
   readonly refused: readonly { readonly name: string; readonly text: string; readonly error: WireError }[]
@@ -23,7 +22,7 @@ interface Accepted {
 
 const file = join(__dirname, 'vectors', 'wire-v1.json')
 const vectors = JSON.parse(readFileSync(file, 'utf8')) as Vectors
-const codec = jsonCodec(vectors.bounds)
+const codec = jsonCodec(vectors.maxMessageBytes)
 
 const completed = (message: Message): Message => {
   if (!('deltas' in message)) return message

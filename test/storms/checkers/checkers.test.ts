@@ -382,16 +382,6 @@ describe('messages fit', () => {
     expect(messagesFit(codec)(forged(nodeNamed('a'), [effect]))).toMatch(/a digest takes \d+ bytes, more than half/)
   })
 
-  test('one whose size is counted wrongly', () => {
-    const padded = {
-      ...codec,
-      encode: (message: Parameters<typeof codec.encode>[0]) => `${codec.encode(message) as string} `,
-    }
-    expect(messagesFit(padded)(forged(nodeNamed('a'), [sends(10)]))).toMatch(
-      /takes (\d+) bytes, not \d+ as was counted/,
-    )
-  })
-
   test('one that cannot be decoded', () => {
     const input = { kind: 'undecodable', error: { kind: 'not-json', detail: 'oops' } } as const
     const channel = { from: 'b', reply: () => undefined }

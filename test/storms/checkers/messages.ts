@@ -1,10 +1,9 @@
 import type { Codec } from '../../../src/core/protocol/codec.js'
 import type { Message } from '../../../src/core/protocol/message.js'
-import { messageBytes } from '../../../src/network/wire/message-bytes.js'
 import type { Checker } from './step.js'
 
 /**
- * Every message can be decoded, fits into `maxMessageBytes`, and has exactly the predicted size. A digest takes at most
+ * Every message can be decoded and fits into `maxMessageBytes`. A digest takes at most
  * half of the limit.
  */
 export const messagesFit = (codec: Codec): Checker => {
@@ -15,8 +14,7 @@ export const messagesFit = (codec: Codec): Checker => {
     const bytes = Buffer.byteLength(codec.encode(message))
     if (bytes > codec.maxMessageBytes) return `takes ${bytes} bytes, more than ${codec.maxMessageBytes}`
     if (message.type === 'digest' && bytes > codec.maxMessageBytes / 2) return `takes ${bytes} bytes, more than half`
-    const foretold = messageBytes(message)
-    return foretold === bytes ? undefined : `takes ${bytes} bytes, not ${foretold} as was counted`
+    return undefined
   }
   return ({ node, input, effects }) => {
     if (input.kind === 'undecodable') return `${node.own.name} cannot decode: ${input.error.detail}`

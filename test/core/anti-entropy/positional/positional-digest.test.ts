@@ -9,7 +9,7 @@ import type { SentPositionalDigest } from '../../../../src/core/anti-entropy/pos
 import type { Digest } from '../../../../src/core/anti-entropy/digest.js'
 import { partialDigest } from '../../../../src/core/anti-entropy/digest.js'
 import { ownSlot } from '../../../../src/core/state/membership-list.js'
-import { positionalDigestPart, positionalDigestText } from '../../../../src/network/wire/codecs/positional-digest.js'
+import * as wire from '../../../../src/network/wire/positional.js'
 import { jsonSizes } from '../../../../src/network/wire/sizes.js'
 import { Parts } from '../../support/context.js'
 import { set } from '../../support/make.js'
@@ -27,7 +27,7 @@ const sectionsOf = (digest: Digest) => {
 
 const bytesOf = (digest: Digest): number => {
   const rows = digest.rows.reduce((sum, row) => sum + jsonSizes.row(row), 0)
-  return `"k":${positionalDigestText(saidIn(digest).digest)},`.length + rows
+  return `"k":${JSON.stringify(wire.positionalDigest.encode(saidIn(digest).digest))},`.length + rows
 }
 
 /** The heartbeat, max version and gc version of each peer in a digest that starts at position 0. */
@@ -84,8 +84,8 @@ describe('a peer with heartbeat 0', () => {
     const parts = withPeers(count)
     for (let i = 0; i < 64; i++) parts.meet(`none${i}`, { heartbeat: 0, entries: [set(1, 'k')] })
     const digest = makePositionalDigest(parts.context, parts.peers, 10_000, inSections(4))
-    const sent: unknown = JSON.parse(positionalDigestText(saidIn(digest).digest))
-    expect(isRight(positionalDigestPart.read(sent))).toBe(true)
+    const sent: unknown = wire.positionalDigest.encode(saidIn(digest).digest)
+    expect(isRight(wire.positionalDigest.decode(sent))).toBe(true)
   })
 })
 

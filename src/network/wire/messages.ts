@@ -1,0 +1,177 @@
+import * as t from 'io-ts'
+import type { DeltasMessage, DigestMessage, IndirectProbe, RefusalMessage, ReplyMessage, RumorMessage, Sender, SuspicionReport, WriteRate } from '../../core/protocol/message.js'
+import { comma, countBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
+import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
+import { delta } from './deltas.js'
+import { positionalDigest, positionalReply } from './positional.js'
+import { baseOf, decodeRows, encodeRows, row } from './rows.js'
+import { address, addressText, generation, heartbeat, integer, line, name } from './scalars.js'
+
+// The five messages of protocol version 1. docs/protocol.md explains each property.
+// `t.type` ignores unknown properties, so a later release may add some.
+
+const v = 1
+
+const sender = converted(tuple('a sender', [name, address, generation]), {
+  decode: ([name, address, generation]) => ({ name, address, generation }),
+  encode: ({ name, address, generation }: Sender) => [name, address, generation] as const,
+})
+
+/** The properties of every message: protocol version, cluster, type and sender. */
+const envelope = { v: t.number, c: name, t: t.string, s: sender }
+
+const exchange = integer('the number of an exchange')
+const observerText = line(0, wireLimits.maxMessageBytes)
+
+/** A million writes a second, in writes per 1,000 s. */
+const maxRate = 1e9
+const rate = integer('a write rate', 0, maxRate)
+
+const writeRate = converted(tuple('a limit and a wanted rate', [rate, rate]), {
+  decode: ([limit, wanted]) => ({ limit, wanted }),
+  encode: ({ limit, wanted }: WriteRate) => [limit, wanted] as const,
+})
+
+/** It also bounds the change of a limit in a reply. */
+export const writeRateBytes = fixedBytes('"w":[_,_],') + 2 * countBytes(maxRate)
+
+const digest = converted(
+  t.type({
+    ...envelope,
+    x: exchange,
+    to: addressText,
+    full: t.boolean,
+    from: optional(observerText),
+    why: optional(observerText),
+    w: optional(writeRate),
+    k: optional(positionalDigest),
+    n: optional(list(name)),
+    g: optional(generation),
+    rows: list(row),
+  }),
+  {
+    decode: (wire): DigestMessage | Invalid => {
+      const { c: cluster, s: sender, x: exchange, to, full: complete, from, why } = wire
+      const { w: writeRate, k: positional, n: declined } = wire
+      if (complete && positional !== undefined) return new Invalid('a complete digest has a positional part')
+      const rows = decodeRows(wire.rows, sender, wire.g)
+      if (rows instanceof Invalid) return rows
+      return { type: 'digest', cluster, sender, exchange, to, complete, from, why, writeRate, positional, declined, rows }
+    },
+    encode: (message: DigestMessage) => {
+      const { type, cluster: c, sender: s, exchange: x, to, complete: full, from, why } = message
+      const { writeRate: w, positional: k, declined: n, rows } = message
+      return { v, c, t: type, s, x, to, full, from, why, w, k, n, g: baseOf(rows), rows: encodeRows(rows, s) }
+    },
+  },
+)
+
+// `g` counts as one digit, because `rowBytes` already counts the whole generation of the row whose offset is 1.
+const emptyDigestBytes = fixedBytes('{"v":1,"c":_,"t":"digest","s":_,"x":_,"to":_,"full":false,"g":1,"rows":[_]}')
+
+/** The size of a digest with empty lists. No other message with empty lists is longer, except for a refusal. */
+export const envelopeBytes = (cluster: string, from: Sender, to: string): number =>
+  emptyDigestBytes + jsonBytes(cluster) + jsonBytes(sender.encode(from)) + maxDigits + jsonBytes(to)
+
+export const emptyDeclinedBytes = fixedBytes('"n":[_],')
+
+const reply = converted(
+  t.type({
+    ...envelope,
+    x: exchange,
+    w: optional(integer('the change of a write limit', -maxRate, maxRate)),
+    next: optional(observerText),
+    why: optional(observerText),
+    k: optional(positionalReply),
+    n: optional(list(name)),
+    g: optional(generation),
+    rows: list(row),
+    deltas: list(delta),
+  }),
+  {
+    decode: (wire): ReplyMessage | Invalid => {
+      const { c: cluster, s: sender, x: exchange, next, why } = wire
+      const { w: writeRateChange, k: positional, n: declined, deltas } = wire
+      const rows = decodeRows(wire.rows, sender, wire.g)
+      if (rows instanceof Invalid) return rows
+      return { type: 'reply', cluster, sender, exchange, next, why, writeRateChange, positional, declined, rows, deltas }
+    },
+    encode: (message: ReplyMessage) => {
+      const { type, cluster: c, sender: s, exchange: x, next, why } = message
+      const { writeRateChange: w, positional: k, declined: n, rows, deltas } = message
+      return { v, c, t: type, s, x, w, next, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s), deltas }
+    },
+  },
+)
+
+const deltas = converted(t.type({ ...envelope, deltas: list(delta) }), {
+  decode: ({ c: cluster, s: sender, deltas }): DeltasMessage => ({ type: 'deltas', cluster, sender, deltas }),
+  encode: ({ type, cluster: c, sender: s, deltas }: DeltasMessage) => ({ v, c, t: type, s, deltas }),
+})
+
+const suspicion = converted(tuple('a suspicion', [name, generation, heartbeat, list(name), list(name)]), {
+  decode: ([name, generation, heartbeat, unansweredBy, unreachableFrom]) => {
+    return { name, generation, heartbeat, unansweredBy, unreachableFrom }
+  },
+  encode: ({ name, generation, heartbeat, unansweredBy, unreachableFrom }: SuspicionReport) =>
+    [name, generation, heartbeat, unansweredBy, unreachableFrom] as const,
+})
+
+export const emptySuspicionsBytes = fixedBytes('"suspects":[_],')
+export const suspicionBytes = (report: SuspicionReport): number => jsonBytes(suspicion.encode(report)) + comma
+
+/** The result of an indirect probe travels as its index here. 0 asks for the probe. */
+const results: readonly IndirectProbe['result'][] = [undefined, 'ack', 'unreachable']
+
+const indirectProbe = converted(tuple('an indirect probe', [name, generation, integer('a result of 0 to 2', 0, 2)]), {
+  decode: ([name, generation, code]) => ({ name, generation, result: results[code] }),
+  encode: ({ name, generation, result }: IndirectProbe) => [name, generation, results.indexOf(result)] as const,
+})
+
+export const indirectProbeBytes = (probe: IndirectProbe): number =>
+  fixedBytes('"probes":[_],') + jsonBytes(indirectProbe.encode(probe))
+
+const rumor = converted(
+  t.type({
+    ...envelope,
+    suspects: optional(list(suspicion)),
+    probes: optional(list(indirectProbe)),
+    deltas: list(delta),
+  }),
+  {
+    decode: ({ c: cluster, s: sender, suspects: suspicions, probes, deltas }): RumorMessage => {
+      return { type: 'rumor', cluster, sender, deltas, suspicions, probes }
+    },
+    encode: ({ type, cluster: c, sender: s, suspicions: suspects, probes, deltas }: RumorMessage) => {
+      return { v, c, t: type, s, suspects, probes, deltas }
+    },
+  },
+)
+
+/** `key` is missing, because that refusal has a binary form. */
+const reasons: readonly unknown[] = ['cluster', 'protocol-version', 'certificate', 'admission', 'name', 'receiver']
+
+/** Room for two names and a few words. */
+const explanation = line(0, 2 * wireLimits.maxNameBytes + 256)
+
+/** It keeps this form in every protocol version, so that any two nodes can tell each other what is wrong. */
+const refusal = converted(
+  t.type({
+    ...envelope,
+    x: optional(exchange),
+    reason: guard<RefusalMessage['reason']>('a known reason', (input) => reasons.includes(input)),
+    expected: explanation,
+    received: explanation,
+  }),
+  {
+    decode: ({ c: cluster, s: sender, x: exchange, reason, expected, received }): RefusalMessage => {
+      return { type: 'refusal', cluster, sender, exchange, reason, expected, received }
+    },
+    encode: ({ type, cluster: c, sender: s, exchange: x, reason, expected, received }: RefusalMessage) => {
+      return { v, c, t: type, s, x, reason, expected, received }
+    },
+  },
+)
+
+/** The codec of each type of message. */
+export const messages = { digest, reply, deltas, rumor, refusal }
