@@ -33,6 +33,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'slow-resync': 'warning',
   'too-many-peers': 'warning',
   'too-many-keys': 'warning',
+  'large-entry': 'warning',
   'state-full': 'warning',
   'write-pressure': 'warning',
   'value-refused': 'warning',

@@ -23,9 +23,9 @@ export class TrafficCounter {
   }
 
   /** Wraps a codec and counts the messages that pass through it. */
-  counted({ encode, decode, maxMessageBytes }: Codec): Codec {
+  counted({ encode, decode, ...sizes }: Codec): Codec {
     return {
-      maxMessageBytes,
+      ...sizes,
       encode: (message) => {
         const encoded = encode(message)
         count(this.#sent, encoded)

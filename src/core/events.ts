@@ -79,6 +79,7 @@ export interface Diagnostic {
     | 'slow-resync' // a resync takes longer than `tombstoneGraceMs`
     | 'too-many-peers' // there are more than `maxPeers` peers
     | 'too-many-keys' // a peer has more than `maxKeysPerPeer` keys
+    | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed
     | 'state-full' // the state of all peers exceeds `maxStateBytes`
     | 'write-pressure' // writes exceed the limit and wait
     | 'value-refused' // a peer's value does not fit the schema
@@ -95,7 +96,7 @@ export interface Diagnostic {
   readonly peer?: PeerName
   /** The address, as `host:port`. */
   readonly address?: string
-  /** The key, for `value-refused`, `unknown-key` and `sink`. */
+  /** The key, for `large-entry`, `value-refused`, `unknown-key` and `sink`. */
   readonly key?: string
   /** The number of messages, for `messages-lost` and `messages-missed`. */
   readonly count?: number

@@ -11,6 +11,7 @@ const reportKeys: {
 } = {
   'too-many-peers': () => '', // the names may be invented
   'too-many-keys': ({ peer }) => peer,
+  'large-entry': ({ peer }) => peer,
   'state-full': ({ peer }) => peer,
   'write-pressure': () => '',
   'other-key': ({ address = '' }) => hostOf(address),

@@ -33,6 +33,7 @@ export interface Settings {
   /** Clusters of at least this size use positional digests. */
   readonly positionalDigestMinPeers: number
   readonly maxMessageBytes: number
+  readonly maxEntryBytes: number
   readonly maxDigestBytes: number
   readonly maxDigestPeers: number
   readonly maxPeers: number

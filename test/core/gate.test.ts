@@ -63,7 +63,10 @@ describe('the gate', () => {
 
   it('answers another protocol version with both version numbers', () => {
     const { parts, gate } = make()
-    gate.refuse({ kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1', versions: [2, 2] }, channel)
+    gate.refuse(
+      { kind: 'unknown-version', detail: 'protocol version 2, this node speaks 1', versions: [2, 2] },
+      channel,
+    )
     expect(answers(parts)).toMatchObject([{ type: 'refusal', reason: 'protocol-version' }])
     expect(JSON.stringify(answers(parts))).toMatch(/version 1.*version 2/)
     expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['refused-message'])

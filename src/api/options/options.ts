@@ -103,11 +103,11 @@ export interface AllOptions<S extends Schema = Schema> {
  */
 export type KeyTexts = readonly (string | undefined)[]
 
-/** Limits on sizes and counts. Give all nodes of a cluster the same values. */
+/** Limits on sizes and counts. Nodes with different limits work together, so a rolling update can change them. */
 export interface Limits {
   /**
-   * The maximum size of an encoded message. In bytes, from 1024 to 16777216.
-   * Each connection may buffer a message.
+   * The size up to which this node fills a message. In bytes, from 1024 to 16777216.
+   * The node also reads the longer messages of peers with a higher limit.
    *
    * @defaultValue `65536`
    */
@@ -120,13 +120,13 @@ export interface Limits {
    */
   readonly maxEntryBytes?: number | undefined
   /**
-   * The maximum length of a key as UTF-8. In bytes, from 1 to 4096.
+   * The maximum length of this node's keys as UTF-8. In bytes, from 1 to 4096.
    *
    * @defaultValue `512`
    */
   readonly maxKeyBytes?: number | undefined
   /**
-   * The deepest nesting of a value. In levels, from 1 to 500.
+   * The deepest nesting of this node's values. In levels, from 1 to 500.
    *
    * @defaultValue `32`
    */

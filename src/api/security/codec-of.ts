@@ -1,5 +1,5 @@
 import type { Config } from '../options/config.js'
-import type { Codec, TextCodec } from '../../core/protocol/codec.js'
+import type { Codec } from '../../core/protocol/codec.js'
 import type { Keyring } from '../../network/security/keyring.js'
 import { plainCodec } from '../../network/security/plain-codec.js'
 import { SealingCodec } from '../../network/security/sealing-codec.js'
@@ -10,8 +10,8 @@ import { jsonCodec } from '../../network/wire/codec.js'
  *
  * @param wallMs Reads the wall clock.
  */
-export const codecOf = (config: Config, keyring?: Keyring, wallMs: () => number = Date.now): Codec =>
-  keyring === undefined ? plainCodec(textCodecOf(config)) : new SealingCodec(textCodecOf(config), keyring, wallMs)
-
-/** The same without encryption: its messages are text. */
-export const textCodecOf = (config: Config): TextCodec => jsonCodec(config.maxMessageBytes)
+export const codecOf = (config: Config, keyring?: Keyring, wallMs: () => number = Date.now): Codec => {
+  const json = jsonCodec()
+  const { encode, decode } = keyring === undefined ? plainCodec(json) : new SealingCodec(json, keyring, wallMs)
+  return { encode, decode, maxMessageBytes: json.maxMessageBytes, packedBytes: config.maxMessageBytes }
+}

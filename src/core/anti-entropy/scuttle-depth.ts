@@ -31,7 +31,7 @@ export const packDepthFirst = (
   context: Pick<Context, 'sizes' | 'random' | 'now' | 'settings'>,
 ): Packed => {
   const { sizes, random, now } = context
-  const packing = new Packing(budget, sizes, now.monotonicMs)
+  const packing = new Packing(budget, sizes, now.monotonicMs, entryRoomBytes(context.settings))
   const isBacklogOf = (delta: MissingDelta): boolean => isBacklog(delta, context)
   if (bytesOf(missing, sizes, budget) > budget && randomBelow(random, randomOrderOneIn) === 0) {
     packing.add(pickSome(random, missing, missing.length), budget, { introduces: false })
@@ -61,6 +61,7 @@ class Packing implements Packed {
     budget: number,
     private readonly sizes: Sizes,
     private readonly nowMs: number,
+    private readonly roomBytes: number,
   ) {
     this.#bytesLeft = budget
   }
@@ -79,7 +80,7 @@ class Packing implements Packed {
       const introduction = introductionBytes(delta)
       reserved -= introduction
       const budget = Math.min(bytesLeft, Math.max(introduction, bytesLeft - reserved))
-      const packed = packDelta(delta, budget, this.sizes, this.nowMs)
+      const packed = packDelta(delta, budget, this.sizes, this.nowMs, this.roomBytes)
       if (packed?.delta.toVersion !== delta.peer.maxVersion && delta.fromVersion > 0) isCut = true
       if (packed === undefined) continue
       this.deltas.push(packed.delta)
@@ -101,18 +102,30 @@ const minUsefulBytes = (first: MissingDelta | undefined, sizes: Sizes): number =
   return bytes
 }
 
-/** Packs one delta into `budget` bytes and cuts it if necessary; `undefined` if it would tell the receiver nothing. */
+/**
+ * The free space in which any entry may start. A peer with higher limits can write entries that fit into no message of this node,
+ * and would block all later ones. Such an entry overflows its message instead, and is the last one in it.
+ */
+export const entryRoomBytes = ({ maxEntryBytes, maxMessageBytes }: Context['settings']): number =>
+  Math.max(maxEntryBytes, maxMessageBytes / 4)
+
+/**
+ * Packs one delta into `budget` bytes and cuts it if necessary; `undefined` if it would tell the receiver nothing.
+ *
+ * @param roomBytes See `entryRoomBytes`. By default no entry overflows the budget.
+ */
 export const packDelta = (
   { peer, fromVersion, isWholeMap }: MissingDelta,
   budget: number,
   sizes: Sizes,
   nowMs: number,
+  roomBytes = Infinity,
 ): { delta: Delta; bytes: number } | undefined => {
   let bytes = sizes.deltaHeader(peer)
   if (bytes > budget) return undefined
   const entries: DeltaEntry[] = []
   const isComplete = peer.entries.eachSince(fromVersion, (entry) => {
-    if (bytes + entry.bytes > budget) return false
+    if (bytes + Math.min(entry.bytes, roomBytes) > budget) return false
     entries.push(deltaEntryOf(entry, nowMs, sizes))
     bytes += entry.bytes
     return true

@@ -35,7 +35,16 @@ export const applyDelta = (
     const message = `${delta.name} has more keys than maxKeysPerPeer = ${maxKeysPerPeer}; the rest is not taken in: use fewer, or raise it on all nodes`
     reportPeer(context, 'too-many-keys', message, replica)
   }
+  if (applied.advanced) reportLargeEntry(context, delta)
   return applied
+}
+
+/** Such an entry is not dropped, because the nodes that get the peer's state from this one would never learn of it. */
+const reportLargeEntry = ({ settings: { maxEntryBytes }, report }: Context, { name, entries }: Delta): void => {
+  const entry = entries.find(({ bytes }) => bytes > maxEntryBytes)
+  if (entry === undefined) return
+  const message = `${name} publishes an entry of ${entry.bytes} bytes, more than maxEntryBytes = ${maxEntryBytes}: this node keeps and relays it; raise the limit here, or ignore this during a rolling update`
+  report({ kind: 'large-entry', message, peer: name, key: entry.key })
 }
 
 /** Makes room for more bytes of a peer. If it is alive, peers that failed or left are removed. Returns whether there is room. */

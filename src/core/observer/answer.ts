@@ -1,7 +1,7 @@
 import { requestRow } from '../anti-entropy/digest.js'
 import { RowList } from '../anti-entropy/message-budget.js'
 import { type MissingDelta, missingDelta } from '../anti-entropy/missing-delta.js'
-import { packDelta } from '../anti-entropy/scuttle-depth.js'
+import { entryRoomBytes, packDelta } from '../anti-entropy/scuttle-depth.js'
 import type { Failure } from '../events.js'
 import { formatDuration } from '../lib/clock.js'
 import type { PeerTable } from '../membership/peer-table.js'
@@ -32,7 +32,7 @@ export const answerObserver = (context: Context, peers: PeerTable, digest: Diges
 
 /** The page ends when the message is full, or after the last row of a digest that is not complete. */
 const packPage = (
-  { sizes, now }: Context,
+  { settings, sizes, now }: Context,
   members: readonly PeerState[],
   { rows, complete }: DigestMessage,
   budget: number,
@@ -45,7 +45,7 @@ const packPage = (
     if (lastName !== undefined && peer.name > lastName) return { deltas, next: peer.name }
     const missing = differenceOf(peer, rowsByName.get(peer.name))
     if (missing === undefined) continue
-    const packed = packDelta(missing, bytesLeft, sizes, now.monotonicMs)
+    const packed = packDelta(missing, bytesLeft, sizes, now.monotonicMs, entryRoomBytes(settings))
     if (packed !== undefined) deltas.push(packed.delta)
     if (packed?.delta.toVersion !== peer.maxVersion) return { deltas, next: peer.name }
     bytesLeft -= packed.bytes

@@ -41,8 +41,10 @@ export interface Codec {
   readonly encode: (message: Message) => Encoded
   /** Takes what `encode` returned, or the bytes of its text. A `Left` says what is wrong. */
   readonly decode: (data: Encoded) => Either<WireError, Message>
-  /** The maximum size of an encoded message. Text counts as UTF-8. */
+  /** The maximum size of an encoded message from any node. Text counts as UTF-8. */
   readonly maxMessageBytes: number
+  /** The size up to which this node fills its own messages, if that is less. Only a peer's large entry makes one longer. */
+  readonly packedBytes?: number | undefined
 }
 
 /** A codec without encryption: its messages are one line of JSON each. */

@@ -11,7 +11,12 @@ const convertsNothing = (codec: t.Mixed): boolean => codec.encode === t.identity
 /** A value that passes a test. An error reads "expected `name`". */
 export const guard = <A>(name: string, test: (input: unknown) => boolean): t.Type<A> => {
   const is = test as t.Is<A>
-  return new t.Type(name, is, (input, context) => (is(input) ? t.success(input) : t.failure(input, context)), t.identity)
+  return new t.Type(
+    name,
+    is,
+    (input, context) => (is(input) ? t.success(input) : t.failure(input, context)),
+    t.identity,
+  )
 }
 
 /** A property, or a part at the end of a tuple, that may be left out. */
@@ -61,10 +66,10 @@ export const tuple = <const Parts extends readonly t.Mixed[]>(
   const standard = t.tuple(parts as unknown as [t.Mixed]) as unknown as t.Type<Values<Parts>, unknown>
   const fits = (input: unknown): input is readonly unknown[] => Array.isArray(input) && input.length <= parts.length
   const is = (input: unknown): input is Values<Parts> => {
-if (!fits(input)) return false
-for (let i = 0; i < parts.length; i++) if (!(parts[i] as t.Mixed).is(input[i])) return false
-return true
-}
+    if (!fits(input)) return false
+    for (let i = 0; i < parts.length; i++) if (!(parts[i] as t.Mixed).is(input[i])) return false
+    return true
+  }
   const validate: t.Validate<unknown, Values<Parts>> = (input, context) => {
     if (convertsNothing(standard) && is(input)) return t.success(input)
     return fits(input) ? standard.validate(input, context) : t.failure(input, context)

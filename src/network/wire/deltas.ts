@@ -4,7 +4,20 @@ import type { Json } from '../../core/lib/json.js'
 import type { Delta, DeltaEntry } from '../../core/protocol/message.js'
 import { fitsBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
 import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
-import { address, ageOf, ageOfLivePeer, durationMs, generation, heartbeat, name, statusCode, statusCodeOf, statuses, version, wholeMs } from './scalars.js'
+import {
+  address,
+  ageOf,
+  ageOfLivePeer,
+  durationMs,
+  generation,
+  heartbeat,
+  name,
+  statusCode,
+  statusCodeOf,
+  statuses,
+  version,
+  wholeMs,
+} from './scalars.js'
 
 const { maxKeyBytes, maxEntryBytes, maxDepth } = wireLimits
 
@@ -41,12 +54,48 @@ export const entryBytes = (key: string, value: Json): number => emptyEntryBytes 
 
 /** `[name, address, generation, heartbeat, status, ageMs, from, gcVersion, toVersion, senderMax, entries]` */
 export const delta = converted(
-  tuple('a delta', [name, address, generation, heartbeat, statusCode, durationMs, version, version, version, version, list(entry)]),
+  tuple('a delta', [
+    name,
+    address,
+    generation,
+    heartbeat,
+    statusCode,
+    durationMs,
+    version,
+    version,
+    version,
+    version,
+    list(entry),
+  ]),
   {
     decode: ([name, address, generation, heartbeat, code, ageMs, from, gcVersion, toVersion, senderMax, entries]) =>
-      consistent({ name, address, generation, heartbeat, status: statuses[code], ageMs, fromVersion: from, gcVersion, toVersion, senderMaxVersion: senderMax, entries }),
+      consistent({
+        name,
+        address,
+        generation,
+        heartbeat,
+        status: statuses[code],
+        ageMs,
+        fromVersion: from,
+        gcVersion,
+        toVersion,
+        senderMaxVersion: senderMax,
+        entries,
+      }),
     encode: (delta: Delta) =>
-      [delta.name, delta.address, delta.generation, delta.heartbeat, statusCodeOf(delta.status), ageOf(delta), delta.fromVersion, delta.gcVersion, delta.toVersion, delta.senderMaxVersion, delta.entries] as const,
+      [
+        delta.name,
+        delta.address,
+        delta.generation,
+        delta.heartbeat,
+        statusCodeOf(delta.status),
+        ageOf(delta),
+        delta.fromVersion,
+        delta.gcVersion,
+        delta.toVersion,
+        delta.senderMaxVersion,
+        delta.entries,
+      ] as const,
   },
 )
 

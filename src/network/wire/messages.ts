@@ -1,5 +1,15 @@
 import * as t from 'io-ts'
-import type { DeltasMessage, DigestMessage, IndirectProbe, RefusalMessage, ReplyMessage, RumorMessage, Sender, SuspicionReport, WriteRate } from '../../core/protocol/message.js'
+import type {
+  DeltasMessage,
+  DigestMessage,
+  IndirectProbe,
+  RefusalMessage,
+  ReplyMessage,
+  RumorMessage,
+  Sender,
+  SuspicionReport,
+  WriteRate,
+} from '../../core/protocol/message.js'
 import { comma, countBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
 import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
 import { delta } from './deltas.js'
@@ -56,7 +66,20 @@ const digest = converted(
       if (complete && positional !== undefined) return new Invalid('a complete digest has a positional part')
       const rows = decodeRows(wire.rows, sender, wire.g)
       if (rows instanceof Invalid) return rows
-      return { type: 'digest', cluster, sender, exchange, to, complete, from, why, writeRate, positional, declined, rows }
+      return {
+        type: 'digest',
+        cluster,
+        sender,
+        exchange,
+        to,
+        complete,
+        from,
+        why,
+        writeRate,
+        positional,
+        declined,
+        rows,
+      }
     },
     encode: (message: DigestMessage) => {
       const { type, cluster: c, sender: s, exchange: x, to, complete: full, from, why } = message
@@ -94,7 +117,19 @@ const reply = converted(
       const { w: writeRateChange, k: positional, n: declined, deltas } = wire
       const rows = decodeRows(wire.rows, sender, wire.g)
       if (rows instanceof Invalid) return rows
-      return { type: 'reply', cluster, sender, exchange, next, why, writeRateChange, positional, declined, rows, deltas }
+      return {
+        type: 'reply',
+        cluster,
+        sender,
+        exchange,
+        next,
+        why,
+        writeRateChange,
+        positional,
+        declined,
+        rows,
+        deltas,
+      }
     },
     encode: (message: ReplyMessage) => {
       const { type, cluster: c, sender: s, exchange: x, next, why } = message

@@ -102,6 +102,8 @@ export const positionalReply = converted(oneOf('a positional reply', [increments
     if (reply === null) return null
     const text = joinDigits(reply.heartbeatIncrements, reply.upperDigits)
     const named = reply.namedSections ?? (reply.versionsDiffer === true ? null : undefined)
-    return named === undefined ? ([reply.listFingerprint, text] as const) : ([reply.listFingerprint, text, named] as const)
+    return named === undefined
+      ? ([reply.listFingerprint, text] as const)
+      : ([reply.listFingerprint, text, named] as const)
   },
 })

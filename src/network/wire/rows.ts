@@ -2,7 +2,18 @@ import type * as t from 'io-ts'
 import type { DigestRow, Sender } from '../../core/protocol/message.js'
 import { comma, countBytes, fitsBytes, fixedBytes, jsonBytes, wireLimits } from './bytes.js'
 import { Invalid, optional, tuple } from './combinators.js'
-import { ageOf, ageOfLivePeer, durationMs, heartbeat, integer, line, statusCode, statusCodeOf, statuses, version } from './scalars.js'
+import {
+  ageOf,
+  ageOfLivePeer,
+  durationMs,
+  heartbeat,
+  integer,
+  line,
+  statusCode,
+  statusCodeOf,
+  statuses,
+  version,
+} from './scalars.js'
 
 /**
  * `[shared, suffix, offset, heartbeat, maxVersion, gcVersion, status, ageMs]`. Zeros at the end are left out.
@@ -55,7 +66,8 @@ const decodeRow = (parts: Row, previous: string, base = 0): DigestRow | Invalid 
   if (name === '' || !fitsBytes(name, wireLimits.maxNameBytes)) return new Invalid('the name is empty or too long')
   if (offset > 0 && base === 0) return new Invalid('the offset has no base')
   if (!Number.isSafeInteger(generation)) return new Invalid('the generation is above 2^53 - 1')
-  if (offset === 0 && heartbeat + maxVersion + gcVersion + code > 0) return new Invalid('a request has more than a name')
+  if (offset === 0 && heartbeat + maxVersion + gcVersion + code > 0)
+    return new Invalid('a request has more than a name')
   if (status === 'alive' && ageMs > 0) return ageOfLivePeer
   return { name, generation, heartbeat, maxVersion, gcVersion, status, ageMs }
 }
@@ -77,7 +89,16 @@ const encodeRow = (row: DigestRow, previous: string, base = 0): Row => {
   const { name, generation, heartbeat, maxVersion, gcVersion, status } = row
   const shared = sharedLength(name, previous)
   const offset = generation === 0 ? 0 : generation - base + 1
-  const parts: [...Row] = [shared, name.slice(shared), offset, heartbeat, maxVersion, gcVersion, statusCodeOf(status), ageOf(row)]
+  const parts: [...Row] = [
+    shared,
+    name.slice(shared),
+    offset,
+    heartbeat,
+    maxVersion,
+    gcVersion,
+    statusCodeOf(status),
+    ageOf(row),
+  ]
   while (parts[parts.length - 1] === 0) parts.pop()
   return parts
 }

@@ -1,7 +1,14 @@
 import type { Sizes } from '../../core/protocol/sizes.js'
 import { comma, countBytes, jsonBytes } from './bytes.js'
 import { deltaHeaderBytes, entryBytes } from './deltas.js'
-import { emptyDeclinedBytes, emptySuspicionsBytes, envelopeBytes, indirectProbeBytes, suspicionBytes, writeRateBytes } from './messages.js'
+import {
+  emptyDeclinedBytes,
+  emptySuspicionsBytes,
+  envelopeBytes,
+  indirectProbeBytes,
+  suspicionBytes,
+  writeRateBytes,
+} from './messages.js'
 import { emptyPositionalBytes, emptySectionsBytes } from './positional.js'
 import { rowBytes } from './rows.js'
 

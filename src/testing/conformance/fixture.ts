@@ -6,9 +6,10 @@ import { parseOptions } from '../../api/options/parse.js'
 import type { Address } from '../../core/lib/address.js'
 import type { Message } from '../../core/protocol/message.js'
 import { ConfigError } from '../../lib/errors.js'
-import { codecOf, textCodecOf } from '../../api/security/codec-of.js'
+import { codecOf } from '../../api/security/codec-of.js'
 import { Keyring, readKeys } from '../../network/security/keyring.js'
 import type { Codec, Received, Transport, TransportProblem } from '../../network/transport/transport.js'
+import { jsonCodec } from '../../network/wire/codec.js'
 import type { TransportHarness } from './harness.js'
 import { numbered } from './messages.js'
 
@@ -47,7 +48,7 @@ export class Fixture {
   get codec(): Codec {
     const codec = codecOf(this.#config, this.#keyring)
     codec.encode(numbered(0)) // a codec learns the identity of its node from the messages that it sends
-    return codec
+    return { ...codec, maxMessageBytes: this.#config.maxMessageBytes }
   }
 
   /** A transport, to be closed at the end. */
@@ -125,7 +126,7 @@ export class Fixture {
   }
 
   text(message: Message): string {
-    return textCodecOf(this.#config).encode(message)
+    return jsonCodec().encode(message)
   }
 
   async closeAll(): Promise<void> {

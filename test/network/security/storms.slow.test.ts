@@ -1,7 +1,8 @@
 // `STORMS=200 npx jest test/network/security/storms` runs more of them.
 import type * as Codecs from '../../../src/api/security/codec-of.js'
-import { codecOf, textCodecOf } from '../../../src/api/security/codec-of.js'
+import { codecOf } from '../../../src/api/security/codec-of.js'
 import { generateKey } from '../../../src/network/security/key.js'
+import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { drawStorm, runStorm } from '../../storms/storm/index.js'
 import { modelCodec } from './model-codec.js'
 
@@ -11,8 +12,8 @@ jest.mock('../../../src/api/security/codec-of.js', () => ({
 }))
 
 const encrypting = jest.requireActual<typeof Codecs>('../../../src/api/security/codec-of.js').codecOf
-const unencrypted: typeof codecOf = (config, _keyring, wallMs) =>
-  wallMs === undefined ? textCodecOf(config) : modelCodec(textCodecOf(config), wallMs)
+const unencrypted: typeof codecOf = (_config, _keyring, wallMs) =>
+  wallMs === undefined ? jsonCodec() : modelCodec(jsonCodec(), wallMs)
 
 const keys = [generateKey()]
 const seeds = Array.from({ length: Number(process.env['STORMS'] ?? 3) }, (_, i) => i + 1)

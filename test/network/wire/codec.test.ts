@@ -115,7 +115,8 @@ describe('the decoder', () => {
 
   it('limits an entry by its size when it is encoded again', () => {
     const room = wireLimits.maxEntryBytes - jsonSizes.entry('k', [1e20, ''])
-    const text = (length: number) => `${envelope}[["a","a:1",1,1,0,0,0,0,1,1,[[1,"k",[1e20,"${'x'.repeat(length)}"]]]]]}`
+    const text = (length: number) =>
+      `${envelope}[["a","a:1",1,1,0,0,0,0,1,1,[[1,"k",[1e20,"${'x'.repeat(length)}"]]]]]}`
     expect(refusalOf(text(room))).toBeUndefined()
     expect(refusalOf(text(room + 1))?.detail).toBe('deltas[0][10][0]: the entry has more than 4194304 bytes')
   })
@@ -275,14 +276,16 @@ describe('the encoder', () => {
 test('a list reads no item after its first invalid one', () => {
   const seen = new Set<unknown>()
   const small = guard('a small number', (input) => {
-seen.add(input)
-return input === 1})
+    seen.add(input)
+    return input === 1
+  })
   expect(list(small).decode([1, 20, 30])).toMatchObject(E.left([{ value: 20 }]))
   expect([...seen]).toEqual([1, 20])
 })
 
 test('a line may hold every character except control characters and line separators', () => {
   const codes = Array.from({ length: 0x10000 }, (_, code) => code)
-  const isControl = (code: number) => code <= 0x1f || (code >= 0x7f && code <= 0x9f) || code === 0x2028 || code === 0x2029
+  const isControl = (code: number) =>
+    code <= 0x1f || (code >= 0x7f && code <= 0x9f) || code === 0x2028 || code === 0x2029
   expect(codes.filter((code) => !isOneLine(`a${String.fromCharCode(code)}`))).toEqual(codes.filter(isControl))
 })

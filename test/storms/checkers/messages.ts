@@ -12,8 +12,9 @@ export const messagesFit = (codec: Codec): Checker => {
     if (fitting.has(message)) return undefined
     fitting.add(message)
     const bytes = Buffer.byteLength(codec.encode(message))
-    if (bytes > codec.maxMessageBytes) return `takes ${bytes} bytes, more than ${codec.maxMessageBytes}`
-    if (message.type === 'digest' && bytes > codec.maxMessageBytes / 2) return `takes ${bytes} bytes, more than half`
+    const maxBytes = codec.packedBytes ?? codec.maxMessageBytes
+    if (bytes > maxBytes) return `takes ${bytes} bytes, more than ${maxBytes}`
+    if (message.type === 'digest' && bytes > maxBytes / 2) return `takes ${bytes} bytes, more than half`
     return undefined
   }
   return ({ node, input, effects }) => {

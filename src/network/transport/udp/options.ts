@@ -69,10 +69,8 @@ export const completeUdpOptions = (given: Overrides<UdpTransportOptions>): UdpTr
   }))
 
 /** Throws a `ConfigError` if the node may build messages that no datagram carries. It would lose them again in each round. */
-export const refuseTooSmallDatagrams = (
-  { maxDatagramBytes }: UdpTransportOptions,
-  { maxMessageBytes }: Codec,
-): void => {
+export const refuseTooSmallDatagrams = ({ maxDatagramBytes }: UdpTransportOptions, codec: Codec): void => {
+  const maxMessageBytes = codec.packedBytes ?? codec.maxMessageBytes
   if (maxDatagramBytes === longestDatagram || maxMessageBytes <= maxDatagramBytes) return
   throw new ConfigError(
     `datagrams of at most maxDatagramBytes = ${maxDatagramBytes} do not carry messages of maxMessageBytes = ${maxMessageBytes}: ` +

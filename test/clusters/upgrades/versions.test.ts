@@ -1,0 +1,98 @@
+import type * as Codecs from '../../../src/api/security/codec-of.js'
+import { codecOf } from '../../../src/api/security/codec-of.js'
+import { commonVersion, type VersionRange } from '../../../src/core/protocol/version.js'
+import { generateKey } from '../../../src/network/security/key.js'
+import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
+import { laterCodec } from './later-release.js'
+
+jest.mock('../../../src/api/security/codec-of.js')
+const actual = jest.requireActual<typeof Codecs>('../../../src/api/security/codec-of.js')
+
+const hosts = ['a', 'b', 'c', 'd']
+
+/** A cluster with keys in which each node runs this release or a later one. */
+class Deployment {
+  readonly cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] } })
+  /** The failures that any node saw, and the diagnostics of the nodes that run this release. */
+  readonly problems: string[] = []
+  /** The messages of the later release. */
+  written: { to: string; version: number }[] = []
+
+  /** Starts or replaces a node. Without `later` it runs this release. */
+  deploy(host: string, later?: VersionRange, seeds = this.cluster.names.filter((name) => name !== host)): void {
+    if (this.cluster.names.includes(host)) this.cluster.leave(host)
+    const text = later && laterCodec(later, (to, version) => this.written.push({ to, version }))
+    jest
+      .mocked(codecOf)
+      .mockImplementation(text ? (_, keyring, wallMs) => new SealingCodec(text, keyring!, wallMs!) : actual.codecOf)
+    const gossip = this.cluster.start(host, { seeds })
+    gossip.failures$.subscribe(({ peer }) => this.problems.push(`${host} saw ${peer} fail`))
+    if (later === undefined) gossip.diagnostics$.subscribe(({ message }) => this.problems.push(message))
+    this.cluster.advanceBy(8000)
+  }
+
+  /** Lets each node write, and checks that all others read the value. */
+  expectReplication(): void {
+    const nodes = this.cluster.names.map((host) => this.cluster.gossip(host))
+    const value = this.cluster.scheduler.now()
+    this.written = []
+    for (const node of nodes) node.set('time', value)
+    this.cluster.advanceBy(5000)
+    for (const node of nodes) expect(nodes.map(({ name }) => node.value(name, 'time'))).toEqual(nodes.map(() => value))
+  }
+
+  versionsSentTo(host: string): number[] {
+    return [...new Set(this.written.filter(({ to }) => to === `${host}:7000`).map(({ version }) => version))]
+  }
+}
+
+test('a rolling upgrade and its rollback keep all values flowing, and cause no failure or diagnostic', () => {
+  const deployment = new Deployment()
+  for (const host of hosts) deployment.deploy(host)
+  for (const release of [[1, 2] as const, undefined]) {
+    for (const host of hosts) {
+      deployment.deploy(host, release)
+      deployment.expectReplication()
+    }
+  }
+  expect(deployment.problems).toEqual([])
+})
+
+test('each pair of nodes uses the highest version that both speak', () => {
+  const deployment = new Deployment()
+  deployment.deploy('a')
+  deployment.deploy('b', [1, 2])
+  deployment.deploy('c', [1, 3])
+  deployment.expectReplication()
+  expect(['a', 'b', 'c'].map((host) => deployment.versionsSentTo(host))).toEqual([[1], [2], [2]])
+})
+
+test('a seed that is rolled back and contacts nobody makes its peers return to version 1', () => {
+  const deployment = new Deployment()
+  for (const host of hosts) deployment.deploy(host, [1, 2])
+  expect(deployment.versionsSentTo('a')).toContain(2)
+  deployment.deploy('a', undefined, [])
+  deployment.expectReplication()
+  expect(deployment.versionsSentTo('a')).toEqual([1])
+  expect(deployment.problems).toEqual([])
+})
+
+test('a node without a common version cannot join, and the diagnostic names both ranges', () => {
+  const deployment = new Deployment()
+  deployment.deploy('a')
+  deployment.deploy('b', [2, 3])
+  expect(['a', 'b'].map((host) => deployment.cluster.gossip(host).peers.size)).toEqual([0, 0])
+  expect(deployment.problems[0]).toContain(
+    'b:7000: it speaks protocol versions 2 to 3, this node protocol version 1; upgrade',
+  )
+})
+
+test.each<[VersionRange, VersionRange, number | undefined]>([
+  [[1, 1], [1, 2], 1],
+  [[1, 3], [2, 4], 3],
+  [[1, 1], [2, 3], undefined],
+  [[3, 1], [1, 3], undefined],
+])('the common version of %j and %j is %p on both sides', (one, other, version) => {
+  expect([commonVersion(one, other), commonVersion(other, one)]).toEqual([version, version])
+})
