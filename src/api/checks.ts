@@ -17,7 +17,7 @@ export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }:
   const rowBytes = jsonSizes.row({ ...row, status: 'alive', ageMs: 0 })
   if (rowBytes > maxDigestBytes) {
     throw new ConfigError(
-      `option "maxDigestBytes" (${maxDigestBytes}) is too small for names this long: at least ${rowBytes} are needed`,
+      `option "limits.maxDigestBytes" (${maxDigestBytes}) is too small for names this long: at least ${rowBytes} are needed`,
     )
   }
   const forRow = jsonSizes.envelope(cluster, { name, address, generation: max }, longestAddress) + rowBytes
@@ -25,13 +25,13 @@ export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }:
   const needed = 2 * Math.max(forRow, forEntry)
   if (needed <= maxMessageBytes) return
   throw new ConfigError(
-    `option "maxMessageBytes" (${maxMessageBytes}) is too small for names this long and entries of maxEntryBytes = ` +
+    `option "limits.maxMessageBytes" (${maxMessageBytes}) is too small for names this long and entries of maxEntryBytes = ` +
       `${maxEntryBytes}: at least ${needed} are needed, or shorter names, or a smaller maxEntryBytes`,
   )
 }
 
 /** The seeds without this node's own address. */
-export const otherSeeds = ({ seeds }: Config, address: Address): readonly Address[] =>
+export const otherSeeds = ({ seeds }: Config, address: Address): Config['seeds'] =>
   seeds.filter((seed) => !isSameAddress(seed, address))
 
 /** The diagnostic for a node that is its own only seed. This is valid, because all nodes may share one list of seeds. */

@@ -19,6 +19,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'other-key': 'warning',
   'not-admitted': 'warning',
   keys: 'error',
+  seeds: 'error',
   unencrypted: 'warning',
   unreachable: 'warning',
   transport: 'warning',

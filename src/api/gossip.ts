@@ -116,7 +116,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.stop()
+    return this.leave()
   }
 
   set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void {
@@ -189,7 +189,9 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>> {
     this.#values.checkKey(key)
-    const changes$ = this.#streams.allUpdates$.pipe(filter((update) => update.key === key))
+    const changes$ = merge(this.#streams.allUpdates$, this.#streams.ownUpdates$).pipe(
+      filter((update) => update.key === key),
+    )
     return merge(changes$, this.#streams.peerChanges$).pipe(
       currentState(() => this.#views.byPeer(key)),
       distinctUntilChanged(sameValues),

@@ -22,6 +22,7 @@ import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencr
 import { codecOf } from './security/codec-of.js'
 import type { GossipEnvironment } from './environment.js'
 import { advertisedAddress, isDiscovered, movedHost } from './local-address.js'
+import { followSeeds } from './follow-seeds.js'
 import { NodeKeys } from './security/node-keys.js'
 import { type OwnValues } from './own-values.js'
 import { Running } from './running.js'
@@ -139,6 +140,10 @@ export class Lifecycle<V extends object> {
     this.streams.changeSelf()
     this.keys.run(running)
     this.own.start(running, now)
+    if (config.seeds$ !== undefined && !this.isStopping) {
+      const unsubscribe = followSeeds(config.seeds$, config, running, (diagnostic) => this.report(diagnostic))
+      this.#stopped$.subscribe({ next: unsubscribe, error: unsubscribe })
+    }
     if (isDiscovered(config, bound)) this.#watchAddress(running, bound)
     for (const found of [selfAsOnlySeed(config, address), unencrypted(config, address, environment.transport)]) {
       if (found !== undefined) running.report(found)

@@ -33,7 +33,7 @@ export class PeerViews<V extends object> {
     const node = this.node()
     const members = [...this.peers()]
     if (node?.isObserver === false) members.push([node.own.name, this.#peerOf(node.own)])
-    return new Map(members.sort(([one], [other]) => (one < other ? -1 : 1)))
+    return new Map(members.sort(byName))
   }
 
   #peerOf({ name, address, generation, status, statusSinceMs }: PeerState): Peer {
@@ -71,14 +71,15 @@ export class PeerViews<V extends object> {
     return values
   }
 
-  /** The value of each live peer that has this key. */
+  /** The value of each live member that has this key, in the order of their names. */
   byPeer<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Decoded<V[K]>> {
-    const byPeer = new Map<PeerName, Decoded<V[K]>>()
-    for (const replica of this.node()?.peers.live ?? []) {
-      const decoded = this.#valueIn(replica, key)
-      if (decoded !== undefined) byPeer.set(replica.name, decoded)
+    const node = this.node()
+    const values: [PeerName, Decoded<V[K]>][] = []
+    for (const state of node === undefined ? [] : [node.own, ...node.peers.live]) {
+      const decoded = this.#valueIn(state, key)
+      if (decoded !== undefined) values.push([state.name, decoded])
     }
-    return byPeer
+    return new Map(values.sort(byName))
   }
 
   #valueIn<K extends keyof V & string>({ name, entries }: PeerState, key: K): Decoded<V[K]> | undefined {
@@ -96,6 +97,8 @@ export class PeerViews<V extends object> {
     return replica?.announced === true ? replica : undefined
   }
 }
+
+const byName = ([one]: [PeerName, unknown], [other]: [PeerName, unknown]): number => (one < other ? -1 : 1)
 
 /** Compares two results of `byPeer` by their JSON, because decoded values may have any type. */
 export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyMap<PeerName, Decoded<T>>): boolean => {

@@ -1,7 +1,8 @@
 import { map, type Observable, Subject } from 'rxjs'
 import type { Config } from './options/config.js'
-import { type Address, formatAddress } from '../core/lib/address.js'
+import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
+import type { Random } from '../core/lib/random.js'
 import type { Diagnostic } from '../core/events.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { makeGeneration } from '../core/generation.js'
@@ -17,12 +18,24 @@ import { Handshake } from './security/handshake.js'
 import { problemInput } from './problem-input.js'
 import type { Json } from '../core/lib/json.js'
 
+/** Creates the state machine of a new generation. */
+export const createNode = (config: Config, address: Address, random: Random, now: Instant): GossipNode => {
+  const { settings } = config
+  const name = config.name ?? formatAddress(address)
+  const seeds = config.seeds$ === undefined ? otherSeeds(config, address) : undefined
+  const generation = makeGeneration(now.wallMs, random)
+  // A late reply to an earlier generation must not match an exchange of this one.
+  const firstExchange = 1 + (generation % 2 ** 16)
+  const identity = { name, address, generation, seeds, firstExchange }
+  return new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
+}
+
 /** Creates the state machine, and connects it to a bound transport, to timers and to the application. */
 export class Running implements Stepper {
   readonly node: GossipNode
   readonly queued = new QueuedWrites()
   readonly #commands = new Subject<Command>()
-  readonly #asides = new Subject<LocalInput>()
+  readonly #localInputs = new Subject<LocalInput>()
   readonly #stop = new Subject<void>()
   /** Only a node with keys has one. */
   readonly #handshake: Handshake | undefined
@@ -33,15 +46,8 @@ export class Running implements Stepper {
     readonly address: Address,
     now: Instant,
   ) {
-    const { settings } = config
     const { random, transport, clock } = environment
-    const name = config.name ?? formatAddress(address)
-    const seeds = otherSeeds(config, address)
-    const generation = makeGeneration(now.wallMs, random)
-    // A late reply to an earlier generation must not match an exchange of this one.
-    const firstExchange = 1 + (generation % 2 ** 16)
-    const identity = { name, address, generation, seeds, firstExchange }
-    this.node = new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
+    this.node = createNode(config, address, random, now)
     if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, config, clock)
   }
 
@@ -55,7 +61,7 @@ export class Running implements Stepper {
       commands$: this.#commands.asObservable(),
       received$: this.#handshake?.received$ ?? admitted(transport.received$, config.admit),
       problems$: transport.problems$.pipe(map(problemInput)),
-      asides$: this.#asides.asObservable(),
+      localInputs$: this.#localInputs.asObservable(),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),
       rounds$: gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
       stop$: this.#stop.asObservable(),
@@ -69,22 +75,26 @@ export class Running implements Stepper {
   }
 
   report(diagnostic: Diagnostic): void {
-    this.#asides.next({ kind: 'reported', diagnostic })
+    this.#localInputs.next({ kind: 'reported', diagnostic })
   }
 
   /** Requests a `phi` effect with the current phi of each live peer. */
   sample(): void {
-    this.#asides.next({ kind: 'sample' })
+    this.#localInputs.next({ kind: 'sample' })
+  }
+
+  replaceSeeds(seeds: readonly SeedAddress[]): void {
+    this.#localInputs.next({ kind: 'seeds', seeds })
   }
 
   /** The machine has a new address. */
   moveTo(address: Address): void {
-    this.#asides.next({ kind: 'moved', address })
+    this.#localInputs.next({ kind: 'moved', address })
   }
 
   /** The application could not reach a peer. */
   suspect(peer: PeerName): void {
-    this.#asides.next({ kind: 'suspected', peer })
+    this.#localInputs.next({ kind: 'suspected', peer })
   }
 
   /** Sends the message of a `send` or `reply` effect. */

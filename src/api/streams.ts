@@ -26,6 +26,7 @@ import type { PhiSample, Update } from './types.js'
 /** Turns the effects of a node into the streams of the application. All are hot and replay nothing. */
 export class Streams<V extends object> {
   readonly #updates = new Subject<Update<V>>()
+  readonly #ownUpdates = new Subject<{ readonly key: string }>()
   readonly #membership = new Subject<MembershipEvent>()
   readonly #peerChanges = new Subject<void>()
   readonly #selfChanges = new Subject<void>()
@@ -38,6 +39,8 @@ export class Streams<V extends object> {
   /** Updates of the application's keys and of reserved keys. */
   readonly allUpdates$ = this.#updates.asObservable()
   readonly updates$ = this.#updates.pipe(filter(({ key }) => !isReserved(key)))
+  /** Emits after each change of a value that this node has published. */
+  readonly ownUpdates$ = this.#ownUpdates.asObservable()
   readonly membership$ = this.#membership.asObservable()
   readonly failures$ = this.#membership.pipe(filter((event): event is Failure => event.kind === 'failed'))
   /** Emits after each change of the peer table. */
@@ -61,6 +64,8 @@ export class Streams<V extends object> {
         if (refused !== undefined) this.report(refused)
         return
       }
+      case 'own-update':
+        return this.#ownUpdates.next(effect)
       case 'membership':
         return this.#membership.next(effect.event)
       case 'peers':
@@ -93,6 +98,7 @@ export class Streams<V extends object> {
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
   complete(): void {
     this.#updates.complete()
+    this.#ownUpdates.complete()
     this.#membership.complete()
     this.#peerChanges.complete()
     this.#selfChanges.complete()

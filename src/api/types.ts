@@ -122,7 +122,7 @@ export interface Gossip<V extends object = AnyValues> {
    * process alive afterwards. Idempotent.
    */
   stop(): Promise<void>
-  /** Calls `stop`. */
+  /** Calls `leave` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void>
 
   /**
@@ -201,7 +201,10 @@ export interface Gossip<V extends object = AnyValues> {
   readonly membership$: Observable<MembershipEvent>
   /** The failures among these events, with their evidence. No replay. */
   readonly failures$: Observable<Failure>
-  /** The values of all live peers under a key, by peer: the current map to a new subscriber, then one for each change. */
+  /**
+   * The values of this node and all live peers under a key, in the order of their names. A new subscriber gets the current map, then
+   * one for each change. A write that flow control delays appears when it is published.
+   */
   values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>>
   /**
    * Live peers whose option `encryptionKeys` differs from that of this node, with the ids of their keys, first the one that encrypts;

@@ -14,7 +14,8 @@ import {
   timer,
 } from 'rxjs'
 import { createGossip, nssocketTransport, udpTransport } from '../index.js'
-import type { Diagnostic, Gossip, Message, PeerName, Transport } from '../index.js'
+import type { Diagnostic, Gossip, PeerName, Transport } from '../index.js'
+import type { Message } from '../protocol/index.js'
 import { collect, readSecret, UsageError, whenAborted } from './command.js'
 
 /** The flags with which a command finds a cluster. */

@@ -65,6 +65,7 @@ export interface Diagnostic {
     | 'other-key' // a node uses a key that this one does not accept, or none
     | 'not-admitted' // a message was refused for its sender: its certificate, or the option `admit`
     | 'keys' // a new list of keys is invalid; the old one stays in use
+    | 'seeds' // the stream of seeds emitted an invalid list, or failed
     | 'unencrypted' // messages cross a network without encryption
     | 'unreachable' // a seed does not answer
     | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent

@@ -1,4 +1,5 @@
 import type { Failure } from './events.js'
+import type { Address } from './lib/address.js'
 import { type Instant, SuspendedTime } from './lib/clock.js'
 import type { Json } from './lib/json.js'
 import type { WriteThrottle } from './flow-control/write-throttle.js'
@@ -12,7 +13,7 @@ import { askNextSeed, beat, startRound } from './periodic.js'
 import { receiveMessage } from './receive.js'
 import type { OwnPeer } from './state/own-peer.js'
 import { StatsCollector } from './stats.js'
-import type { Command, Effect, Environment, Input } from './step.js'
+import type { Command, Effect, Environment, Input, StateMachine } from './step.js'
 
 /**
  * Whether an input comes from a call of the application, which may write more before it returns. Rumors wait for the next input, so a value
@@ -26,7 +27,7 @@ const isFromApplication = ({ kind }: Input): boolean => kind === 'command' || ki
  * Inputs carry the time, and the environment provides random numbers. Effects say what to send and what to tell the application. The same
  * inputs always give the same effects.
  */
-export class GossipNode {
+export class GossipNode implements StateMachine {
   /** This node's own state. */
   readonly own: OwnPeer
   /** The state of all peers. */
@@ -58,6 +59,14 @@ export class GossipNode {
     this.#observer = environment.settings.isObserver ? new Observer(parts, identity) : undefined
     this.#hasJoined = parts.seeds.noneAnswers
     this.#suspendedTime = new SuspendedTime(now)
+  }
+
+  get name(): PeerName {
+    return this.own.name
+  }
+
+  get address(): Address {
+    return this.own.address
   }
 
   /** Whether this node only watches the cluster. */
@@ -146,6 +155,10 @@ export class GossipNode {
       case 'moved':
         identity.moveTo(input.address)
         return startRound(this.#parts)
+      case 'seeds':
+        this.#parts.seeds.replace(input.seeds)
+        if (this.peers.live.size === 0) startRound(this.#parts)
+        return
       case 'suspected':
         return this.#probe(input.peer)
       case 'message':

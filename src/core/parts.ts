@@ -1,4 +1,4 @@
-import { type Address, isSameAddress } from './lib/address.js'
+import { type Address, type SeedAddress, isSameAddress } from './lib/address.js'
 import { AdvertisedAddress, Reachability } from './failure-detection/reachability.js'
 import type { Instant } from './lib/clock.js'
 import { DigestCoverage } from './evidence/digest-coverage.js'
@@ -37,7 +37,8 @@ export interface NodeIdentity {
   /** The start time of the node in Unix ms x 1024 + 10 random bits. */
   readonly generation: Generation
   /** The addresses of the seeds, without this node's own. */
-  readonly seeds: readonly Address[]
+  /** With `undefined`, the node does not found a cluster before its first `seeds` input. */
+  readonly seeds: readonly SeedAddress[] | undefined
   /** The number of the first exchange; 1 by default. */
   readonly firstExchange?: number
 }
@@ -74,7 +75,7 @@ export const makeParts = (
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const detector = new FailureDetector(context, peers, exchange, activeView, indirectProbes, suspicions, backoff)
-  const reachability = new Reachability(context, exchange, detector, seeds)
+  const reachability = new Reachability(context, exchange, detector, seeds, peers)
   const evaluations = new EvaluationSchedule(context, reachability, detector)
   return {
     own,

@@ -20,6 +20,7 @@ export interface Settings {
   readonly rumorOverlapMs: number
   readonly minWritesPerSecond: number
   readonly phi: PhiSettings
+  readonly pauseToleranceMs: number
   readonly suspectPhi: number
   readonly probePhi: number
   readonly probeTimeoutMs: number

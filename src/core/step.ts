@@ -1,4 +1,4 @@
-import type { Address } from './lib/address.js'
+import type { Address, SeedAddress } from './lib/address.js'
 import type { Instant } from './lib/clock.js'
 import type { WireError } from './protocol/codec.js'
 import type { DigestCoverage } from './evidence/digest-coverage.js'
@@ -36,6 +36,8 @@ export type Input =
   | { readonly kind: 'sample' }
   /** This node is reached at another address now. */
   | { readonly kind: 'moved'; readonly address: Address }
+  /** Replaces the seeds. */
+  | { readonly kind: 'seeds'; readonly seeds: readonly SeedAddress[] }
   /** The application could not reach a peer. */
   | { readonly kind: 'suspected'; readonly peer: PeerName }
   | { readonly kind: 'command'; readonly command: Command }
@@ -65,6 +67,8 @@ export type Effect =
     }
   | { readonly kind: 'reply'; readonly channel: Channel; readonly message: Message }
   | { readonly kind: 'update'; readonly update: Update }
+  /** A published value of this node was set, was deleted or expired. */
+  | { readonly kind: 'own-update'; readonly key: string }
   | { readonly kind: 'membership'; readonly event: MembershipEvent }
   | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic }
   | { readonly kind: 'round'; readonly round: Round }
@@ -78,6 +82,20 @@ export type Effect =
   | { readonly kind: 'joined' }
   /** Another process keeps the name of this node, so this node has to stop. `rival`: where that process is, if known. */
   | { readonly kind: 'yielded'; readonly message: string; readonly rival: Address | undefined }
+
+/** A node as a deterministic state machine. The same inputs and random numbers always give the same effects. */
+export interface StateMachine {
+  /** The name under which peers know the node. */
+  readonly name: PeerName
+  /** The address to which peers send. */
+  readonly address: Address
+  /** When the node needs a `wake` input, on the monotonic clock; `Infinity` for never. Each step may change it. */
+  readonly nextWakeMs: number
+  /** When the node needs an `evaluation` input, in the same way. */
+  readonly nextEvaluationMs: number
+  /** Handles one input. Returns its effects, and performs none of them. */
+  step(input: Input, now: Instant): readonly Effect[]
+}
 
 /** What a node gets when it is created. */
 export interface Environment {

@@ -143,17 +143,22 @@ export const redialDelayMs = 40
  * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
  *
  * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.
- * - `pause`: the peer does not answer. The probes take more than a second, so 3 s tolerate a pause of 4 s.
+ * - `crashAfterRefutation`: the same, within `recentRefutationRounds` of any refutation.
+ * - `pause`: the peer does not answer. `pauseToleranceMs` takes the place of the rounds.
  */
 export const timeToRefute = {
   crash: { rounds: 0.6, roundTrips: 8, pushes: 12 },
-  pause: { rounds: 3, roundTrips: 16, pushes: 12 },
+  crashAfterRefutation: { rounds: 3, roundTrips: 16, pushes: 12 },
+  pause: { roundTrips: 16, pushes: 12 },
 } as const
+
+/** A paused peer is suspected after the indirect probes have timed out. So this much of `pauseToleranceMs` has passed by then. */
+export const minProbingMs = 1000
 
 /** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
 export const repeatRoundTrips = 8
 
-/** For this many rounds after any refutation, a suspected crash gets the longer timeout, `timeToRefute.pause`. */
+/** For this many rounds after any refutation, a suspected crash gets the longer timeout. */
 export const recentRefutationRounds = 5
 
 /** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */

@@ -9,6 +9,7 @@ const highestPort = 65_535
 
 /** The ports in their order; `undefined` if it is neither a port nor a range of at most 1000 ports. */
 export const portsOf = (ports: unknown): readonly number[] | undefined => {
+  if (typeof ports === 'string' && /^\d{1,5}$/.test(ports)) return portsOf(Number(ports))
   if (typeof ports === 'number')
     return Number.isInteger(ports) && ports >= 0 && ports <= highestPort ? [ports] : undefined
   const [, from, to] = (typeof ports === 'string' && /^(\d{1,5})-(\d{1,5})$/.exec(ports)) || []

@@ -1,6 +1,7 @@
 /**
  * Messages between the nodes of a cluster: broadcasts, messages to one peer, and requests with an answer.
  *
+ * @see docs/messages.md
  * @module
  */
 export { createMessages, type MessagesEnvironment } from './create-messages.js'

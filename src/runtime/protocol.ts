@@ -16,8 +16,7 @@ import {
 import type { Clock } from '../core/lib/clock.js'
 import type { WireError } from '../core/protocol/codec.js'
 import type { Message } from '../core/protocol/message.js'
-import type { GossipNode } from '../core/node.js'
-import type { Channel, Command, Effect, Input } from '../core/step.js'
+import type { Channel, Command, Effect, Input, StateMachine } from '../core/step.js'
 import { inOrder } from './in-order.js'
 import { phiEvaluations, wakeUps } from './timers.js'
 
@@ -26,34 +25,49 @@ export interface Incoming extends Channel {
   readonly content: Either<WireError, Message>
 }
 
-/** A local input other than a write: a diagnostic, a request for phi, a peer to probe, or a new address. */
-export type LocalInput = Extract<Input, { kind: 'reported' | 'sample' | 'suspected' | 'moved' }>
+/** A local input other than a write: a diagnostic, a request for phi, a peer to probe, new seeds, or a new address. */
+export type LocalInput = Extract<Input, { kind: 'reported' | 'sample' | 'suspected' | 'moved' | 'seeds' }>
 
-/** Everything that reaches a node. */
+/** The inputs of a node. A source that is left out emits nothing. */
 export interface ProtocolSources {
-  readonly rounds$: Observable<Input>
-  readonly heartbeats$: Observable<Input>
-  readonly received$: Observable<Incoming>
-  readonly commands$: Observable<Command>
+  /** Usually `gossipRounds`. */
+  readonly rounds$?: Observable<Input>
+  /** Usually `heartbeatTicks`. */
+  readonly heartbeats$?: Observable<Input>
+  /** The messages of peers. */
+  readonly received$?: Observable<Incoming>
+  /** The application's writes, and `leave`. */
+  readonly commands$?: Observable<Command>
   /** Failures of the transport. */
-  readonly problems$: Observable<Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>>
-  readonly asides$?: Observable<LocalInput>
+  readonly problems$?: Observable<Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>>
+  /** Other requests of the application and of the layers around the core. */
+  readonly localInputs$?: Observable<LocalInput>
   /** Completes the protocol after all earlier inputs have been handled. */
   readonly stop$?: Observable<unknown>
 }
 
 /** The part of a node that `protocol` uses. */
-export type Stepper = Pick<GossipNode, 'step' | 'nextWakeMs' | 'nextEvaluationMs'>
+export type Stepper = Pick<StateMachine, 'step' | 'nextWakeMs' | 'nextEvaluationMs'>
 
 /**
  * The whole protocol as a function of streams. Each input is one step of the node. All effects of a step are emitted before the next
  * step begins.
  *
  * Shared; completes on `stop$`, or when all other sources have completed.
+ *
+ * @example protocol(createStateMachine(options, clock), { heartbeats$: heartbeatTicks(1000), received$ }, clock)
  */
 export function protocol(
   node: Stepper,
-  { commands$, received$, problems$, heartbeats$, rounds$, asides$ = EMPTY, stop$ = EMPTY }: ProtocolSources,
+  {
+    commands$ = EMPTY,
+    received$ = EMPTY,
+    problems$ = EMPTY,
+    heartbeats$ = EMPTY,
+    rounds$ = EMPTY,
+    localInputs$ = EMPTY,
+    stop$ = EMPTY,
+  }: ProtocolSources,
   clock: Clock,
   scheduler: SchedulerLike = asyncScheduler,
 ): Observable<Effect> {
@@ -66,7 +80,14 @@ export function protocol(
     nextEvaluationMs.next(node.nextEvaluationMs)
     return effects
   }
-  const inputs$ = merge(commandInputs(commands$), incomingMessages(received$), problems$, asides$, heartbeats$, rounds$)
+  const inputs$ = merge(
+    commandInputs(commands$),
+    incomingMessages(received$),
+    problems$,
+    localInputs$,
+    heartbeats$,
+    rounds$,
+  )
 
   return merge(
     wakeUps(nextWakeMs, monotonicMs, scheduler),

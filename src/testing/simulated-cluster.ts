@@ -75,7 +75,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return this.#process(name).gossip
   }
 
-  /** The state machine of a running node. */
+  /** @internal The state machine of a running node, with its state. */
   node(name: string): NonNullable<GossipInstance<ValuesOf<S>>['node']> {
     const { node } = this.#process(name).gossip
     if (node === undefined) throw new Error(`${name} does not run yet: call run("${name}") first`)

@@ -64,7 +64,7 @@ describe('start', () => {
 
   test('frees the port if an option turns out to be invalid after binding', async () => {
     const cramped = cluster.make('a', { name: 'a'.repeat(200), limits: { maxDigestBytes: 128 } })
-    await expect(cramped.start()).rejects.toThrow('"maxDigestBytes" (128) is too small')
+    await expect(cramped.start()).rejects.toThrow('"limits.maxDigestBytes" (128) is too small')
     await expect(cluster.start('a')).resolves.toBeDefined()
   })
 
@@ -194,15 +194,15 @@ describe('stop', () => {
     expect(a.value('b', 'role')).toBe('api')
   })
 
-  test('frees the port and completes the streams at the end of `await using`', async () => {
-    const ends: unknown[] = []
+  test('the end of an `await using` block lets the node leave, and frees its port', async () => {
+    const { a, b } = await cluster.pair()
     {
-      await using a = cluster.make('a')
-      await a.start()
-      a.updates$.subscribe({ complete: () => ends.push('end') })
+      await using leaving = a
+      leaving.set('last', 1)
     }
-    expect(ends).toEqual(['end'])
-    await expect(cluster.start('a')).resolves.toBeDefined() // the port is free
+    cluster.run(1000)
+    expect([a.status.kind, b.peers.get('a')?.status, b.value('a', 'last')]).toEqual(['stopped', 'left', 1])
+    await expect(cluster.start('a')).resolves.toBeDefined()
   })
 })
 

@@ -33,7 +33,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     ['a seed without port', { cluster: 'x', seeds: ['b:9000', 'c'] }, '"seeds": "c" is not "host:port"'],
     ['a seed with port 0', { cluster: 'x', seeds: ['b:0'] }, '"seeds": "b:0" is not "host:port"'],
     ['an IPv6 seed without brackets', { cluster: 'x', seeds: ['::1:9000'] }, '"seeds": "::1:9000" is not'],
-    ['one seed not in a list', { cluster: 'x', seeds: 'b:9000' }, 'option "seeds" must be a list of "host:port"'],
+    ['a number as seeds', { cluster: 'x', seeds: 9000 }, 'option "seeds" must be a list'],
     ['a host in brackets', { cluster: 'x', host: '[::1]' }, 'option "host" must be a host name or an IP address'],
     ['a host with a space', { cluster: 'x', host: 'my host' }, 'option "host" must be'],
     ['a host with a port', { cluster: 'x', host: '0.0.0.0:9000' }, 'option "host" must be'],

@@ -46,6 +46,32 @@ describe('peers$', () => {
 })
 
 describe('values$', () => {
+  test('includes this node, so all nodes emit the same map in the same order', async () => {
+    const { a, b, c } = await three()
+    const seen = [a, b, c].map((node) => record(node.values$('load'), (map) => [...map].join(' ')))
+    for (const [load, node] of [c, a, b].entries()) node.set('load', load)
+    cluster.run(5000)
+    expect(seen.map((maps) => maps.at(-1))).toEqual(Array(3).fill('a,1 b,2 c,0'))
+  })
+
+  test('emits when this node publishes, deletes or loses its own value', async () => {
+    const a = cluster.make('a')
+    a.set('load', 1)
+    const values = record(a.values$('load'), (map) => Object.fromEntries(map))
+    await cluster.until(a.start())
+    a.set('load', 1)
+    a.delete('load')
+    a.set('load', 2, { ttlMs: 100 })
+    cluster.run(100)
+    expect(values).toEqual([{}, { a: 1 }, {}, { a: 2 }, {}])
+  })
+
+  test('leaves out the writes of an observer, which reach no member', async () => {
+    const observer = await cluster.start('observer', { observer: true, seeds: 'a:9000' })
+    observer.set('load', 1)
+    expect(record(observer.values$('load'))).toEqual([new Map()])
+  })
+
   test('emits the current values, then each change, then completes', async () => {
     const { a, b, c } = await three()
     b.set('load', 1)

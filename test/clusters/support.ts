@@ -1,4 +1,5 @@
 import type { MembershipEvent } from '../../src/core/events.js'
+import type { GossipNode } from '../../src/core/node.js'
 import type { Json } from '../../src/core/lib/json.js'
 import { codecOf } from '../../src/api/security/codec-of.js'
 import { parseOptions } from '../../src/api/options/parse.js'
@@ -41,12 +42,12 @@ export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, check
     settings: options,
     link,
     watch: (node, input, effects) => {
-      if (checked) violations.push(...check({ node, input, effects }))
+      if (checked) violations.push(...check({ node: node as GossipNode, input, effects }))
       const tell = (kind: Event['kind'], peer: string): void =>
-        void events.push({ atMs: cluster.scheduler.now(), at: hostOf(node.own.name), kind, peer: hostOf(peer) })
+        void events.push({ atMs: cluster.scheduler.now(), at: hostOf(node.name), kind, peer: hostOf(peer) })
       for (const effect of effects) {
         if (effect.kind === 'membership') tell(effect.event.kind, effect.event.peer)
-        if (effect.kind === 'diagnostic' && effect.diagnostic.kind === 'outbid') tell('outbid', node.own.name)
+        if (effect.kind === 'diagnostic' && effect.diagnostic.kind === 'outbid') tell('outbid', node.name)
       }
     },
   })

@@ -94,7 +94,9 @@ describe('what docs/api.md lists', () => {
   })
 
   it('every value that the package exports', () => {
-    const exported = [...read('src/index.ts').matchAll(/export \{([^}]*)\}/g)].flatMap(([, names = '']) =>
+    const exported = [
+      ...(read('src/index.ts') + read('src/protocol/index.ts')).matchAll(/export \{([^}]*)\}/g),
+    ].flatMap(([, names = '']) =>
       names
         .split(',')
         .map((name) => name.trim())

@@ -5,9 +5,9 @@ import type { GossipEnvironment } from '../../src/api/environment.js'
 export class MembershipLog {
   readonly seen: { readonly observer: string; readonly event: MembershipEvent }[] = []
 
-  readonly watch: GossipEnvironment['watch'] = ({ own }, _input, effects) => {
+  readonly watch: GossipEnvironment['watch'] = ({ name }, _input, effects) => {
     for (const effect of effects) {
-      if (effect.kind === 'membership') this.seen.push({ observer: own.name, event: effect.event })
+      if (effect.kind === 'membership') this.seen.push({ observer: name, event: effect.event })
     }
   }
 

@@ -10,7 +10,7 @@ import { effectsOf, protocol, type Stepper, type Incoming } from '../../src/runt
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { at, cluster, epochMs, firstRun } from './messages.js'
 
-type NodeOptions = FlatOptions & { readonly seeds?: readonly string[]; readonly random?: () => number }
+type NodeOptions = Omit<FlatOptions, 'seeds'> & { readonly seeds?: readonly string[]; readonly random?: () => number }
 
 const hourMs = 3_600_000
 

@@ -1,5 +1,6 @@
 // Compiled by `npm run typecheck`, never run: under exactOptionalPropertyTypes, where `undefined` has to be allowed in words.
 import * as t from 'io-ts'
+import { of } from 'rxjs'
 import {
   createGossip,
   type Gossip,
@@ -56,3 +57,10 @@ udpTransport({ connectTimeoutMs: 5 })
 
 declare const lookup: Lookup | undefined
 nssocketTransport({ lookup })
+
+createGossip({ cluster: 'orders', port: process.env.PORT, seeds: process.env.SEEDS })
+createGossip({ cluster: 'orders', seeds: of(['a:9000']), limits: { maxPeers: undefined }, tuning: { fanout: 2 } })
+// @ts-expect-error -- it belongs in `limits`
+createGossip({ cluster: 'orders', maxPeers: 5 })
+// @ts-expect-error -- an internal setting has no option
+createGossip({ cluster: 'orders', tuning: { probePhi: 1 } })

@@ -1,5 +1,8 @@
 import { isIPv6 } from 'node:net'
-import { type Address, isAddress, isDialable, parseAddress } from '../../core/lib/address.js'
+import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import { isObservable } from 'rxjs'
+import { type Address, isAddress, isDialable, parseAddress, type SeedAddress } from '../../core/lib/address.js'
+import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
 import { isUnset, isWildcard } from '../../lib/hosts.js'
 import type { AllOptions } from './options.js'
@@ -32,24 +35,51 @@ export const addressFault = (options: AllOptions): string | undefined => {
       'a wildcard means every interface, so peers would dial themselves'
     )
   }
-  const bad = seeds.find((seed) => parseSeed(seed) === undefined)
-  if (bad !== undefined) return `option "seeds": ${show(bad)} is not "host:port" (IPv6 in brackets, port 1 to 65535)`
-  return (
-    unsetFault('host', host, host) ??
-    unsetFault('advertise', advertise, advertised?.host) ??
-    seeds.map((seed) => unsetFault('seeds', seed, parseSeed(seed)?.host)).find((fault) => fault !== undefined)
-  )
+  const parsed = parseSeeds(isObservable(seeds) ? [] : seeds)
+  if (isLeft(parsed)) return parsed.left
+  return unsetFault('host', host, host) ?? unsetFault('advertise', advertise, advertised?.host)
 }
 
 /** `undefined:9000` is a valid address, but always a mistake. */
-const unsetFault = (option: string, given: string | undefined, host: string | undefined): string | undefined =>
+const unsetFault = (option: string, given: unknown, host: string | undefined): string | undefined =>
   host !== undefined && isUnset(host)
     ? `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`
     : undefined
 
-export const parseSeed = (text: string): Address | undefined => {
-  const address = parseAddress(text)
-  return address !== undefined && isDialable(address) ? address : undefined
+/** The addresses in a `SeedList`, or the error message for an invalid one. */
+export const parseSeeds = (list: unknown): Either<string, readonly SeedAddress[]> => {
+  const texts =
+    typeof list === 'string'
+      ? list
+          .split(',')
+          .map((text) => text.trim())
+          .filter((text) => text !== '')
+      : list
+  if (!Array.isArray(texts)) {
+    return left(
+      `option "seeds" must be a list of "host:port", a comma-separated string, or an Observable of either, not ${show(list)}`,
+    )
+  }
+  const seeds: SeedAddress[] = []
+  for (const text of texts as unknown[]) {
+    const addresses = typeof text === 'string' ? parseSeed(text) : []
+    const fault =
+      addresses.length === 0
+        ? `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`
+        : unsetFault('seeds', text, addresses[0]?.host)
+    if (fault !== undefined) return left(fault)
+    seeds.push(...addresses)
+  }
+  return right(seeds)
+}
+
+/** One address for each port; none if the seed is invalid. */
+const parseSeed = (text: string): readonly SeedAddress[] => {
+  const [, first = text, lastPort] = /^(.*:\d+)-(\d+)$/.exec(text) ?? []
+  const address = parseAddress(first)
+  if (address === undefined || !isDialable(address)) return []
+  if (lastPort === undefined) return [address]
+  return (portsOf(`${address.port}-${lastPort}`) ?? []).map((port) => ({ ...address, port, isInRange: true }))
 }
 
 export const parseAdvertised = (text: string): Advertised | undefined => {

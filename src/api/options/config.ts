@@ -1,11 +1,12 @@
+import { getOrElseW } from 'fp-ts/lib/Either.js'
 import { isObservable, type Observable, of } from 'rxjs'
-import type { Address } from '../../core/lib/address.js'
+import type { SeedAddress } from '../../core/lib/address.js'
 import type { Settings } from '../../core/settings.js'
 import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit } from './admit.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
-import { type Advertised, hostOf, parseAdvertised, parseSeed } from './addresses.js'
+import { type Advertised, hostOf, parseAdvertised, parseSeeds } from './addresses.js'
 import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
@@ -16,7 +17,9 @@ export interface Config {
   readonly ports: readonly number[]
   readonly advertise: Advertised | undefined
   readonly name: string | undefined
-  readonly seeds: readonly Address[]
+  /** The fixed seeds. Empty if there is `seeds$`, the application's stream of unchecked lists. */
+  readonly seeds: readonly SeedAddress[]
+  readonly seeds$: Observable<unknown> | undefined
   readonly settings: Settings
   readonly roundJitterMs: number
   /** The maximum size of a message on the wire. `settings.maxMessageBytes` excludes the overhead of encryption. */
@@ -53,7 +56,8 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
   ports: portsOf(all.port ?? 0) ?? [],
   advertise: all.advertise === undefined ? undefined : parseAdvertised(all.advertise),
   name: all.name,
-  seeds: (all.seeds ?? []).flatMap((seed) => parseSeed(seed) ?? []),
+  seeds: isObservable(all.seeds) ? [] : getOrElseW(() => [])(parseSeeds(all.seeds ?? [])),
+  seeds$: isObservable(all.seeds) ? all.seeds : undefined,
   roundJitterMs: all.roundJitterMs,
   maxMessageBytes: all.maxMessageBytes,
   maxEntryBytes: all.maxEntryBytes,

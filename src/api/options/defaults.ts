@@ -1,3 +1,4 @@
+import { minProbingMs } from '../../core/tuning.js'
 import type { Limits, Tuning } from './options.js'
 
 /**
@@ -72,7 +73,8 @@ export const derivedSettings = ({
 }: Tuning) => {
   const slowestMs = Math.max(roundIntervalMs, heartbeatIntervalMs)
   return {
-    pauseToleranceMs: 3 * roundIntervalMs + 1000,
+    /** By default, a suspected peer has three rounds to refute. */
+    pauseToleranceMs: minProbingMs + 3 * roundIntervalMs,
     /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
     roundJitterMs: Math.min(100, Math.floor(roundIntervalMs / 10)),
     /** A silent peer is probed at this phi, well before it can be suspected. */

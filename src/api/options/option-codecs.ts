@@ -37,12 +37,12 @@ export const optionCodecs = {
   host: text(253),
   port: where(portsDescription, (input) => portsOf(input) !== undefined),
   advertise: text(261),
-  seeds: t.readonlyArray(text(261), 'a list of "host:port"'),
+  seeds: t.unknown, // checked by `parseSeeds`
   schema: where('an object with a codec or validator for each key, like { load: t.number }', t.UnknownRecord.is),
   encryptionKeys: t.unknown, // checked by `keysFault`, whose errors never quote the value
   admit: where('a function', (input) => typeof input === 'function'),
   observer: t.boolean,
-  pauseToleranceMs: numberIn(500, hourMs),
+  pauseToleranceMs: numberIn(1000, 300_000),
   limits: where('an object like { maxPeers: 100 }', t.UnknownRecord.is),
   tuning: where('an object like { roundIntervalMs: 500 }', t.UnknownRecord.is),
 } satisfies Record<keyof AllOptions, t.Mixed>

@@ -43,9 +43,12 @@ export interface AllOptions<S extends Schema = Schema> {
    * The addresses through which this node joins. Each attempt resolves DNS names again. The node ignores its own address, so all
    * nodes may use the same seeds.
    *
+   * Each list of an Observable replaces the one before. The node does not found a cluster before the first list.
+   *
    * @defaultValue No seeds: the node waits for peers to contact it.
+   * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003'
    */
-  readonly seeds?: readonly string[] | undefined
+  readonly seeds?: SeedList | Observable<SeedList> | undefined
   /**
    * An io-ts codec or Standard Schema validator for each key. It checks keys and values at compile time and at run time.
    *
@@ -75,10 +78,10 @@ export interface AllOptions<S extends Schema = Schema> {
    */
   readonly observer?: boolean | undefined
   /**
-   * How long a peer may hang before this node reports it as failed. In milliseconds, from 500 to 3600000.
+   * How long a peer may hang before this node reports it as failed. In milliseconds, from 1000 to 300000.
    *
-   * A lost machine looks like a hanging process, so a higher value delays its report too. A crashed process on a live machine
-   * refuses connections, and is reported without this wait. Give all nodes the same value.
+   * A peer whose connections are refused or time out is reported without this wait, so a higher value does not delay the report
+   * of a crash. Give all nodes the same value.
    *
    * @defaultValue `4000`. With another `tuning.roundIntervalMs`, three rounds and one second.
    */
@@ -96,6 +99,9 @@ export interface AllOptions<S extends Schema = Schema> {
    */
   readonly tuning?: Tuning | undefined
 }
+
+/** Seeds as a list or a comma-separated string. Each is `host:port`, or a range of ports like `127.0.0.1:9000-9015`. */
+export type SeedList = string | readonly string[]
 
 /**
  * Keys that all nodes of a cluster share, each as `npx grapevine-rx key` prints it: 32 random bytes in base64. `'plain'` stands for

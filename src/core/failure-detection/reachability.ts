@@ -1,5 +1,6 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
 import { formatAddress, isSameAddress } from '../lib/address.js'
+import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
 import type { InnerMessage, RefusalMessage, SuspicionReport } from '../protocol/message.js'
 import type { Context } from '../step.js'
@@ -12,6 +13,7 @@ export class Reachability {
     private readonly exchange: Exchange,
     private readonly detector: FailureDetector,
     private readonly seeds: Seeds,
+    private readonly peers: PeerTable,
   ) {}
 
   /**
@@ -97,7 +99,7 @@ export class Reachability {
   }
 
   #seedFailed(to: string, detail: string): void {
-    if (!this.seeds.failed(to)) return
+    if (!this.seeds.failed(to, this.peers.live.size > 0)) return
     const message = `the seed ${to} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
     this.context.report({ kind: 'unreachable', message, address: to })
   }

@@ -16,6 +16,7 @@ import {
   maxHeartbeatsAhead,
   maxReporters,
   minBackoffRounds,
+  minProbingMs,
   recentRefutationRounds,
   refutationPushes,
   repeatRoundTrips,
@@ -173,23 +174,22 @@ export const suspicionExpiresMs = (
   suspicion: Suspicion,
   lastRefutationMs: number,
 ): number => {
+  const { roundIntervalMs, pauseToleranceMs } = context.settings
   if (isCrash(live, suspicion)) {
-    const isRecent = suspicion.sinceMs - lastRefutationMs < recentRefutationRounds * context.settings.roundIntervalMs
-    return suspicion.unreachableSinceMs + timeoutMs(context, isRecent ? 'pause' : 'crash')
+    const isRecent = suspicion.sinceMs - lastRefutationMs < recentRefutationRounds * roundIntervalMs
+    const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
+    return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(context, time))
   }
   const confirmed = isConfirmed(live, suspicion) ? 1 : Math.log(suspicion.reporters) / Math.log(expectedReporters(live))
   const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
-  return suspicion.sinceMs + factor * timeoutMs(context, 'pause')
+  return suspicion.sinceMs + factor * Math.max(pauseToleranceMs - minProbingMs, travelMs(context, timeToRefute.pause))
 }
 
-const timeoutMs = ({ settings, roundTrips }: Context, cause: keyof typeof timeToRefute): number => {
-  const time = timeToRefute[cause]
-  return Math.max(
-    time.rounds * settings.roundIntervalMs,
-    time.roundTrips * roundTrips.medianMs,
-    time.pushes * settings.rumorDelayMs,
-  )
-}
+/** The time that a suspicion and its refutation may need on this network. */
+const travelMs = (
+  { settings, roundTrips }: Context,
+  time: { readonly roundTrips: number; readonly pushes: number },
+): number => Math.max(time.roundTrips * roundTrips.medianMs, time.pushes * settings.rumorDelayMs)
 
 /**
  * Tracks peers that failed a probe but proved to be alive, as happens when a link is cut. For a while their failed probes

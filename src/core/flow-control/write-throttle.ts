@@ -133,6 +133,7 @@ export class WriteThrottle {
     if (own.maxVersion === maxVersion) return
     own.checkpoints.advance(maxVersion, maxVersion, now.monotonicMs, backlogAgeMs(settings))
     this.published(maxVersion)
+    this.context.emit({ kind: 'own-update', key: write.key })
   }
 }
 

@@ -76,8 +76,10 @@ export const expireDue = (context: Context, peers: PeerTable, deadlines: Deadlin
   for (let due = deadlines.takeDue(nowMs); due !== undefined; due = deadlines.takeDue(nowMs)) {
     const { owner, map, entry } = due
     const replica = peers.get(owner)
-    if (map === own.entries) own.expire(entry, nowMs)
-    else if (replica?.entries === map) {
+    if (map === own.entries) {
+      own.expire(entry, nowMs)
+      context.emit({ kind: 'own-update', key: entry.key })
+    } else if (replica?.entries === map) {
       const change = peers.trackBytes(replica, () => replica.expire(entry))
       if (change !== undefined) emitUpdates(context, replica, [change])
     }

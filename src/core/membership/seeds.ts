@@ -1,4 +1,4 @@
-import { type Address, distinct, formatAddress, isSameAddress } from '../lib/address.js'
+import { type Address, distinct, formatAddress, isSameAddress, type SeedAddress } from '../lib/address.js'
 import { pickOne, type Random } from '../lib/random.js'
 import type { DigestRow, PeerName, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
@@ -18,6 +18,7 @@ const reportedAfterMs = 10_000
 
 interface Seed {
   readonly address: Address
+  readonly isInRange: boolean
   askedMs: number
   /** How many digests in a row the seed did not answer. */
   unanswered: number
@@ -37,31 +38,46 @@ interface Seed {
  * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit.
  */
 export class Seeds {
-  readonly #seeds: readonly Seed[]
+  #seeds: readonly Seed[] = []
+  #hasList = false
 
   /** @param isAliveAt Whether a peer is alive and still has that address. */
   constructor(
-    addresses: readonly Address[],
+    addresses: readonly SeedAddress[] | undefined,
     private readonly firstBackoffMs: number,
     private readonly maxBackoffMs: number,
     private readonly isAliveAt: (peer: PeerName, address: Address) => boolean = () => false,
   ) {
-    this.#seeds = distinct(addresses).map((address) => ({
-      address,
-      askedMs: -Infinity,
-      unanswered: 0,
-      notBeforeMs: -Infinity,
-      peer: undefined,
-      foundNobody: false,
-      selfReported: false,
-      silentSinceMs: undefined,
-      failureReported: false,
-    }))
+    if (addresses !== undefined) this.replace(addresses)
   }
 
-  /** Whether each seed has been tried and led to no other node. True without seeds. */
+  get addresses(): readonly Address[] {
+    return this.#seeds.map(({ address }) => address)
+  }
+
+  /** Replaces the list. A seed that stays keeps its backoff. */
+  replace(addresses: readonly SeedAddress[]): void {
+    this.#hasList = true
+    this.#seeds = distinct(addresses).map(
+      ({ isInRange = false, ...address }: SeedAddress) =>
+        this.#find(formatAddress(address)) ?? {
+          address,
+          isInRange,
+          askedMs: -Infinity,
+          unanswered: 0,
+          notBeforeMs: -Infinity,
+          peer: undefined,
+          foundNobody: false,
+          selfReported: false,
+          silentSinceMs: undefined,
+          failureReported: false,
+        },
+    )
+  }
+
+  /** Whether each seed has been tried and led to no other node. True for an empty list. */
   get noneAnswers(): boolean {
-    return this.#seeds.every(({ foundNobody }) => foundNobody)
+    return this.#hasList && this.#seeds.every(({ foundNobody }) => foundNobody)
   }
 
   /** When a node that knows no live peer should ask the next seed, on the monotonic clock. Its first round asks the first one. */
@@ -107,10 +123,11 @@ export class Seeds {
   }
 
   /** Records that a seed did not answer. Returns true once, when the silence is long enough to report. */
-  failed(address: string): boolean {
+  failed(address: string, hasPeers = false): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
     seed.foundNobody = true
+    if (seed.isInRange && hasPeers) return false // an unused port
     seed.silentSinceMs ??= seed.askedMs
     if (seed.failureReported || seed.askedMs - seed.silentSinceMs < reportedAfterMs) return false
     seed.failureReported = true

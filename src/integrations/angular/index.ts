@@ -2,6 +2,7 @@
  * The cluster as Angular signals: `grapevine-rx/angular`. Works with Angular 20 to 22, with and without zone.js. Contains no
  * Node code.
  *
+ * @see docs/nestjs-and-angular.md
  * @module
  */
 

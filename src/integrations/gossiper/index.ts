@@ -1,4 +1,9 @@
-/** grapevine-rx/gossiper: the API of npm `grapevine` 1.x on this library. */
+/**
+ * The API of npm `grapevine` 1.x on this library.
+ *
+ * @see docs/migration.md
+ * @module
+ */
 export { Gossiper, type GossiperEvents } from './gossiper.js'
 export type { ClusterEvents, PeerState } from './events.js'
 export type { GossiperOptions } from './options.js'

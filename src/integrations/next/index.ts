@@ -1,6 +1,7 @@
 /**
  * Lets several instances of a Next.js application revalidate their caches together.
  *
+ * @see docs/next.md
  * @module
  */
 import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '../../index.js'

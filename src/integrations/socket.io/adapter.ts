@@ -76,7 +76,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat {
     const known = new Set(ids.values())
     for (const id of this.#peers.keys()) if (!known.has(id)) this.#remove(id)
     for (const [peer, id] of ids) {
-      if (typeof id !== 'string') continue
+      if (typeof id !== 'string' || id === this.uid) continue
       this.#peers.set(id, peer)
       this.#tell(id, MessageType.HEARTBEAT)
     }

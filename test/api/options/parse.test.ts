@@ -165,13 +165,29 @@ describe('addresses', () => {
     ])
   })
 
-  test.each(['', 'a', 'a:', 'a:0', 'a:65536', ':1', '::1', 'a b:1', 'a:1 '])('seed "%s" is refused', (seed) => {
-    expect(faultOf({ seeds: ['ok:1', seed] })).toMatch(/^option "seeds"/)
+  test.each(['', 'a', 'a:', 'a:0', 'a:65536', ':1', '::1', 'a b:1', 'a:1 ', 'a:2-1', 'a:0-1', 'a:1-', 'a:1-2000', 5])(
+    'seed "%s" is refused',
+    (seed) => {
+      expect(faultOf({ seeds: ['ok:1', seed] })).toMatch(/^option "seeds"/)
+    },
+  )
+
+  test.each([
+    ['', []],
+    ['a:1, b-2:2,', ['a 1', 'b-2 2']],
+    ['[::1]:7-9,a:1', ['::1 7', '::1 8', '::1 9', 'a 1']],
+  ])('the string %j gives the seeds %j', (seeds, expected) => {
+    expect(configOf({ seeds }).seeds.map(({ host, port }) => `${host} ${port}`)).toEqual(expected)
+  })
+
+  test.each([-1, 65_536, 1.5, '', '65536', '0x10', ' 80', null])('port %j is refused', (port) => {
+    expect(faultOf({ port })).toMatch(/^option "port" must be/)
   })
 
   test('host and port give the addresses to bind to', () => {
     expect(configOf({})).toMatchObject({ host: '127.0.0.1', ports: [0] })
     expect(configOf({ host: '::', port: 9000 })).toMatchObject({ host: '::', ports: [9000] })
+    expect(configOf({ port: '9000' }).ports).toEqual([9000])
     expect(configOf({ port: '9000-9002' }).ports).toEqual([9000, 9001, 9002])
   })
 })

@@ -14,7 +14,7 @@ const asking = () => {
   const p = parts.meet('p')
   const { exchange, detector } = membershipOf(parts)
   const seeds = new Seeds([seed], 1000, 1000)
-  const reachability = new Reachability(parts.context, exchange, detector, seeds)
+  const reachability = new Reachability(parts.context, exchange, detector, seeds, parts.peers)
   const ofP = exchange.initiator.start(p.address, exchange.digest(), 'p')
   const ofSeed = exchange.initiator.start(seed, exchange.digest())
   takeSent(parts)

@@ -1,3 +1,4 @@
+import type { GossipNode } from '../../../src/core/node.js'
 import type { Generation } from '../../../src/core/generation.js'
 import type { PeerName } from '../../../src/core/protocol/message.js'
 import type { Settings } from '../../../src/core/settings.js'
@@ -47,7 +48,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
     settings: { ...storm.options, ...storm.settings },
     encode: storm.encode,
     watch: (node, input, effects) => {
-      const step = { node, input, effects }
+      const step = { node: node as GossipNode, input, effects }
       log?.(step, cluster.scheduler.now())
       counter.step(step)
       if (violations.length >= mostViolations) return

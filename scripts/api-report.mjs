@@ -1,0 +1,78 @@
+// Compares the declarations in dist/ with etc/grapevine-rx.api.md, so that a review shows each change of the public API.
+// `--update` rewrites the report instead. Both fail if a class of src/core is part of the declarations.
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Extractor, ExtractorConfig } from '@microsoft/api-extractor'
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '..')
+const packageJson = join(root, 'package.json')
+const scratch = join(root, 'dist/api')
+
+const fail = (message) => {
+  console.error(message)
+  process.exit(1)
+}
+
+if (!existsSync(join(root, 'dist/cjs'))) fail('There is no build. Run `npm run build` first.')
+
+/** The names of the classes in the TypeScript files of a folder. */
+const classesIn = (folder) =>
+  readdirSync(join(root, folder), { recursive: true })
+    .filter((file) => /\.c?ts$/.test(file))
+    .flatMap((file) => [...readFileSync(join(root, folder, file), 'utf8').matchAll(/^(?:\w+ )*class (\w+)/gm)])
+    .map(([, name]) => name)
+
+const published = new Set(classesIn('dist'))
+const leaked = classesIn('src/core').filter((name) => published.has(name))
+if (leaked.length > 0)
+  fail(
+    `Classes of the core are in the declarations: ${leaked.join(', ')}. Use an interface, or mark the member @internal.`,
+  )
+
+// API Extractor reads one module. This one has a namespace for each entry point, so shared types appear once in the report.
+const entry = join(scratch, 'index.d.ts')
+const namespaces = Object.entries(JSON.parse(readFileSync(packageJson, 'utf8')).exports)
+  .filter(([, files]) => files.types !== undefined)
+  .map(([path, files]) => {
+    const name = `grapevine-rx${path.slice(1)}`.replace(/\W/g, '_')
+    return `import * as ${name} from '../../${files.default}'\nexport { ${name} }\n`
+  })
+mkdirSync(scratch, { recursive: true })
+writeFileSync(entry, namespaces.join(''))
+
+const compilerOptions = {
+  target: 'ES2022',
+  lib: ['ESNext', 'DOM'],
+  module: 'NodeNext',
+  types: ['node'],
+  strict: true,
+  skipLibCheck: true,
+}
+const config = ExtractorConfig.prepare({
+  packageJsonFullPath: packageJson,
+  configObject: {
+    projectFolder: root,
+    mainEntryPointFilePath: entry,
+    newlineKind: 'lf',
+    compiler: { overrideTsconfig: { compilerOptions, files: [entry] } },
+    apiReport: {
+      enabled: true,
+      reportFileName: 'grapevine-rx',
+      reportFolder: join(root, 'etc'),
+      reportTempFolder: scratch,
+      includeForgottenExports: true,
+    },
+    messages: { compilerMessageReporting: { default: { logLevel: 'error' } } },
+  },
+})
+const { succeeded, apiReportChanged } = Extractor.invoke(config, {
+  localBuild: process.argv.includes('--update'),
+  printApiReportDiff: true,
+})
+if (!succeeded)
+  fail(
+    apiReportChanged
+      ? 'The public API changed. If you intend that, run `npm run update:api` and commit the report.'
+      : 'API Extractor failed.',
+  )
