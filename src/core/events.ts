@@ -72,10 +72,9 @@ export interface Diagnostic {
     | 'self-as-seed' // a seed leads to this node
     | 'address-unreachable' // no peer reaches this node at the address that it advertises
     | 'address-changed' // the automatically discovered address has changed
-    | 'outbid' // an earlier generation of this node looks newer, so the node raises its generation
+    | 'generation-raised' // an earlier generation of this node looks newer, so the node raises its generation
     | 'name-conflict' // another process uses this name, and this one stops
-    | 'far-future-generation' // a peer's clock is more than a year ahead; it is ignored
-    | 'own-clock' // most peers are more than a year ahead: this node's clock is wrong
+    | 'far-future-generation' // a peer's generation is more than 100 years ahead; it is ignored
     | 'own-pause' // this node was suspended or overloaded; no peer fails because of that time
     | 'slow-resync' // a resync takes longer than `tombstoneGraceMs`
     | 'too-many-peers' // there are more than `maxPeers` peers

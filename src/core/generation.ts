@@ -1,31 +1,30 @@
 import { type Random, randomBelow } from './lib/random.js'
 
 /**
- * The number of a run: its start time in ms x 1024 + 10 random bits, so that no two runs share one. A later run replaces an earlier one.
- * (Cassandra's generation number, with the random bits added.)
+ * Orders the processes that have used one name: a higher generation replaces a lower one. It is the start time in ms x 1024
+ * plus 10 random bits. The time is only a first guess: a node that finds a higher generation of its name raises its own.
  */
 export type Generation = number
 
 const randomSpan = 1024
 
-/** A generation that is further ahead of the local wall clock than this comes from a wrong clock: one year. */
-export const farFutureMs = 365 * 24 * 60 * 60 * 1000
+/** About 100 years: more than the error of a real clock, even of one that restarts in 1970. */
+export const farFutureMs = 100 * 365 * 24 * 60 * 60 * 1000
 
-/** Generations after the year 2109 are refused, because a later one might not be a safe integer. */
-const latestStartMs = 2 ** 42
-
+/** The generation of a process that starts now. It is never 0, which in a digest row requests a peer. */
 export const makeGeneration = (wallMs: number, random: Random): Generation =>
   Math.max(1, Math.floor(wallMs)) * randomSpan + randomBelow(random, randomSpan)
 
-/** When the run started, by its own wall clock. */
+/** The time in a generation: when the process started, unless it has raised its generation since. */
 export const generationStartMs = (generation: Generation): number => Math.floor(generation / randomSpan)
 
 /** A generation that replaces `other`: it is at least one millisecond later, with new random bits. */
-export const outbid = (other: Generation, wallMs: number, random: Random): Generation =>
+export const generationAfter = (other: Generation, wallMs: number, random: Random): Generation =>
   makeGeneration(Math.max(wallMs, generationStartMs(other) + 1), random)
 
+/**
+ * Whether to ignore a generation as corrupt. A node could never replace one near the largest safe integer. The limit moves
+ * with the clock, so a generation just below it can be replaced a moment later.
+ */
 export const isFromFarFuture = (generation: Generation, wallMs: number): boolean =>
-  generationStartMs(generation) > Math.min(wallMs + farFutureMs, latestStartMs)
-
-/** Whether no later generation could replace this one. No node accepts it. */
-export const isOutOfReach = (generation: Generation): boolean => generationStartMs(generation) > latestStartMs
+  generationStartMs(generation) > wallMs + farFutureMs

@@ -37,11 +37,10 @@ export const beat = (parts: Parts): void => {
   const { now, settings, emit } = context
   own.heartbeat += 1
   own.collect(settings.tombstoneGraceMs, now.monotonicMs)
-  const rival = identity.tick((generation) => peers.clocks.isPlausible(generation))
+  const rival = identity.tick()
   if (rival !== undefined) exchange.initiator.probeAddress(rival)
   writes.emitPressure()
   forgetGone(context, peers)
-  peers.clocks.forgetGone()
   reachability.forgetOld()
   advertisedAddress.heartbeat()
   for (const replica of silentPeers.next()) detector.probe(replica)

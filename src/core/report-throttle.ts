@@ -18,7 +18,6 @@ const reportKeys: {
   'not-admitted': ({ address = '' }) => hostOf(address),
   'refused-message': (diagnostic) => `${hostOf(diagnostic.address ?? '')} ${patternOf(diagnostic)}`,
   transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
-  'own-clock': () => '',
   'address-unreachable': () => '',
   'far-future-generation': ({ peer }) => peer,
 }

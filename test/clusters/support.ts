@@ -16,7 +16,7 @@ export interface Event {
   readonly atMs: number
   /** The host that saw the event. */
   readonly at: string
-  readonly kind: MembershipEvent['kind'] | 'outbid'
+  readonly kind: MembershipEvent['kind'] | 'generation-raised'
   /** The host that the event is about. */
   readonly peer: string
 }
@@ -47,7 +47,8 @@ export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, check
         void events.push({ atMs: cluster.scheduler.now(), at: hostOf(node.name), kind, peer: hostOf(peer) })
       for (const effect of effects) {
         if (effect.kind === 'membership') tell(effect.event.kind, effect.event.peer)
-        if (effect.kind === 'diagnostic' && effect.diagnostic.kind === 'outbid') tell('outbid', node.name)
+        if (effect.kind === 'diagnostic' && effect.diagnostic.kind === 'generation-raised')
+          tell('generation-raised', node.name)
       }
     },
   })

@@ -1,5 +1,11 @@
 import fc from 'fast-check'
-import { farFutureMs, generationStartMs, isFromFarFuture, makeGeneration, outbid } from '../../src/core/generation.js'
+import {
+  farFutureMs,
+  generationStartMs,
+  isFromFarFuture,
+  makeGeneration,
+  generationAfter,
+} from '../../src/core/generation.js'
 
 const nowMs = 1_700_000_000_000
 
@@ -15,21 +21,21 @@ describe('a generation', () => {
     expect(makeGeneration(-5000, () => 0)).toBeGreaterThan(0)
   })
 
-  it('outbids any other, with new random bits', () => {
+  it('can be raised above any other, with new random bits', () => {
     fc.assert(
       fc.property(fc.nat(2 ** 40), fc.nat(1023), fc.nat(2 ** 40), (otherMs, bits, wallMs) => {
         const other = Math.max(1, otherMs) * 1024 + bits
-        expect(outbid(other, wallMs, () => 0)).toBeGreaterThan(other)
+        expect(generationAfter(other, wallMs, () => 0)).toBeGreaterThan(other)
       }),
     )
-    expect(outbid(nowMs * 1024 + 1023, 0, () => 0.5)).toBe((nowMs + 1) * 1024 + 512)
+    expect(generationAfter(nowMs * 1024 + 1023, 0, () => 0.5)).toBe((nowMs + 1) * 1024 + 512)
   })
 
-  it('outbids with the own clock when that is ahead', () => {
-    expect(generationStartMs(outbid(1024, nowMs, () => 0))).toBe(nowMs)
+  it('is raised to the local time if that is later', () => {
+    expect(generationStartMs(generationAfter(1024, nowMs, () => 0))).toBe(nowMs)
   })
 
-  it('lies in the far future when it began more than a year ahead', () => {
+  it('lies in the far future when it began more than 100 years ahead', () => {
     expect(isFromFarFuture((nowMs + farFutureMs) * 1024 + 1023, nowMs)).toBe(false)
     expect(isFromFarFuture((nowMs + farFutureMs + 1) * 1024, nowMs)).toBe(true)
   })

@@ -105,7 +105,7 @@ describe('numbers in docs/protocol.md', () => {
     ['src/core/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
     ['src/core/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
     ['src/core/membership/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
-    ['src/core/membership/identity.ts', 'maxOutbidsPerMinute', /More than (\d+) later generations in a minute/],
+    ['src/core/membership/identity.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
     ['src/core/tuning.ts', 'maxRequested', /At most (\d+) such names/],
     ['src/core/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
     ['src/core/gate.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],

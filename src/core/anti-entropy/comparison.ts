@@ -78,17 +78,13 @@ export class Comparison {
  * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it
  * (`NameClaim`).
  */
-export const rememberedGeneration = (
-  { sender, rows }: DigestMessage,
-  peers: PeerTable,
-  wallMs: number,
-): Delta | undefined => {
+export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: PeerTable): Delta | undefined => {
   const { name, generation } = sender
   const known = peers.get(name)
   if (known !== undefined && isNamesake(known, sender)) return withoutEntries(known, 'alive')
   const hidden = known !== undefined && !peers.isGossiped(known) ? known : undefined
   const heartbeat = rows.find((row) => row.name === name)?.heartbeat ?? 0
-  const remembered = hidden ?? peers.forgotten.lastKnown({ name, generation, heartbeat }, wallMs)
+  const remembered = hidden ?? peers.forgotten.lastKnown({ name, generation, heartbeat })
   if (remembered === undefined || remembered.generation < generation) return undefined
   if (remembered.generation === generation && remembered.heartbeat <= heartbeat) return undefined
   return withoutEntries(remembered, 'failed')

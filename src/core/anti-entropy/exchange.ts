@@ -61,9 +61,7 @@ export class Exchange {
     this.#catchUp = new CatchUp(context, this.initiator, () => this.digest())
     this.#hearsay = new Hearsay(context, peers)
     this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay)
-    this.#positionalReader = new PositionalDigestReader(context, peers, merger, versions, (row) =>
-      this.#receiver.receiveOwnName(row),
-    )
+    this.#positionalReader = new PositionalDigestReader(context, peers, merger, versions, (row) => identity.heard(row))
   }
 
   /** The digest for this round. All peers that are contacted in the round get the same. */
@@ -84,7 +82,7 @@ export class Exchange {
     const positional = answer && nameSections(this.context, this.peers, answer, digest, list, digestBytes)
     const rateChange = writeRates.balance(digest.writeRate, now.monotonicMs)
     const declined = declinedNames(this.context, this.peers, declinedBytes)
-    const remembered = rememberedGeneration(digest, this.peers, now.wallMs)
+    const remembered = rememberedGeneration(digest, this.peers)
     const usedBytes =
       list.bytes +
       declined.bytes +

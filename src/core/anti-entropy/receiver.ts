@@ -60,14 +60,12 @@ export class Receiver {
   /** Returns the state of the peer in the row, if this node knows it. */
   receiveRow(row: DigestRow, sender: PeerName): PeerState | undefined {
     if (row.name !== this.context.own.name) return this.merger.mergeRow(row, sender)
-    if (row.generation !== 0) this.receiveOwnName(row)
+    if (row.generation !== 0) this.identity.heard(row)
     return this.context.own
   }
 
   /**
    * Returns whether there is more to fetch at once: the rest of a state that was cut, or further peers.
-   *
-   * Deltas about other peers come first: they show whether this node's clock is wrong, which matters for those about its own name.
    */
   receiveDeltas(deltas: readonly Delta[], sender: PeerName, isRumor: boolean): boolean {
     const { name } = this.context.own
@@ -75,11 +73,13 @@ export class Receiver {
     let isIncomplete = false
     this.merger.reviveFailed(deltas)
     for (const delta of deltas) {
-      if (delta.name === name) continue
+      if (delta.name === name) {
+        this.identity.heard(delta)
+        continue
+      }
       const isConfirmedRumor = this.hearsay.confirm(delta.name)
       if (this.merger.mergeDelta(delta, sender, isRumor || isConfirmedRumor)) isIncomplete = true
     }
-    for (const delta of deltas) if (delta.name === name) this.receiveOwnName(delta)
     return isIncomplete || (!isRumor && this.peers.size - sizeBefore >= manyNewPeers)
   }
 
@@ -94,12 +94,5 @@ export class Receiver {
       else if (this.#gaps.request(name, replica.maxVersion, now.monotonicMs, roundTrips.timeoutMs)) gaps.push(replica)
     }
     return gaps
-  }
-
-  /** Ignores a generation that no node would accept: they would not accept a later one from this node either. */
-  receiveOwnName(state: DigestRow | Delta): void {
-    const isPlausible =
-      state.generation <= this.context.own.generation || this.peers.clocks.isPlausible(state.generation)
-    if (isPlausible) this.identity.heard(state)
   }
 }

@@ -1,3 +1,4 @@
+import { isFromFarFuture } from '../generation.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import type { Delta, DigestRow, PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
@@ -25,16 +26,24 @@ export class Admission {
   /** Returns whether to request the state of the peer in a digest row. `Comparison` requests the peers that both nodes gossip. */
   acceptRow(row: DigestRow, known: Replica | undefined, sender: PeerName): boolean {
     const { peers } = this
-    if (known === undefined) return peers.clocks.checkGeneration(row) && this.#acceptNewPeer(row, sender)
-    return row.generation > known.generation && !peers.isGossiped(known) && peers.clocks.checkGeneration(row)
+    if (known === undefined) return this.#acceptGeneration(row) && this.#acceptNewPeer(row, sender)
+    return row.generation > known.generation && !peers.isGossiped(known) && this.#acceptGeneration(row)
   }
 
   /** Returns whether to apply a delta: it is about the known generation, a later one, or a new peer. */
   acceptDelta(delta: Delta, known: Replica | undefined, sender: PeerName): boolean {
     if (this.skipLongGone(delta, known, sender)) return false
     if (known?.generation === delta.generation) return true
-    if (!this.peers.clocks.checkGeneration(delta)) return false
+    if (!this.#acceptGeneration(delta)) return false
     return known === undefined ? this.#acceptNewPeer(delta, sender) : delta.generation > known.generation
+  }
+
+  #acceptGeneration({ name, generation }: Pick<DigestRow, 'name' | 'generation'>): boolean {
+    const { now, report } = this.context
+    if (!isFromFarFuture(generation, now.wallMs)) return true
+    const message = `${name} claims to have started more than 100 years from now, and is ignored: correct its clock and restart it`
+    report({ kind: 'far-future-generation', message, peer: name })
+    return false
   }
 
   /** Returns whether to add an unknown peer. A live one may replace one that failed or left. */

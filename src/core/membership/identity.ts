@@ -1,15 +1,15 @@
 import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
 import type { Instant } from '../lib/clock.js'
-import { outbid } from '../generation.js'
+import { generationAfter, isFromFarFuture } from '../generation.js'
 import type { Delta, DigestRow, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 import type { NameClaim } from './name-claim.js'
 import { sharedAddressMessage } from '../events.js'
 
-/** If the node must outbid later runs more often, another process with its name outbids it in turn. */
-const maxOutbidsPerMinute = 3
-/** For this many heartbeats the node watches a later run at another address. Then it yields to that run, or outbids it. */
-export const watchedBeats = 12
+/** If the node must raise its generation more often, another process with its name is doing the same. */
+const maxRaisesPerMinute = 3
+/** For this many heartbeats the node watches a later run at another address. Then it yields to that run, or replaces it. */
+const watchedBeats = 12
 /** A run that never answers counts as alive if its heartbeat rises during this many watches. */
 const maxWatches = 5
 
@@ -30,16 +30,16 @@ interface Watch {
  * Handles gossip about this node's own name.
  *
  * Usually peers repeat what this node sent. Anything newer comes from an earlier process whose clock was ahead, or from a
- * live process with the same name. The node outbids an earlier process: it takes a later generation. It yields to a live
+ * live process with the same name. The node replaces an earlier process by raising its generation. It yields to a live
  * one.
  *
  * A probe distinguishes the two. A rising heartbeat is no proof, because the last heartbeats of an ended run may arrive
  * late.
  */
 export class Identity {
-  #outbidsMs: number[] = []
-  /** The step of the last outbid. One message causes at most one. */
-  #outbidAt: Instant | undefined
+  #raisesMs: number[] = []
+  /** The step of the last raise. One message causes at most one. */
+  #raisedAt: Instant | undefined
   #watch: Watch | undefined
   #yielded = false
 
@@ -55,14 +55,14 @@ export class Identity {
 
   /** Takes a row or delta that carries this node's name. Rows have no address, so a later run in one waits for its delta. */
   heard(state: DigestRow | Delta): void {
-    const { own } = this.context
-    if (own.status === 'left') return
+    const { own, now } = this.context
+    if (own.status === 'left' || isFromFarFuture(state.generation, now.wallMs)) return
     if (state.generation < own.generation) {
       if ('address' in state) this.claim.earlierRun(state)
       return
     }
     if (state.generation === own.generation) {
-      if (this.#exceedsOwnRun(state)) this.#outbid(state.generation)
+      if (this.#exceedsOwnRun(state)) this.#raiseAbove(state.generation)
     } else if ('address' in state) this.#laterRun(state)
     else this.#observe(state)
   }
@@ -75,7 +75,7 @@ export class Identity {
     const { own, now, random, report } = this.context
     const [former, current] = [own.address, address].map(formatAddress)
     own.address = address
-    own.reissue(outbid(own.generation, now.wallMs, random), now.monotonicMs)
+    own.reissue(generationAfter(own.generation, now.wallMs, random), now.monotonicMs)
     const message = `the address of this machine changed from ${former} to ${current}: the peers are told`
     report({ kind: 'address-changed', message, address: current ?? '' })
   }
@@ -101,21 +101,19 @@ export class Identity {
   /**
    * Call it with each heartbeat. It decides about the watched run when its time is over, and returns the address to probe
    * until then.
-   *
-   * @param isPlausible Whether peers would accept a generation after the given one.
    */
-  tick(isPlausible: (generation: number) => boolean): Address | undefined {
+  tick(): Address | undefined {
     const watch = this.#watch
     const { now, settings, own } = this.context
     const watchMs = watchedBeats * settings.heartbeatIntervalMs
     if (watch === undefined || now.monotonicMs - watch.sinceMs < watchMs) return watch?.address
     this.#watch = undefined
-    if (watch.generation <= own.generation || !isPlausible(watch.generation)) return undefined
+    if (watch.generation <= own.generation) return undefined
     const halfMs = watch.sinceMs + watchMs / 2
     const rose = watch.lastRiseMs > halfMs
     if (watch.answeredMs > halfMs || (rose && watch.risen + 1 >= maxWatches)) this.#yield(watch.address)
     else if (rose) this.#watch = { ...watch, sinceMs: now.monotonicMs, risen: watch.risen + 1 }
-    else this.#outbid(watch.generation)
+    else this.#raiseAbove(watch.generation)
     return undefined
   }
 
@@ -130,7 +128,7 @@ export class Identity {
   }
 
   #laterRun(state: Delta): void {
-    if (isSameAddress(state.address, this.context.own.address)) this.#outbid(state.generation)
+    if (isSameAddress(state.address, this.context.own.address)) this.#raiseAbove(state.generation)
     else this.#observe(state)
   }
 
@@ -148,23 +146,23 @@ export class Identity {
     if ('address' in state) this.#watch.address = state.address
   }
 
-  #outbid(generation: number): void {
+  #raiseAbove(generation: number): void {
     const { own, now, random, report } = this.context
     this.#watch = undefined
-    if (this.#outbidAt === now) return
-    this.#outbidsMs = this.#outbidsMs.filter((at) => now.monotonicMs - at < 60_000)
-    if (this.#outbidsMs.length >= maxOutbidsPerMinute) {
+    if (this.#raisedAt === now) return
+    this.#raisesMs = this.#raisesMs.filter((at) => now.monotonicMs - at < 60_000)
+    if (this.#raisesMs.length >= maxRaisesPerMinute) {
       // a false claim about this run is a peer's mistake: no other process has this generation
       if (generation > own.generation) this.#yield(own.address)
       return
     }
-    this.#outbidAt = now
-    this.#outbidsMs.push(now.monotonicMs)
-    own.reissue(outbid(generation, now.wallMs, random), now.monotonicMs)
+    this.#raisedAt = now
+    this.#raisesMs.push(now.monotonicMs)
+    own.reissue(generationAfter(generation, now.wallMs, random), now.monotonicMs)
     const message =
       `another run of ${own.name} looks newer than this one, which takes a later generation: an earlier run whose clock was ahead, ` +
       'or another node that advertises the same address; if it is frequent, look at the clock and at the option "advertise"'
-    report({ kind: 'outbid', message, peer: own.name, address: formatAddress(own.address) })
+    report({ kind: 'generation-raised', message, peer: own.name, address: formatAddress(own.address) })
   }
 
   #yield(rival: Address | undefined): void {

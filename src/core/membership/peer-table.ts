@@ -10,7 +10,6 @@ import { maxRequested } from '../tuning.js'
 import { BackPressure } from './back-pressure.js'
 import { ForgottenPeers } from './forgotten-peers.js'
 import { DiscoveryPolicy } from './seeds.js'
-import { WallClocks } from './wall-clocks.js'
 
 /** The peers with one status. */
 export class PeerGroup {
@@ -64,7 +63,6 @@ export class PeerTable {
   readonly #slots = new Map<PeerName, number>()
   readonly forgotten: ForgottenPeers
   readonly #requested = new Set<PeerName>()
-  readonly clocks: WallClocks
   readonly backPressure: BackPressure
   readonly #discovery: DiscoveryPolicy
   #bytes = 0
@@ -78,7 +76,6 @@ export class PeerTable {
     this.failed = new PeerGroup(this.store, failed)
     this.left = new PeerGroup(this.store, left)
     this.forgotten = new ForgottenPeers(settings.maxPeers)
-    this.clocks = new WallClocks(context, () => this.all())
     this.backPressure = new BackPressure(settings.roundIntervalMs)
     this.#discovery = new DiscoveryPolicy(context, (name, address) =>
       this.store.isAt(this.#slots.get(name) as number, address),
@@ -133,7 +130,7 @@ export class PeerTable {
 
   /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
   add(delta: Delta): Replica {
-    this.forgotten.readmit(delta, this.get(delta.name))
+    this.forgotten.readmit(delta.name)
     this.remove(delta.name)
     const slot = this.store.add(delta, this.context.now.monotonicMs)
     const replica = new Replica(this.store, slot)
@@ -151,7 +148,7 @@ export class PeerTable {
 
   /** Whether this node has forgotten a peer, and the row or delta is no newer. */
   isForgotten(state: Omit<DigestRow, 'maxVersion' | 'gcVersion'>): boolean {
-    return this.forgotten.lastKnown(state, this.context.now.wallMs) !== undefined
+    return this.forgotten.lastKnown(state) !== undefined
   }
 
   /** Another node gossips a peer that this node has forgotten. */

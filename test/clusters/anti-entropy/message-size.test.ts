@@ -39,7 +39,7 @@ describe('the size limit of messages (see chitchat 170)', () => {
     lab.advance(2000)
     lab.beat(a)
     const { name, generation, heartbeat } = former.node.own
-    expect(a.node.peers.forgotten.lastKnown({ name, generation, heartbeat }, wallStartMs)).toBeDefined()
+    expect(a.node.peers.forgotten.lastKnown({ name, generation, heartbeat })).toBeDefined()
     const again = lab.add(long, { address, generation: former.node.own.generation - 1024 })
     const lengths: number[] = []
     for (let size = 2000; size < 4000; size += 100) {

@@ -62,7 +62,7 @@ test('a cluster that restarts all at once forms again, without failures', () => 
   names.forEach((name, i) => cluster.gossip(name).set('i', 100 + i))
   expect(settlesWithin(20_000)).toBeDefined()
   cluster.advanceBy(60_000)
-  expect(of('failed', 'forgotten', 'outbid', 'restarted')).toEqual([]) // no node remembers the earlier generations
+  expect(of('failed', 'forgotten', 'generation-raised', 'restarted')).toEqual([]) // no node remembers the earlier generations
   expect(violations).toEqual([])
 })
 

@@ -16,7 +16,7 @@ test('a node keeps its generation when its own state returns late, duplicated or
     cluster.advanceBy(300)
   }
   expect(cluster.network.traffic.duplicated).toBeGreaterThan(100)
-  expect(of('outbid', 'restarted')).toEqual([])
+  expect(of('generation-raised', 'restarted')).toEqual([])
   expect(cluster.names.map((name) => cluster.node(name).own.generation)).toEqual(generations)
   expect(violations).toEqual([])
 })
@@ -36,7 +36,7 @@ describe('a node whose clock went back', () => {
     cluster.advanceBy(awayMs)
     cluster.restart('n3', -hour).set('k', 'later')
     expect(settlesWithin(15_000)).toBeDefined()
-    expect(of('outbid')).toHaveLength(1)
+    expect(of('generation-raised')).toHaveLength(1)
     expect(cluster.gossip('n0').value('n3:7000', 'k')).toBe('later')
     expect(violations).toEqual([])
   })
@@ -50,7 +50,7 @@ describe('a node whose clock went back', () => {
       expect(settlesWithin(15_000)).toBeDefined()
       expect(cluster.gossip('n1').value('n2:7000', 'run')).toBe(i)
     }
-    expect(of('outbid')).toHaveLength(5)
+    expect(of('generation-raised')).toHaveLength(5)
     expect(violations).toEqual([])
   })
 
@@ -67,7 +67,7 @@ describe('a node whose clock went back', () => {
   })
 })
 
-test('two nodes with one name discover the conflict after a third, on the only seed, has stopped', () => {
+test('two nodes with one name resolve the conflict through a new seed, after the only seed has lost the same name', () => {
   const { violations, census } = runStorm({
     seed: 1,
     family: 'name conflicts',
@@ -81,8 +81,9 @@ test('two nodes with one name discover the conflict after a third, on the only s
       { atMs: 1000, kind: 'crash', node: 'n0' },
       { atMs: 2000, kind: 'namesake', node: 'n0', to: 's0', clockOffsetMs: hour },
       { atMs: 2000, kind: 'namesake', node: 'n0', to: 's1', clockOffsetMs: 2 * hour },
+      { atMs: 10_000, kind: 'restart', node: 'n0', clockOffsetMs: 0 },
     ],
-    endsMs: 30_000, // the process that then restarts on the seed has a clock that is behind
+    endsMs: 30_000,
   })
   expect(violations).toEqual([])
   expect(census.yielded).toBe(2)

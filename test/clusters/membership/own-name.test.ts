@@ -18,8 +18,8 @@ const cluster = (settings: Partial<Settings> = {}) => {
   return { lab, a, b, c }
 }
 
-describe('echoes of what a node said itself', () => {
-  it('never make it outbid, however late they come', () => {
+describe('a node that receives its own state back', () => {
+  it('keeps its generation, however late the messages arrive', () => {
     const { lab, a, b, c } = cluster()
     const generations = [a, b, c].map(({ node }) => node.own.generation)
     for (const { from, to, message } of [...lab.sent]) if (from !== to) lab.say(from, to, message)
@@ -29,7 +29,7 @@ describe('echoes of what a node said itself', () => {
     expect([a, b, c].flatMap(({ diagnostics }) => diagnostics)).toEqual([])
   })
 
-  it('do not make it outbid while others resync its map', () => {
+  it('keeps its generation while peers resync its map', () => {
     const lab = new Lab({ maxMessageBytes: 2048, tombstoneGraceMs: 500 })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     const { generation } = a.node.own
@@ -75,11 +75,11 @@ describe('a node whose clock went back before its restart', () => {
   const expectBack = (a: LabNode, b: LabNode, again: LabNode): void => {
     expect([a.statuses.c, b.statuses.c]).toEqual(['alive', 'alive'])
     expect([a.map('c'), b.map('c')]).toEqual([{ k: 'later' }, { k: 'later' }])
-    expect(again.reported('outbid')).toHaveLength(1)
+    expect(again.reported('generation-raised')).toHaveLength(1)
     expect(again.reported('name-conflict')).toEqual([])
   }
 
-  it('outbids its former run, which the others hold alive', () => {
+  it('replaces its earlier process while peers see that one as alive', () => {
     const { lab, a, b, c } = cluster({ rumorFanout: 3 })
     const again = restart(lab, c)
     lab.run(8000)
@@ -88,10 +88,10 @@ describe('a node whose clock went back before its restart', () => {
   })
 
   it.each([
-    ['which the others hold failed', 20_000],
-    ['of which the others no longer speak', failedGraceMs * 0.75],
-    ['of which the others keep but a memory', failedGraceMs + 15_000],
-  ])('outbids its former run, %s', (_, awayMs) => {
+    ['after peers declared it failed', 20_000],
+    ['after peers stopped gossiping it', failedGraceMs * 0.75],
+    ['after peers forgot it', failedGraceMs + 15_000],
+  ])('replaces its earlier process %s', (_, awayMs) => {
     const { lab, a, b, c } = cluster()
     c.stop()
     lab.run(awayMs)
@@ -102,20 +102,19 @@ describe('a node whose clock went back before its restart', () => {
 })
 
 describe('a machine without a battery, whose clock starts in 1970', () => {
-  it('comes back under its name: all others look far ahead, so it is its own clock that is wrong', () => {
+  it('rejoins under its name', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
     const again = lab.add('c', { seeds: ['a'], wallOffsetMs: -wallStartMs })
     lab.set(again, 'k', 'later')
     lab.run(20_000)
-    expect(again.reported('own-clock').length).toBeGreaterThan(0)
     expect([a.statuses.c, b.statuses.c]).toEqual(['alive', 'alive'])
     expect([a.map('c'), b.map('c')]).toEqual([{ k: 'later' }, { k: 'later' }])
   })
 })
 
-describe('the same generation twice', () => {
-  it('is replaced, because peers know higher versions than this run wrote', () => {
+describe('a process that starts with the generation of an earlier one', () => {
+  it('raises it, because peers know versions that it has not written', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
     const again = lab.add('c', { seeds: ['a'], generation: c.node.own.generation })
@@ -126,7 +125,7 @@ describe('the same generation twice', () => {
   })
 })
 
-describe('the own name at another address', () => {
+describe('a name that peers know at another address', () => {
   it('is taken over from a dead run with a later clock', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
@@ -251,7 +250,7 @@ describe('a process that was frozen while its replacement started', () => {
 })
 
 describe('a machine that was cloned while its node ran', () => {
-  it('leaves one of the two', () => {
+  it('ends up with only one running copy of the node', () => {
     const { lab, a, c } = cluster()
     const { generation } = c.node.own
     const clone = lab.add('c', { seeds: ['a'], address: addressOf('clone'), generation })

@@ -2,7 +2,7 @@ import { rememberedGeneration } from '../../../src/core/anti-entropy/comparison.
 import type { DigestMessage } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf, row } from '../support/make.js'
-import { generationAt, wallStartMs } from '../support/settings.js'
+import { generationAt } from '../support/settings.js'
 
 const life = (ms: number) => ({ name: 'x', address: addressOf('x'), generation: generationAt(ms), heartbeat: 5 })
 
@@ -20,7 +20,7 @@ const digestOf = (generation: number): DigestMessage => ({
 test('a sender learns of a later generation under its name, with any kind of digest', () => {
   const { peers } = new Parts()
   peers.forgotten.remember(life(1000))
-  const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers, wallStartMs)?.generation
+  const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers)?.generation
   expect([999, 1000, 1001].map(told)).toEqual([generationAt(1000), generationAt(1000), undefined])
 })
 
@@ -29,7 +29,7 @@ test('a sender learns of a higher heartbeat under its name', () => {
   peers.forgotten.remember(life(1000))
   const told = (heartbeat: number) => {
     const rows = [row({ name: 'x', generation: generationAt(1000), heartbeat })]
-    return rememberedGeneration({ ...digestOf(generationAt(1000)), rows }, peers, wallStartMs)?.heartbeat
+    return rememberedGeneration({ ...digestOf(generationAt(1000)), rows }, peers)?.heartbeat
   }
   expect([4, 5, 6].map(told)).toEqual([5, undefined, undefined])
 })

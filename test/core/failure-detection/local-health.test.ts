@@ -154,7 +154,7 @@ describe('the duration of a pause', () => {
     const elsewhere = addressOf('elsewhere')
     identity.heard(delta({ name: 'me', generation: parts.own.generation + 1, address: elsewhere }))
     input(pauseMs)
-    expect(identity.tick(() => true)).toEqual(elsewhere)
+    expect(identity.tick()).toEqual(elsewhere)
     expect(parts.own.generation).toBe(generationAt(0))
   })
 

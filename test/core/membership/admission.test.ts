@@ -7,7 +7,7 @@ import { generationAt } from '../support/settings.js'
 const graceMs = 10_000
 const yearMs = 366 * 24 * 3_600_000
 const [knownGeneration, laterGeneration] = [generationAt(0), generationAt(1000)]
-const farAhead = generationAt(2 * yearMs)
+const farAhead = generationAt(101 * yearMs)
 
 /** A node that knows p, with a limit of three peers. */
 const node = () => {
@@ -51,7 +51,7 @@ describe('an unknown peer', () => {
     expect(admission.acceptDelta(delta({ name: 'x' }), undefined, 'p')).toBe(true)
   })
 
-  it('is refused if its clock is more than a year ahead', () => {
+  it('is refused if its clock is more than 100 years ahead', () => {
     const { admission } = node()
     expect(admission.acceptRow(row({ name: 'x', generation: farAhead }), undefined, 'p')).toBe(false)
     expect(admission.acceptDelta(delta({ name: 'x', generation: farAhead }), undefined, 'p')).toBe(false)
@@ -87,14 +87,14 @@ describe('a generation of a known peer', () => {
     ['is accepted if it is the known one', knownGeneration, true],
     ['is accepted if it is later', laterGeneration, true],
     ['is ignored if it is earlier', knownGeneration - 1, false],
-    ['one from more than a year ahead', farAhead, false],
+    ['is ignored if it is more than 100 years ahead', farAhead, false],
   ])('%s', (_, generation, isTaken) => {
     const { parts, p, admission } = node()
     for (const name of ['q', 'r']) parts.meet(name)
     expect(admission.acceptDelta(delta({ generation }), p, 'p')).toBe(isTaken)
   })
 
-  it('of a clock that is a year ahead is taken where that is the generation that is held', () => {
+  it('stays accepted if it is the known one, however far ahead it looks', () => {
     const { parts, admission } = node()
     const broken = parts.meet('broken', { generation: farAhead })
     expect(admission.acceptDelta(delta({ name: 'broken', generation: farAhead }), broken, 'p')).toBe(true)

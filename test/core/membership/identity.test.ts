@@ -21,7 +21,7 @@ const make = () => {
     for (let second = 1; second <= seconds; second++) {
       parts.nowMs = second * 1000
       speak(second)
-      identity.tick(() => true)
+      identity.tick()
     }
   }
   return { parts, own, identity, hear, watch, first: own.generation }
@@ -30,7 +30,7 @@ const make = () => {
 const laterRun = { generation: generationAt(5), heartbeat: 3 }
 const elsewhere = { ...laterRun, address: addressOf('other') }
 
-describe('hearing the own name', () => {
+describe('a node that receives gossip about its own name', () => {
   it.each<[string, Partial<DigestRow>]>([
     ['an equal echo', {}],
     ['an older echo', { heartbeat: 3, maxVersion: 1, gcVersion: 0 }],
@@ -48,23 +48,23 @@ describe('hearing the own name', () => {
     ['heartbeat', { heartbeat: 11 }],
     ['max version', { maxVersion: 6 }],
     ['gc version', { gcVersion: 6 }],
-  ])('outbids its own generation with a %s it never had', (_, said) => {
+  ])('raises its generation if a peer reports a %s that it never had', (_, said) => {
     const { own, hear, first, parts } = make()
     hear.row(said)
     expect(own.generation).toBeGreaterThan(first)
-    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['outbid'])
+    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
     expect(parts.diagnostics[0]?.message).toMatch(
       /; if it is frequent, look at the clock and at the option "advertise"$/,
     )
   })
 
-  it("outbids a delta whose sender's max is above its own", () => {
+  it("raises its generation if a delta's sender has a higher max version", () => {
     const { own, hear, first } = make()
     hear.delta({ senderMaxVersion: 6, toVersion: 5 })
     expect(own.generation).toBeGreaterThan(first)
   })
 
-  it('outbids a later run at its own address at once, and issues its map again', () => {
+  it('replaces a higher generation at its own address at once, and publishes its map again', () => {
     const { own, hear } = make()
     hear.delta(laterRun)
     expect(own.generation).toBeGreaterThan(laterRun.generation)
@@ -72,27 +72,31 @@ describe('hearing the own name', () => {
     expect(own.entries.get('k')).toMatchObject({ version: 1, value: 1 })
   })
 
-  it('outbids once what one message says, and does not take that for a rival', () => {
+  it('raises its generation at most once for one message', () => {
     const { own, hear, parts } = make()
     for (let day = 1; day <= 5; day++) hear.delta({ generation: generationAt(day * 86_400_000), heartbeat: 3 })
-    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['outbid'])
+    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
     expect(own.generation).toBeGreaterThan(generationAt(86_400_000))
   })
 
-  it('does not yield to whoever claims too much of each run that it takes', () => {
+  it('keeps its name if a peer overstates its heartbeat again and again', () => {
     const { own, hear, identity, parts } = make()
     for (let second = 1; second <= 20; second++) {
       parts.nowMs = second * 1000
       hear.row({ generation: own.generation, heartbeat: own.heartbeat + 3 })
     }
     expect(identity.yielded).toBe(false)
-    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['outbid', 'outbid', 'outbid'])
+    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual([
+      'generation-raised',
+      'generation-raised',
+      'generation-raised',
+    ])
     parts.nowMs = 70_000
     hear.row({ generation: own.generation, heartbeat: own.heartbeat + 3 })
     expect(parts.diagnostics).toHaveLength(4)
   })
 
-  it('says nothing more after its goodbye', () => {
+  it('keeps its generation after it has left', () => {
     const { own, hear, first } = make()
     own.leave(0)
     hear.delta(laterRun)
@@ -101,50 +105,48 @@ describe('hearing the own name', () => {
   })
 })
 
-describe('a later run of the own name at another address', () => {
-  it('is not outbid at first sight', () => {
+describe('a node that learns of a later process with its name at another address', () => {
+  it('does not raise its generation at once', () => {
     const { own, hear, first } = make()
     hear.delta(elsewhere)
     hear.row(laterRun)
     expect(own.generation).toBe(first)
   })
 
-  it('is outbid when its heartbeat does not rise', () => {
+  it('raises its generation if the other heartbeat does not rise', () => {
     const { own, hear, watch, identity } = make()
     watch(13, () => hear.delta(elsewhere))
     expect(own.generation).toBeGreaterThan(laterRun.generation)
     expect(identity.yielded).toBe(false)
   })
 
-  it('is outbid when its heartbeat rose only while the last news of it spread', () => {
+  it('keeps its name if the other heartbeat rises only in the first seconds', () => {
     const { hear, watch, identity } = make()
     watch(13, (second) => hear.delta({ ...elsewhere, heartbeat: Math.min(6, 3 + second) }))
     expect(identity.yielded).toBe(false)
   })
 
-  it('is outbid when those who see its heartbeat rise hold it failed', () => {
+  it('keeps its name if peers report the other process as failed', () => {
     const { hear, watch, identity } = make()
     watch(13, (second) => hear.row({ ...laterRun, heartbeat: 3 + second, status: 'failed' }))
     expect(identity.yielded).toBe(false)
   })
 
-  it('is neither outbid nor yielded to when others would not believe the answer', () => {
-    const { own, hear, identity, parts, first } = make()
-    hear.delta(elsewhere)
-    parts.nowMs = 13_000
-    identity.tick(() => false)
+  it('ignores it if the generation is more than 100 years ahead', () => {
+    const { own, hear, watch, identity, first } = make()
+    watch(13, () => hear.delta({ ...elsewhere, generation: Number.MAX_SAFE_INTEGER }))
     expect([identity.yielded, own.generation]).toEqual([false, first])
   })
 
-  it('is probed once its address is known', () => {
+  it('probes the process once it knows the address', () => {
     const { hear, identity } = make()
     hear.row(laterRun)
-    expect(identity.tick(() => true)).toBeUndefined()
+    expect(identity.tick()).toBeUndefined()
     hear.delta(elsewhere)
-    expect(identity.tick(() => true)).toEqual(addressOf('other'))
+    expect(identity.tick()).toEqual(addressOf('other'))
   })
 
-  it('is yielded to when it answers to the end', () => {
+  it('stops if the process keeps answering', () => {
     const { own, hear, watch, identity, parts, first } = make()
     const sender = { name: 'me', address: addressOf('other'), generation: laterRun.generation }
     hear.delta(elsewhere)
@@ -156,7 +158,7 @@ describe('a later run of the own name at another address', () => {
     expect(parts.effects.filter(({ kind }) => kind === 'yielded')).toHaveLength(1)
   })
 
-  it('is outbid when it answered at first and then fell silent', () => {
+  it('raises its generation if the process stops answering', () => {
     const { own, hear, watch, identity } = make()
     const sender = { name: 'me', address: addressOf('other'), generation: laterRun.generation }
     hear.delta(elsewhere)
@@ -166,7 +168,7 @@ describe('a later run of the own name at another address', () => {
     expect(own.generation).toBeGreaterThan(laterRun.generation)
   })
 
-  it('is watched further when its heartbeat rises, which may be old news, and outbid when it stops', () => {
+  it('waits while the other heartbeat rises, and then raises its generation', () => {
     const { own, hear, watch, identity, first } = make()
     hear.delta(elsewhere)
     watch(30, (second) => hear.row({ ...laterRun, heartbeat: 3 + Math.min(12, second) }))
@@ -174,7 +176,7 @@ describe('a later run of the own name at another address', () => {
     expect([identity.yielded, first < laterRun.generation]).toEqual([false, true])
   })
 
-  it('is yielded to when its heartbeat rises for a minute, though it does not answer', () => {
+  it('stops if the other heartbeat rises for a minute, even without an answer', () => {
     const { own, hear, watch, identity, first } = make()
     hear.delta(elsewhere)
     watch(50, (second) => hear.row({ ...laterRun, heartbeat: 3 + second }))
@@ -184,19 +186,24 @@ describe('a later run of the own name at another address', () => {
   })
 })
 
-describe('more than three outbids a minute', () => {
-  it('are a conflict', () => {
+describe('a node that must raise its generation repeatedly', () => {
+  it('stops with a name conflict at the fourth time in a minute', () => {
     const { own, hear, identity, parts } = make()
-    const outbidAt = (ms: number): boolean => {
+    const yieldsAt = (ms: number): boolean => {
       parts.nowMs = ms
       hear.delta({ generation: own.generation + 1024 })
       return identity.yielded
     }
-    expect([1, 2, 3, 4].map(outbidAt)).toEqual([false, false, false, true])
-    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['outbid', 'outbid', 'outbid', 'name-conflict'])
+    expect([1, 2, 3, 4].map(yieldsAt)).toEqual([false, false, false, true])
+    expect(parts.diagnostics.map(({ kind }) => kind)).toEqual([
+      'generation-raised',
+      'generation-raised',
+      'generation-raised',
+      'name-conflict',
+    ])
   })
 
-  it('are none when they are spread out', () => {
+  it('keeps its name at three times a minute', () => {
     const { own, hear, identity, parts } = make()
     for (let i = 0; i < 10; i++) {
       parts.nowMs = i * 21_000

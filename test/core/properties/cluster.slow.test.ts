@@ -61,7 +61,7 @@ describe('a busy cluster on a lossy network', () => {
         const { nodes } = busyCluster(plan)
         for (const { events, diagnostics, up } of nodes) {
           expect(events.filter(({ kind }) => kind === 'restarted' || kind === 'left')).toEqual([])
-          expect(diagnostics.filter(({ kind }) => kind === 'outbid' || kind === 'name-conflict')).toEqual([])
+          expect(diagnostics.filter(({ kind }) => kind === 'generation-raised' || kind === 'name-conflict')).toEqual([])
           expect(up).toBe(true)
         }
       }),

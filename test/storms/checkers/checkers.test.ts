@@ -1,6 +1,5 @@
 import type { Update } from '../../../src/core/events.js'
 import type { Effect } from '../../../src/core/step.js'
-import { farFutureMs } from '../../../src/core/generation.js'
 import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
 import { noFalseFailures } from './false-failures.js'
@@ -137,7 +136,7 @@ describe('nothing comes back', () => {
 
 describe('a forgotten peer', () => {
   test('must not return without a newer heartbeat', () => {
-    const check = theForgottenStayAway(new Ledger(), () => 10)
+    const check = theForgottenStayAway(() => 10)
     const { node, first } = held()
     expect(check(first)).toBeUndefined()
     node.peers.remove('b')
@@ -145,44 +144,18 @@ describe('a forgotten peer', () => {
     expect(check(stepOf(node, news(delta([]))))).toMatch(/b returned without a newer heartbeat/)
   })
 
-  /** Which of two runs really began first, whatever their generations say. */
-  const returnsAs = (began: readonly number[], before: readonly number[], after: number) => {
-    const ledger = new Ledger()
-    for (const generation of began) {
-      const owner = nodeNamed('b')
-      owner.own.generation = generation
-      ledger.record(owner)
-    }
-    const check = theForgottenStayAway(ledger, () => 10)
-    const node = nodeNamed('a')
-    for (const run of before) check(stepOf(node, news(delta([], { generation: run }))))
+  test('must not return with a lower generation', () => {
+    const check = theForgottenStayAway(() => 10)
+    const { node, first } = held()
+    check(first)
     node.peers.remove('b')
     check(forged(node))
-    return check(stepOf(node, news(delta([], { generation: after }))))
-  }
-
-  test('must not return as an earlier run', () => {
-    expect(returnsAs([generation, generation + 9], [generation + 9], generation)).toMatch(/returned without a newer/)
-  })
-
-  test('may return as a later run whose clock is behind', () => {
-    expect(returnsAs([generation + 9, generation], [generation + 9], generation)).toBeUndefined()
-  })
-
-  const far = generation + 1024 * (farFutureMs + 1)
-
-  test('must not return as a known run that preceded a far-future run', () => {
-    expect(returnsAs([generation, far], [generation, far], generation)).toMatch(/returned without a newer/)
-    expect(returnsAs([generation, far], [generation + 9, far], generation)).toMatch(/returned without a newer/)
-  })
-
-  test('may return as an unknown run that preceded a far-future run', () => {
-    expect(returnsAs([generation, far], [far], generation)).toBeUndefined()
-    expect(returnsAs([generation, far], [generation - 9, far], generation)).toBeUndefined()
+    const earlier = delta([], { generation: generation - 1, heartbeat: 9 })
+    expect(check(stepOf(node, news(earlier)))).toMatch(/b returned without a newer heartbeat/)
   })
 
   test('may return with a newer heartbeat', () => {
-    const check = theForgottenStayAway(new Ledger(), () => 10)
+    const check = theForgottenStayAway(() => 10)
     const { node, first } = held()
     check(first)
     node.peers.remove('b')

@@ -34,7 +34,7 @@ export const safetyCheckers = (
     'never goes back': neverGoesBack(),
     'only what was written': onlyWhatWasWritten(ledger),
     'nothing comes back': nothingComesBack(),
-    'the forgotten stay away': theForgottenStayAway(ledger, (node) => settingsOf(node).maxPeers),
+    'the forgotten stay away': theForgottenStayAway((node) => settingsOf(node).maxPeers),
     'updates in order': updatesInOrder(),
     'events in order': eventsInOrder(),
     'peers are real': peersAreReal(ledger),
@@ -45,9 +45,11 @@ export const safetyCheckers = (
   })
   return (step) => {
     ledger.record(step.node)
-    return rules.flatMap(([rule, check]) => {
+    const violations: Violation[] = []
+    for (const [rule, check] of rules) {
       const detail = check(step)
-      return detail === undefined ? [] : [{ rule, detail }]
-    })
+      if (detail !== undefined) violations.push({ rule, detail })
+    }
+    return violations
   }
 }

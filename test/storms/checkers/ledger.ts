@@ -7,14 +7,11 @@ interface Run {
   recorded: number
   heartbeat: number
   left: boolean
-  /** How many runs, of all names, had begun before it. */
-  readonly rank: number
 }
 
 /** Every write by (name, generation, version), and the highest heartbeat of each run. */
 export class Ledger {
   readonly #runs = new Map<string, Map<number, Run>>()
-  #begun = 0
 
   /** Call it after each step of a node, before the checkers run. */
   record({ own }: Pick<GossipNode, 'own'>): void {
@@ -36,7 +33,7 @@ export class Ledger {
   }
 
   /** That run of a name, if there ever was one. */
-  run(name: string, generation: number): Pick<Run, 'heartbeat' | 'left' | 'rank'> | undefined {
+  run(name: string, generation: number): Pick<Run, 'heartbeat' | 'left'> | undefined {
     return this.#runs.get(name)?.get(generation)
   }
 
@@ -44,8 +41,7 @@ export class Ledger {
     let runs = this.#runs.get(name)
     if (runs === undefined) this.#runs.set(name, (runs = new Map<number, Run>()))
     let run = runs.get(generation)
-    if (run === undefined)
-      runs.set(generation, (run = { writes: new Map(), recorded: 0, heartbeat: 0, left: false, rank: this.#begun++ }))
+    if (run === undefined) runs.set(generation, (run = { writes: new Map(), recorded: 0, heartbeat: 0, left: false }))
     return run
   }
 }

@@ -1,9 +1,10 @@
 import type { Generation } from '../../../src/core/generation.js'
 import type { Replica } from '../../../src/core/state/replica.js'
-import { type Checker, PerPeer } from './step.js'
+import { type Checker, type HeldPeer, peersOf, PerPeer } from './step.js'
 
 interface Seen {
   readonly generation: Generation
+  checked?: HeldPeer['entries']
   /** For each key, the version of its last value, or the version below which it is deleted. */
   readonly live: Map<string, number>
   readonly buried: Map<string, number>
@@ -12,14 +13,17 @@ interface Seen {
 /** No deleted or expired key comes back, and no key returns to an older value, without a newer write of its owner. */
 export const nothingComesBack = (): Checker => {
   const memory = new PerPeer<Seen>()
-  return ({ node }) => {
+  return (step) => {
+    const { node } = step
     const seen = memory.of(node)
-    for (const replica of node.peers.all()) {
+    for (const { replica, entries } of peersOf(step)) {
       let known = seen.get(replica.name)
       if (known?.generation !== replica.generation) {
         known = { generation: replica.generation, live: new Map(), buried: new Map() }
         seen.set(replica.name, known)
       }
+      if (known.checked === entries) continue
+      known.checked = entries
       const fault = look(replica, known)
       if (fault !== undefined) return `${node.own.name}: ${replica.name}.${fault}`
     }

@@ -1,4 +1,6 @@
 import type { GossipNode } from '../../../src/core/node.js'
+import type { Entry } from '../../../src/core/state/entry.js'
+import type { Replica } from '../../../src/core/state/replica.js'
 import type { Effect, Input } from '../../../src/core/step.js'
 
 /** What a checker reads: a node right after a step, with what went in and what came out. */
@@ -20,6 +22,32 @@ export class PerPeer<T> {
     if (byName === undefined) this.#byNode.set(node, (byName = new Map<string, T>()))
     return byName
   }
+}
+
+/** A peer of a node after a step. */
+export interface HeldPeer {
+  readonly replica: Replica
+  /** The same array as after the previous step if no entry has changed, so that a checker need not read it again. */
+  readonly entries: readonly Entry[]
+}
+
+const lastEntries = new PerPeer<readonly Entry[]>()
+let last: { readonly step: Step; readonly peers: readonly HeldPeer[] } | undefined
+
+/** The peers of a node, read once for all checkers. It compares the entries themselves, and trusts no version counter. */
+export const peersOf = (step: Step): readonly HeldPeer[] => {
+  if (last?.step === step) return last.peers
+  const known = lastEntries.of(step.node)
+  const peers = Array.from(step.node.peers.all(), (replica) => {
+    const before = known.get(replica.name)
+    const entries = [...replica.entries]
+    if (before?.length === entries.length && before.every((entry, i) => entry === entries[i]))
+      return { replica, entries: before }
+    known.set(replica.name, entries)
+    return { replica, entries }
+  })
+  last = { step, peers }
+  return peers
 }
 
 /** The effects of one kind. */

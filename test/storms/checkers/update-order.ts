@@ -1,11 +1,12 @@
 import type { Update } from '../../../src/core/events.js'
 import type { Entry } from '../../../src/core/state/entry.js'
-import type { Replica } from '../../../src/core/state/replica.js'
-import { type Checker, PerPeer } from './step.js'
+import { type Checker, peersOf, PerPeer } from './step.js'
 
 /** The state of a peer according to its updates. */
 interface Fold {
   last: number
+  /** The entries that were compared with `shown` since its last change. */
+  checked?: readonly Entry[] | undefined
   readonly shown: Map<string, { readonly value: string; readonly version: number }>
 }
 
@@ -15,7 +16,8 @@ interface Fold {
  */
 export const updatesInOrder = (): Checker => {
   const folds = new PerPeer<Fold>()
-  return ({ node, effects }) => {
+  return (step) => {
+    const { node, effects } = step
     const known = folds.of(node)
     for (const effect of effects) {
       if (effect.kind === 'update') {
@@ -29,8 +31,8 @@ export const updatesInOrder = (): Checker => {
         if (kind === 'restarted' || kind === 'forgotten') known.delete(peer)
       }
     }
-    for (const replica of node.peers.all()) {
-      const fault = differs(known.get(replica.name), replica)
+    for (const { replica, entries } of peersOf(step)) {
+      const fault = differs(known.get(replica.name), replica.announced ? entries : []) // a hidden peer has no updates
       if (fault !== undefined) return `${node.own.name}: the updates of ${replica.name} do not add up: ${fault}`
     }
     for (const [name, { shown }] of known) {
@@ -52,17 +54,19 @@ const take = (fold: Fold, { kind, key, version, value, previous }: Update): stri
   const repeats = kind === 'expired' && held?.version === version
   const collected = kind === 'deleted' && version === fold.last
   if (!repeats && !collected && version <= fold.last) return `${what}: out of order or repeated`
+  fold.checked = undefined
   fold.last = Math.max(fold.last, version)
   if (kind === 'set') fold.shown.set(key, { value: JSON.stringify(value), version })
   else fold.shown.delete(key)
   return undefined
 }
 
-/** Hidden peers have no updates. */
-const differs = (fold: Fold | undefined, { announced, entries }: Replica): string | undefined => {
+const differs = (fold: Fold | undefined, entries: readonly Entry[]): string | undefined => {
+  if (fold?.checked === entries) return undefined
+  if (fold !== undefined) fold.checked = entries
   const shown = fold?.shown ?? new Map<string, { value: string }>()
   let live = 0
-  for (const entry of announced ? entries : []) {
+  for (const entry of entries) {
     if (entry.kind !== 'set') continue
     live += 1
     const told = shown.get(entry.key)?.value

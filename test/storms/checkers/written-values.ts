@@ -1,6 +1,6 @@
 import type { DeltaEntry, Message } from '../../../src/core/protocol/message.js'
 import type { Ledger } from './ledger.js'
-import { type Checker, type Step } from './step.js'
+import { type Checker, peersOf, type Step } from './step.js'
 
 type Claim = Pick<DeltaEntry, 'key' | 'version' | 'kind' | 'value'>
 
@@ -22,7 +22,7 @@ export const onlyWhatWasWritten = (ledger: Ledger): Checker => {
     return same ? undefined : `${what}: written was ${written.kind} ${JSON.stringify(written.value)}`
   }
   return (step) => {
-    for (const [name, generation, claims] of claimsOf(step)) {
+    for (const [name, generation, claims] of claimsOf(step, checked)) {
       for (const claim of claims) {
         const found = fault(name, generation, claim)
         if (found !== undefined) return `${step.node.own.name} has ${found}`
@@ -34,9 +34,12 @@ export const onlyWhatWasWritten = (ledger: Ledger): Checker => {
 
 type Claims = readonly [name: string, generation: number, claims: Iterable<Claim>]
 
-function* claimsOf({ node, effects }: Step): Iterable<Claims> {
-  for (const { name, generation, entries, resync } of node.peers.all()) {
-    yield [name, generation, entries]
+function* claimsOf(step: Step, checked: WeakSet<object>): Iterable<Claims> {
+  const { node, effects } = step
+  for (const { replica, entries } of peersOf(step)) {
+    const { name, generation, resync } = replica
+    if (!checked.has(entries)) yield [name, generation, entries]
+    checked.add(entries)
     if (resync !== undefined) yield [name, generation, resync.entries]
   }
   for (const effect of effects) {

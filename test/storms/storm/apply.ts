@@ -1,6 +1,7 @@
 import type { Json } from '../../../src/core/lib/json.js'
+import type { GossipNode } from '../../../src/core/node.js'
 import { ValueError } from '../../../src/lib/errors.js'
-import { simulationEpochMs } from '../../../src/testing/node-time.js'
+import { perfectLink } from '../../../src/testing/link.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { type Fault, seedsOf, type Storm } from './storm.js'
 
@@ -18,7 +19,8 @@ export class FaultInjector {
   /** For each host, the first host of the node that it belongs to. */
   readonly #owners: Map<string, string>
   readonly #written = new Map<string, Map<string, Json | undefined>>()
-  readonly #killedMs = new Map<string, number>()
+  /** The processes that no fault has ended. */
+  readonly #spared = new Set<GossipNode>()
 
   constructor(
     private readonly cluster: SimulatedCluster,
@@ -70,32 +72,30 @@ export class FaultInjector {
     this.#written.delete(host)
     const options = { ...storm.own?.[host], ...(storm.stableNames ? { name: node } : {}) }
     cluster.start(host, { clockOffsetMs, seeds: seedsOf(storm), settings: options })
+    this.#spared.add(cluster.node(host))
     return true
   }
 
-  /** Starts a node on a host: the last one that ran there, or else one from another host. */
-  occupy(host: string): void {
-    if (this.cluster.names.includes(host)) return
-    if (this.#owners.has(host)) this.start(host, 0)
-    else {
-      const guest = [...this.#owners].find(([, node]) => node === host) ?? [...this.#owners][0]
-      if (guest !== undefined) this.apply({ kind: 'move', node: guest[0], to: host, clockOffsetMs: 0 })
-    }
+  /**
+   * The last actions of every storm: the network heals, all processes run at normal speed, and each writes once more.
+   * Wrong wall clocks stay wrong.
+   */
+  endStorm(): void {
+    const { cluster } = this
+    cluster.network.heal()
+    cluster.network.setLinks(perfectLink)
+    cluster.core.costMs = 0
+    for (const host of cluster.names) cluster.resume(host)
+    cluster.advanceBy(cluster.core.lateMs) // an overload lasts until the core has worked off its queue
+    for (const host of cluster.names) cluster.time(host).drift(1)
+    this.#provideSeed()
+    for (const node of cluster.names) this.apply({ kind: 'write', node, keys: ['last'], bytes: 0 })
   }
 
-  /** Starts a node on a free host under a name that nobody else has. */
-  startNewcomer(host: string): void {
-    this.#owners.set(host, 'newcomer')
-    this.start(host, 0)
-  }
-
-  /** Sets the clocks of a host right: neither off nor drifting. Returns by how much the wall clock was off. */
-  setClocksRight(host: string): number {
-    const time = this.cluster.time(host)
-    time.drift(1)
-    const offMs = time.clock().wallMs - simulationEpochMs - this.cluster.scheduler.now()
-    time.step(-offMs)
-    return offMs
+  /** The processes that have stopped although no fault ended them. */
+  selfStopped(): GossipNode[] {
+    const running = this.cluster.names.map((host) => this.cluster.node(host))
+    return [...this.#spared].filter((node) => !running.includes(node))
   }
 
   /** What the application of that host wrote last, since its process was started. */
@@ -103,9 +103,17 @@ export class FaultInjector {
     return this.#written.get(host) ?? new Map<string, Json>()
   }
 
-  /** When a process of that name was last killed by a fault, or left. */
-  killedMs(name: string): number {
-    return this.#killedMs.get(name) ?? -Infinity
+  /** Nodes that do not know each other need a running seed. One that may still lose a name conflict does not count. */
+  #provideSeed(): void {
+    const running = this.cluster.names
+    const isSafe = (seed: string): boolean =>
+      running.includes(seed) &&
+      running.every((host) => host === seed || this.#owners.get(host) !== this.#owners.get(seed))
+    const seeds = seedsOf(this.storm)
+    if (seeds.some(isSafe)) return
+    const host = seeds.find((seed) => !running.includes(seed)) ?? (seeds[0] as string)
+    this.#owners.set(host, 'newcomer')
+    this.start(host, 0)
   }
 
   #elsewhere({ kind, node: from, to, clockOffsetMs }: Extract<Fault, { to: string; node: string }>): boolean {
@@ -121,12 +129,8 @@ export class FaultInjector {
 
   #kill(host: string): void {
     if (!this.cluster.names.includes(host)) return
-    this.#ends(host)
+    this.#spared.delete(this.cluster.node(host))
     this.cluster.crash(host)
-  }
-
-  #ends(host: string): void {
-    this.#killedMs.set(this.cluster.node(host).own.name, this.cluster.scheduler.now())
   }
 
   #applyTo(fault: Exclude<Extract<Fault, { node: string }>, { kind: 'restart' | 'move' | 'namesake' }>): void {
@@ -139,7 +143,7 @@ export class FaultInjector {
       case 'leave':
         cluster.resume(node)
         if (!cluster.names.includes(node)) return // it has just stopped because of a name conflict
-        this.#ends(node)
+        this.#spared.delete(cluster.node(node))
         return cluster.leave(node)
       case 'pause':
         return cluster.pause(node)
@@ -170,7 +174,7 @@ export class FaultInjector {
     try {
       this.cluster.gossip(host).set(key, value, ttlMs === undefined ? undefined : wallMs + ttlMs)
     } catch (refusal) {
-      if (!(refusal instanceof ValueError)) throw refusal
+      if (!(refusal instanceof ValueError && refusal.message.includes('maxKeysPerPeer'))) throw refusal
       this.refusedWrites += 1
       return
     }

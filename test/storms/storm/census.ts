@@ -1,6 +1,6 @@
 import type { Diagnostic } from '../../../src/core/events.js'
-import { farFutureMs, type Generation } from '../../../src/core/generation.js'
 import { initialWritesPerSecond } from '../../../src/core/tuning.js'
+import type { Generation } from '../../../src/core/generation.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import type { DigestMessage, ReplyMessage } from '../../../src/core/protocol/message.js'
 import type { Resync } from '../../../src/core/state/resync.js'
@@ -9,6 +9,8 @@ import { PerPeer, type Step } from '../checkers/step.js'
 import type { Traffic } from '../../../src/testing/simulated-network.js'
 import { mixedOptions } from './mixed.js'
 import type { Fault, Storm } from './storm.js'
+
+const yearMs = 365 * 86_400_000
 
 /** How often each fault and protocol event occurred. */
 export type Census = Record<string, number>
@@ -20,20 +22,18 @@ export const wanted: readonly string[] = [
   ...['lost', 'duplicated', 'cut off', 'overtaken', 'queued'],
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
   ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
-  ...['collection', 'expiry', 'deletion', 'outbid', 'own pause', 'incomplete digest'],
+  ...['collection', 'expiry', 'deletion', 'generation-raised', 'own pause', 'incomplete digest'],
   ...['columns', 'columns read', 'columns of another membership list', 'columns of far heartbeats', 'columns of some'],
   ...['maps in one number', 'maps differ'],
   ...['columns in sections', 'sections read', 'sections named'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
-  ...['move', 'namesake', 'yielded', 'clock a year off', 'far-future-generation', 'own-clock'],
+  ...['move', 'namesake', 'yielded', 'clock a year off'],
   ...['write refused', 'too-many-peers', 'state-full', 'limit halved', 'limit levelled', 'writes wait'],
   ...mixedOptions.map((option) => `own ${option}`),
 ]
 
 /** Diagnostics that are counted under their own name. */
-const reported: readonly Diagnostic['kind'][] = [
-  ...(['outbid', 'far-future-generation', 'own-clock', 'too-many-peers', 'state-full'] as const),
-]
+const reported: readonly Diagnostic['kind'][] = [...(['generation-raised', 'too-many-peers', 'state-full'] as const)]
 
 /** Adds one count to another. */
 export const add = (total: Census, more: Census): void => {
@@ -59,7 +59,7 @@ export class Counter {
     this.#count(fault.kind === 'write' && fault.ttlMs !== undefined ? 'expiring write' : fault.kind)
     if (fault.kind === 'restart' && fault.clockOffsetMs < 0) this.#count('clock back')
     if (fault.kind === 'restart' && fault.clockOffsetMs > 0) this.#count('clock forward')
-    if (fault.kind === 'restart' && Math.abs(fault.clockOffsetMs) > farFutureMs) this.#count('clock a year off')
+    if (fault.kind === 'restart' && Math.abs(fault.clockOffsetMs) > yearMs) this.#count('clock a year off')
   }
 
   mixed({ own = {} }: Storm): void {

@@ -10,7 +10,6 @@ const dayMs = 24 * hourMs
 
 /** The clock offsets after a restart. Most are 0. */
 const usualOffsetsMs = [0, 0, 0, -hourMs, -10_000, 10_000, hourMs]
-/** Generations more than a year ahead are not believed. */
 const farOffsetsMs = [0, 0, 400 * dayMs, 400 * dayMs, 1100 * dayMs, -400 * dayMs]
 
 const keyCount = 20

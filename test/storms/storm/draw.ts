@@ -19,11 +19,14 @@ export const defaultStormConfig: StormConfig = {
   maxNodes: 8,
   minStormMs: 20_000,
   maxStormMs: 60_000,
-  encodeEvery: 10,
+  encodeEvery: 11,
 }
 
 /** Spare hosts for nodes that move. */
 const spareHosts = ['s0', 's1']
+
+/** Every second storm has the faults of its family, but sets no option. */
+export const hasDefaultOptions = (seed: number): boolean => seed % 2 === 1
 
 /** The storm of a seed: the same seed and configuration give the same list. */
 export const drawStorm = (seed: number, config: StormConfig = defaultStormConfig): Storm => {
@@ -53,7 +56,8 @@ export const drawStorm = (seed: number, config: StormConfig = defaultStormConfig
   const all = { ...options, heartbeatIntervalMs }
   // Drawn last, so that it does not change the rest of the storm.
   const own = drawMixed(dice, hosts, { nodes, options: all })
-  return { seed, family: family.name, nodes, stableNames, options: all, own, settings, encode, actions, endsMs }
+  const configuration = hasDefaultOptions(seed) ? { options: {}, settings: {} } : { options: all, own, settings }
+  return { seed, family: family.name, nodes, stableNames, ...configuration, encode, actions, endsMs }
 }
 
 // Short grace times make collection, resyncs and forgetting happen within a minute. `maxIntervalMs` bounds the

@@ -1,7 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { Config, FlatOptions } from '../../../src/api/options/config.js'
 import { parseOptions } from '../../../src/api/options/parse.js'
-import type { Settings } from '../../../src/core/settings.js'
 import type { Dice } from './dice.js'
 import { seedsOf, type Storm } from './storm.js'
 
@@ -60,19 +59,4 @@ export const configOn = (storm: Pick<Storm, 'options' | 'own'>, host: string): C
   const config = parseOptions({ cluster: 'simulation' }, optionsOn(storm, host))
   if (isLeft(config)) throw new Error(config.left)
   return config.right
-}
-
-/** The slowest value of each setting. */
-export const slowestOf = (all: readonly Settings[]): Settings => {
-  const [first] = all as readonly [Settings]
-  const greatest = (option: Exclude<Mixed, `max${string}` | `news${string}`>): number =>
-    Math.max(...all.map((settings) => settings[option]))
-  return {
-    ...first,
-    roundIntervalMs: greatest('roundIntervalMs'),
-    heartbeatIntervalMs: greatest('heartbeatIntervalMs'),
-    failedGraceMs: greatest('failedGraceMs'),
-    tombstoneGraceMs: greatest('tombstoneGraceMs'),
-    suspectPhi: greatest('suspectPhi'),
-  }
 }

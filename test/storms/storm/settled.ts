@@ -4,17 +4,18 @@ import type { Replica } from '../../../src/core/state/replica.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { mapDifferences } from '../../../src/testing/views.js'
 import type { LastWritten } from './apply.js'
+import { defaultBoundMs } from './bound.js'
 
-/** The limits that may keep a node from storing all state. */
-export type Caps = Pick<Settings, 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
+/** The settings that decide which state a node must hold. */
+type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
 
 /**
  * Describes why a cluster has not converged; empty if it has.
  *
  * Each name has one process, and no write waits.
  *
- * Each node knows only running peers, in their current generation, and as many as `maxPeers` allows. A node that no
- * peer has capacity for must know at least one.
+ * Each node sees the running peers as alive, in their current generation, and as many as `maxPeers` allows. A node that no
+ * peer has capacity for must know at least one. Stopped peers have failed or left; with a short grace time they are forgotten.
  *
  * Each replica equals its owner's map, unless it would exceed `maxStateBytes` or `maxKeysPerPeer`.
  */
@@ -65,8 +66,10 @@ const notKnown = (
   for (const replica of peers.all()) {
     const { name, status } = replica
     const host = hostOf.get(name)
-    if (host === undefined) found.push(`${observer}: ${name} is ${status} and does not run`)
-    else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
+    if (host === undefined) {
+      const mayRemain = status !== 'alive' && caps.failedGraceMs > defaultBoundMs
+      if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
+    } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
     else found.push(...notCopied(cluster, observer, host, replica, caps))
   }
   const { name: self } = cluster.node(observer).own

@@ -54,7 +54,7 @@ export interface Storm {
   /** The options that differ on some hosts. */
   readonly own?: Readonly<Record<string, FlatOptions>>
   /** Settings that have no option. */
-  readonly settings: Pick<Settings, 'positionalDigestMinPeers'> & Partial<Pick<Settings, 'maxDigestPeers'>>
+  readonly settings: Partial<Pick<Settings, 'positionalDigestMinPeers' | 'maxDigestPeers'>>
   /** Whether messages go through the wire format. */
   readonly encode: boolean
   readonly actions: readonly Action[]

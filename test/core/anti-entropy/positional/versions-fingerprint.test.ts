@@ -37,7 +37,7 @@ const act = fc.oneof(
   },
   {
     weight: 1,
-    arbitrary: fc.record({ kind: fc.constantFrom('write' as const, 'collect' as const, 'outbid' as const) }),
+    arbitrary: fc.record({ kind: fc.constantFrom('write' as const, 'collect' as const, 'reissue' as const) }),
   },
 )
 
@@ -50,7 +50,7 @@ const perform = (parts: Parts, each: typeof act extends fc.Arbitrary<infer A> ? 
     case 'collect':
       own.delete('k', 9, nowMs)
       return own.collect(0, nowMs)
-    case 'outbid':
+    case 'reissue':
       return own.reissue(own.generation + 1, nowMs)
     case 'meet':
       parts.meet(each.name)
