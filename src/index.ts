@@ -44,8 +44,11 @@ export { clusterFeed, type ClusterFeedOptions } from './api/feed/cluster-feed.js
 export type { ClusterFeedMessage, MemberView } from './api/feed/message.js'
 
 // Transports.
-export { nssocketTransport, type NssocketTransportOptions, type TlsCredentials } from './network/transport/tcp/index.js'
-export { udpTransport, type UdpTransportOptions } from './network/transport/udp/index.js'
+export type { NssocketTransportOptions } from './network/transport/tcp/options.js'
+export type { TlsCredentials } from './network/transport/tcp/tls/credentials.js'
+export { nssocketTransport } from './network/transport/tcp/transport.js'
+export type { UdpTransportOptions } from './network/transport/udp/options.js'
+export { udpTransport } from './network/transport/udp/transport.js'
 export type { Lookup } from './network/transport/lookup.js'
 export type { Transport } from './network/transport/transport.js'
 export type { Namespace } from './api/namespace.js'

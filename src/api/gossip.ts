@@ -8,7 +8,7 @@ import type { PeerName } from '../core/protocol/message.js'
 import { LifecycleError, ValueError } from '../lib/errors.js'
 import { highestScoring } from '../lib/rendezvous.js'
 import { show } from '../lib/show.js'
-import type { Keyring } from '../network/security/keyring.js'
+import type { NodeNetwork } from './channels.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import type { Diagnostic } from './diagnostic.js'
 import type { GossipEnvironment } from './environment.js'
@@ -214,9 +214,9 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.#lifecycle.running?.node
   }
 
-  /** The keys in use, for messages beside gossip; `undefined` without keys. */
-  get keyring(): Keyring | undefined {
-    return this.#lifecycle.keys.keyring
+  /** For `openChannels`; `undefined` unless the node runs. */
+  get network(): NodeNetwork | undefined {
+    return this.#lifecycle.network
   }
 
   /** The wire format. See `Lifecycle.codec`. */

@@ -19,6 +19,7 @@ import type { Effect } from '../core/step.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
+import type { NodeNetwork } from './channels.js'
 import { codecOf } from './security/codec-of.js'
 import type { GossipEnvironment } from './environment.js'
 import { advertisedAddress, isDiscovered, movedHost } from './local-address.js'
@@ -59,6 +60,7 @@ export class Lifecycle<V extends object> {
   readonly trafficCounter = new TrafficCounter()
   #status: NodeStatus = { kind: 'idle' }
   #running: Running | undefined
+  #bound: Address | undefined
   #starting: Promise<void> | undefined
   #stopping: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
@@ -82,6 +84,18 @@ export class Lifecycle<V extends object> {
   /** `undefined` until the transport is bound. */
   get running(): Running | undefined {
     return this.#running
+  }
+
+  get network(): NodeNetwork | undefined {
+    const [bound, running] = [this.#bound, this.#running]
+    if (bound === undefined || running === undefined || this.isStopping) return undefined
+    return {
+      bound,
+      keyring: this.keys.keyring,
+      trafficCounter: this.trafficCounter,
+      report: (diagnostic) => this.report(diagnostic),
+      reportProblem: (problem) => running.reportProblem(problem),
+    }
   }
 
   /** True from the first call of `stop` on. */
@@ -131,6 +145,7 @@ export class Lifecycle<V extends object> {
     const now = environment.clock()
     const running = new Running(config, environment, address, now)
     this.#running = running
+    this.#bound = bound
     this.#starting ??= Promise.resolve() // `start` has nothing left to do
     running
       .effects$()

@@ -1,4 +1,4 @@
-import { map, type Observable, Subject } from 'rxjs'
+import { map, merge, type Observable, Subject } from 'rxjs'
 import type { Config } from './options/config.js'
 import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
@@ -11,6 +11,7 @@ import type { Command, Effect, Input } from '../core/step.js'
 import { type LocalInput, protocol, type Stepper } from '../runtime/protocol.js'
 import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
 import { jsonSizes } from '../network/wire/sizes.js'
+import type { TransportProblem } from '../network/transport/transport.js'
 import { admitted } from './security/admission.js'
 import { otherSeeds } from './checks.js'
 import type { GossipEnvironment } from './environment.js'
@@ -36,6 +37,7 @@ export class Running implements Stepper {
   readonly queued = new QueuedWrites()
   readonly #commands = new Subject<Command>()
   readonly #localInputs = new Subject<LocalInput>()
+  readonly #problems = new Subject<TransportProblem>()
   readonly #stop = new Subject<void>()
   /** Only a node with keys has one. */
   readonly #handshake: Handshake | undefined
@@ -60,8 +62,8 @@ export class Running implements Stepper {
     const sources = {
       commands$: this.#commands.asObservable(),
       received$: this.#handshake?.received$ ?? admitted(transport.received$, config.admit),
-      problems$: transport.problems$.pipe(map(problemInput)),
       localInputs$: this.#localInputs.asObservable(),
+      problems$: merge(transport.problems$, this.#problems).pipe(map(problemInput)),
       heartbeats$: heartbeatTicks(heartbeatIntervalMs, scheduler),
       rounds$: gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
       stop$: this.#stop.asObservable(),
@@ -76,6 +78,11 @@ export class Running implements Stepper {
 
   report(diagnostic: Diagnostic): void {
     this.#localInputs.next({ kind: 'reported', diagnostic })
+  }
+
+  /** Reports a problem of a TCP port that does not belong to the transport. */
+  reportProblem(problem: TransportProblem): void {
+    this.#problems.next(problem)
   }
 
   /** Requests a `phi` effect with the current phi of each live peer. */

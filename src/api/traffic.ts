@@ -28,18 +28,19 @@ export class TrafficCounter {
       ...sizes,
       encode: (message) => {
         const encoded = encode(message)
-        count(this.#sent, encoded)
+        this.count('sent', Buffer.byteLength(encoded))
         return encoded
       },
       decode: (data) => {
-        count(this.#received, data)
+        this.count('received', Buffer.byteLength(data))
         return decode(data)
       },
     }
   }
-}
 
-const count = (counter: { messages: number; bytes: number }, encoded: string | Uint8Array): void => {
-  counter.messages += 1
-  counter.bytes += Buffer.byteLength(encoded)
+  count(direction: keyof Traffic, bytes: number): void {
+    const counter = direction === 'sent' ? this.#sent : this.#received
+    counter.messages += 1
+    counter.bytes += bytes
+  }
 }

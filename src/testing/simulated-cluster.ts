@@ -11,7 +11,7 @@ import { seededRandom } from '../lib/random.js'
 import { introductionsAmong } from './introductions.js'
 import { NodeTime } from './node-time.js'
 import type { NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
-import type { Connections } from '../messages/connections.js'
+import type { Connections } from '../network/channels/connections.js'
 import { SimulatedMessaging } from './simulated-messaging.js'
 import { SimulatedCore } from './simulated-core.js'
 import { SimulatedNetwork } from './simulated-network.js'
@@ -89,6 +89,11 @@ export class SimulatedCluster<S extends Schema = Schema> {
    */
   messaging(name: string): { readonly connections: Connections; readonly scheduler: SchedulerLike } {
     return { connections: this.#messaging.of(name, this.time(name)), scheduler: this.time(name) }
+  }
+
+  /** Resets all connections for messages from and to a node, as a restart of its proxy does. Frames in transit are lost. */
+  resetConnections(name: string): void {
+    this.#messaging.reset(this.time(name))
   }
 
   /** The clocks of a running node. */

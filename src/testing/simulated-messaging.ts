@@ -1,19 +1,29 @@
 import type { SchedulerLike } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import { BindError } from '../lib/errors.js'
-import type { Accept, Connection, ConnectionEvents, Connections, Listener } from '../messages/connections.js'
+import type { ChannelEvents } from '../network/channels/channel.js'
+import type { Attach, Connections, FrameConnection } from '../network/channels/connections.js'
 import type { NodeTime } from './node-time.js'
 import type { SimulatedNetwork } from './simulated-network.js'
 
 /** How often a connection across a partition tries again, as TCP does. */
 const retryMs = 100
-const firstFreePort = 20_000
+
+/** A writer is asked to wait while the other process has not read this many bytes. */
+const windowBytes = 1024 * 1024
+const sourcePort = 50_000
+
+const wasReset = 'the connection was reset'
+const ignore = (): void => undefined
 
 /** One end of a connection. A process is identified by its `NodeTime`. */
 interface End {
   readonly host: string
+  readonly port: number
   process?: NodeTime
-  events?: ConnectionEvents
+  events?: Partial<ChannelEvents>
+  /** Written here, and not yet read at the other end. */
+  unreadBytes: number
   /** What will happen at the other end, in order. */
   readonly inTransit: (() => void)[]
 }
@@ -23,7 +33,7 @@ interface End {
  * written until it heals.
  */
 export class SimulatedMessaging {
-  readonly #listeners = new Map<string, { readonly process: NodeTime; readonly accept: Accept }>()
+  readonly #listeners = new Map<string, { readonly process: NodeTime; readonly attach: Attach }>()
   /** Each open end, and its other end. */
   readonly #open = new Map<End, End>()
   readonly #crashed = new WeakSet<NodeTime>()
@@ -36,8 +46,9 @@ export class SimulatedMessaging {
   /** The connections of one process. */
   of(host: string, process: NodeTime): Connections {
     return {
-      listen: ({ port }, accept) => this.#listen({ host, port }, process, accept),
-      connect: (_peer, at, events) => this.#connect({ host, process, events, inTransit: [] }, at, events.connected),
+      listen: ({ port }, attach) => this.#listen({ host, port }, process, attach),
+      dial: (to, attach, closed) =>
+        this.#dial({ host, port: sourcePort, process, events: { closed }, unreadBytes: 0, inTransit: [] }, to, attach),
     }
   }
 
@@ -48,45 +59,70 @@ export class SimulatedMessaging {
     for (const end of this.#open.keys()) if (end.process === process) this.#close(end)
   }
 
-  #listen({ host, port }: Address, process: NodeTime, accept: Accept): Promise<Listener> {
-    let free = port === 0 ? firstFreePort : port
-    while (port === 0 && this.#listeners.has(formatAddress({ host, port: free }))) free += 1
-    const key = formatAddress({ host, port: free })
-    if (this.#listeners.has(key)) return Promise.reject(new BindError(`cannot listen on ${key}: the port is in use`))
-    this.#listeners.set(key, { process, accept })
-    const close = (): Promise<void> => {
-      if (!this.#crashed.has(process)) this.#listeners.delete(key)
-      return Promise.resolve()
+  /** Resets the connections of a process. Both ends notice it. */
+  reset(process: NodeTime): void {
+    for (const [end, other] of this.#open) {
+      if (end.process !== process) continue
+      this.#destroy(end)
+      other.inTransit.fill(ignore)
+      process.schedule(() => end.events?.closed?.(wasReset))
     }
-    return Promise.resolve({ port: free, close })
   }
 
-  #connect(near: Required<End>, at: Address, connected: () => void): Connection {
-    const far: End = { host: at.host, inTransit: [] }
+  #listen(at: Address, process: NodeTime, attach: Attach): Promise<() => Promise<void>> {
+    const key = formatAddress(at)
+    if (this.#listeners.has(key)) return Promise.reject(new BindError(`cannot listen on ${key}: the port is in use`))
+    this.#listeners.set(key, { process, attach })
+    return Promise.resolve(() => {
+      if (this.#listeners.get(key)?.attach === attach) this.#listeners.delete(key)
+      return Promise.resolve()
+    })
+  }
+
+  #dial(near: Required<End>, to: Address, attach: Attach): () => void {
+    const far: End = { ...to, unreadBytes: 0, inTransit: [] }
     if (!this.#crashed.has(near.process)) this.#open.set(near, far).set(far, near)
     this.#send(near, () => {
-      const listener = this.#listeners.get(formatAddress(at))
+      const listener = this.#listeners.get(formatAddress(to))
       if (listener === undefined) return this.#close(far, 'nobody listens there')
-      const connection = { write: (bytes: Buffer) => this.#write(far, bytes), close: () => this.#close(far) }
       far.process = listener.process
-      far.events = listener.accept(connection, { address: near.host })
-      this.#send(far, connected)
+      far.events = listener.attach(this.#connection(far, near))
+      this.#send(far, () => (near.events = attach(this.#connection(near, far))))
     })
-    const reset = (): void => {
-      near.inTransit.fill(() => undefined)
-      this.#close(near)
-    }
-    return { write: (bytes) => this.#write(near, bytes), close: reset }
+    return () => this.#destroy(near)
   }
 
-  #write(end: End, bytes: Buffer): void {
-    this.#send(end, (other) => other.events?.received(bytes))
+  #connection(end: End, other: End): FrameConnection {
+    return {
+      remote: formatAddress(other),
+      write: (parts) => this.#write(end, Buffer.concat(parts)),
+      prove: ignore,
+      end: () => this.#close(end),
+      destroy: () => this.#destroy(end),
+    }
+  }
+
+  #write(end: End, frame: Buffer): boolean {
+    end.unreadBytes += frame.length
+    const hasRoom = end.unreadBytes < windowBytes
+    this.#send(end, (other) => {
+      end.unreadBytes -= frame.length
+      if (!hasRoom) this.#send(other, () => end.events?.drained?.())
+      other.events?.received?.(frame)
+    })
+    return hasRoom
+  }
+
+  #destroy(end: End): void {
+    if (!this.#open.has(end)) return
+    end.inTransit.fill(ignore)
+    this.#close(end, wasReset)
   }
 
   #close(end: End, detail = 'closed by the other side'): void {
     this.#send(end, (other) => {
       this.#open.delete(other)
-      other.events?.closed(detail)
+      other.events?.closed?.(detail)
     })
     this.#open.delete(end)
   }

@@ -1,6 +1,6 @@
 import type { Diagnostic } from '../../src/core/events.js'
 import { createGossip } from '../../src/api/create-gossip.js'
-import { nssocketTransport } from '../../src/network/transport/tcp/index.js'
+import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
 
 afterEach(closeAll)

@@ -1,7 +1,7 @@
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Transport } from '../../src/network/transport/transport.js'
-import { nssocketTransport } from '../../src/network/transport/tcp/index.js'
-import { udpTransport } from '../../src/network/transport/udp/index.js'
+import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
+import { udpTransport } from '../../src/network/transport/udp/transport.js'
 import { next } from '../network/transport/sockets.js'
 
 /** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */

@@ -3,7 +3,7 @@ import type { Diagnostic } from '../../src/core/events.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Gossip } from '../../src/api/types.js'
-import { udpTransport } from '../../src/network/transport/udp/index.js'
+import { udpTransport } from '../../src/network/transport/udp/transport.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster

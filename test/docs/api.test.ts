@@ -3,7 +3,7 @@ import * as errors from '../../src/lib/errors.js'
 import { defaults } from '../../src/api/options/defaults.js'
 import { optionPaths } from '../../src/api/options/option-codecs.js'
 import { parseOptions } from '../../src/api/options/parse.js'
-import { nssocketDefaults } from '../../src/network/transport/tcp/index.js'
+import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
 import { udpDefaults } from '../../src/network/transport/udp/options.js'
 import { codeSpans, read, rowsUnder } from './support.js'
 

@@ -4,8 +4,8 @@ import type { Message } from '../../src/core/protocol/message.js'
 import { VersionsChecksum } from '../../src/core/anti-entropy/positional/checksums.js'
 import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { hashOf, addHash } from '../../src/core/state/fingerprint.js'
-import { unframe } from '../../src/network/transport/tcp/frame.js'
 import { protocolVersions } from '../../src/core/protocol/version.js'
+import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
@@ -91,7 +91,7 @@ describe('the wire format in docs/protocol.md', () => {
 
   it('shows a frame that a decoder reads', () => {
     const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/how-a-write-travels.md'))?.[1] ?? ''
-    const message = pipe(unframe(line), chain(jsonCodec().decode))
+    const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
 })

@@ -6,6 +6,8 @@ import { Subject, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
+import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
+import { accessOf } from './http/access.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
 import { checkAccess, type InspectorOptions } from './options.js'
 import { register } from './prometheus.js'
@@ -23,6 +25,9 @@ export interface Inspector {
 
 /** Responses that are under way when the inspector closes get this long. The answer to `POST /leave` is one of them. */
 const closeMs = 2000
+
+/** A connection is unproven until a request on it has access. Node limits the headers of a request to 16 KiB. */
+const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 64, stallTimeoutMs: 10_000 }
 
 /**
  * Serves the state of a node over HTTP, until the node stops:
@@ -47,9 +52,13 @@ export async function inspect<V extends object>(
   refuseStopped(gossip.status)
   const node = gossip as unknown as Gossip
   const closing = new Subject<void>()
-  const server = createServer(
-    (request, response) => void answer({ gossip: node, registry, token, closing$: closing }, request, response),
-  )
+  const limits = new InboundLimits(connectionLimits)
+  const server = createServer((request, response) => {
+    if (accessOf(request, token) !== 'none') limits.prove(request.socket)
+    // Otherwise the timeout could end the connection of a health check during a later request.
+    else response.setHeader('connection', 'close')
+    void answer({ gossip: node, registry, token, closing$: closing }, request, response)
+  }).on('connection', (socket) => limits.add(socket))
   const { metrics, close: stopCounting } = nodeMetrics(node)
   const ended = new Subscription(stopCounting)
   try {
@@ -62,12 +71,10 @@ export async function inspect<V extends object>(
     throw cause
   }
   server.on('error', ({ message }) => {
-    node
-      .namespace('inspector')
-      .report({
-        kind: 'transport',
-        message: `the inspector cannot accept a connection (${message}); check the limit of open files`,
-      })
+    node.namespace('inspector').report({
+      kind: 'transport',
+      message: `the inspector cannot accept a connection (${message}); check the limit of open files`,
+    })
   })
 
   let closed: Promise<void> | undefined

@@ -9,6 +9,12 @@ export type KeyId = string
 /** Bytes of a key's id on the wire. */
 export const keyIdBytes = 4
 
+/** The random bytes that a sender contributes to a secret. */
+export const saltBytes = 16
+
+/** Each use has its own secrets, so bytes that were encrypted for one fail authentication in all others. */
+export type SecretUse = 'gossip' | 'channel dialler' | 'channel acceptor'
+
 /**
  * A key that all nodes of a cluster share.
  *
@@ -25,13 +31,14 @@ export class ClusterKey {
   }
 
   /**
-   * Derives the secret that encrypts the messages of one run of one node (HKDF, RFC 5869). As no two runs share a secret, a
-   * counter is a safe nonce: random nonces under one key would repeat in a large cluster within days.
+   * Derives a secret for one use (HKDF, RFC 5869). No two senders share a secret, so a counter is a safe nonce. Random nonces under
+   * one key would repeat in a large cluster within days.
+   *
+   * @param salt In hexadecimal digits.
    */
-  secretOf(salt: string): KeyObject {
-    return createSecretKey(
-      Buffer.from(hkdfSync('sha256', this.#secret, Buffer.from(salt, 'hex'), 'grapevine-rx messages', keyBytes)),
-    )
+  secretOf(salt: string, use: SecretUse): KeyObject {
+    const secret = hkdfSync('sha256', this.#secret, Buffer.from(salt, 'hex'), `grapevine-rx ${use}`, keyBytes)
+    return createSecretKey(Buffer.from(secret))
   }
 }
 

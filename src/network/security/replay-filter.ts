@@ -55,7 +55,7 @@ export class ReplayFilter {
   /** The secret of a run. It is derived only if the run or its key is new. */
   secretOf(salt: string, key: ClusterKey): KeyObject {
     const run = this.#runs.get(salt)
-    return run?.key === key ? run.secret : key.secretOf(salt)
+    return run?.key === key ? run.secret : key.secretOf(salt, 'gossip')
   }
 
   /** Whether an authentic message arrives for the first time; remembers it. */

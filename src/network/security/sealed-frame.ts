@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, createHash, type KeyObject, randomBytes } from 'node:crypto'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import type { PeerName, Sender } from '../../core/protocol/message.js'
-import { type KeyId, keyIdBytes } from './key.js'
+import { type KeyId, keyIdBytes, saltBytes } from './key.js'
 
 /**
  * An encrypted message as it travels:
@@ -10,7 +10,7 @@ import { type KeyId, keyIdBytes } from './key.js'
  * |---|---|
  * | 1 | 0xe1. No JSON text and no TLS record starts with it |
  * | 4 | id of the key |
- * | 8 | id of the sender's run, random |
+ * | 16 | id of the sender's run, random |
  * | 5 | id of the receiver's run |
  * | 7 | number of the message in the sender's run, big-endian |
  * | n | the content, encrypted with AES-256-GCM |
@@ -31,7 +31,6 @@ export interface SealedFrame {
 /** The first byte of an encrypted message. */
 export const sealedMark = 0xe1
 
-const saltBytes = 8
 /** Only key holders choose names, so the id has to be long enough for accidental collisions only. */
 const receiverIdBytes = 5
 const counterBytes = 7

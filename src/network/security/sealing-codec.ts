@@ -58,7 +58,7 @@ export class SealingCodec implements Codec {
     const text = this.json.encode(message)
     const key = this.keyring.sending
     if (key === plain) return text
-    if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#salt) }
+    if (this.#own?.key !== key) this.#own = { key, secret: key.secretOf(this.#salt, 'gossip') }
     const receiverId = message.receiver === undefined ? noReceiver : receiverIdOf(message.receiver)
     const header = { keyId: key.id, salt: this.#salt, receiverId, counter: this.#counter.next(this.wallMs()) }
     return seal(this.#own.secret, header, text)

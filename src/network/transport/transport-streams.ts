@@ -1,5 +1,8 @@
+import { type Either, isLeft, left } from 'fp-ts/lib/Either.js'
 import { Subject } from 'rxjs'
-import type { Received, TransportProblem } from './transport.js'
+import type { Message } from '../../core/protocol/message.js'
+import { messageOf } from '../../lib/show.js'
+import type { Codec, Encoded, Received, TransportProblem, WireError } from './transport.js'
 
 /**
  * The two output streams of a transport.
@@ -16,11 +19,11 @@ export class TransportStreams {
   /** Hot, no replay, in the order in which things went wrong. */
   readonly problems$ = this.#problems.asObservable()
 
-  receive(message: Received): void {
+  readonly receive = (message: Received): void => {
     this.#received.next(message)
   }
 
-  report(problem: TransportProblem): void {
+  readonly report = (problem: TransportProblem): void => {
     setImmediate(() => this.#problems.next(problem))
   }
 
@@ -33,5 +36,26 @@ export class TransportStreams {
         resolve()
       }),
     )
+  }
+}
+
+/** The errors of a process that has run out of a resource. */
+const resourceCodes: ReadonlySet<string | undefined> = new Set([
+  'EMFILE',
+  'ENFILE',
+  'ENOBUFS',
+  'ENOMEM',
+  'EADDRNOTAVAIL',
+])
+
+/** Whether this process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
+export const isOutOfResources = ({ code }: NodeJS.ErrnoException): boolean => resourceCodes.has(code)
+
+/** DeresourceCodes received data. A codec must not throw; if one does, the message counts as invalid. */
+export const decodeReceived = (codec: Codec, received: Either<WireError, Encoded>): Either<WireError, Message> => {
+  try {
+    return isLeft(received) ? received : codec.decode(received.right)
+  } catch (error) {
+    return left({ kind: 'wrong-shape', detail: `the codec failed: ${messageOf(error)}` })
   }
 }

@@ -7,7 +7,7 @@ import { from, lastValueFrom, mergeMap, reduce } from 'rxjs'
 import type { Encoded } from '../../../src/core/protocol/codec.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { numbered } from '../../../src/testing/conformance/messages.js'
-import { framed } from '../../../src/network/transport/tcp/frame.js'
+import { toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { rawUdp } from '../transport/datagrams.js'
 import { cleanUp, closeAll } from '../transport/sockets.js'
@@ -34,7 +34,7 @@ const overTcp: Attack = (port, messages) => {
     new Promise<number>((resolve) => {
       const socket = connect({ host, port, localAddress: attackerHost }).resume()
       // The node should close first where it can. Otherwise each connection blocks a local port for a minute.
-      socket.setTimeout(500, () => socket.end()).write(framed(message))
+      socket.setTimeout(500, () => socket.end()).write(`${toLine(message)}\n`)
       socket.on('error', () => undefined).on('close', () => resolve(socket.bytesRead))
     })
   return lastValueFrom(

@@ -2,6 +2,8 @@ import { left } from 'fp-ts/lib/Either.js'
 import { Socket } from 'node:net'
 import type { Codec } from '../../../src/network/transport/transport.js'
 import { Connection } from '../../../src/network/transport/tcp/connection.js'
+import { GossipConnection } from '../../../src/network/transport/tcp/gossip-connection.js'
+import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
 import { Watchdog } from '../../../src/network/transport/tcp/watchdog.js'
 import { jsonCodec } from './json-codec.js'
@@ -10,45 +12,46 @@ import { lineOf, message } from './messages.js'
 beforeEach(() => jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask'], now: 0 }))
 afterEach(() => jest.useRealTimers())
 
-/** What has come in is accepted, and then whoever waited for too long gives up. */
+/** Lets pending data arrive, and expired timeouts fire. */
 const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve))
 
-/** Somebody dialled us, and has to speak within 100 ms. */
+/** An inbound connection that has 100 ms for its first message. */
 const newcomer = (codec: Codec = jsonCodec()) => {
   const socket = new Socket()
   const events = {
     received: jest.fn(),
     problem: jest.fn(),
-    unusable: jest.fn(),
-    closed: jest.fn(),
-    isKept: () => false,
+    ended: jest.fn(),
   }
-  const options = { ...nssocketDefaults, stallTimeoutMs: 100, inboundIdleTimeoutMs: 1_000 }
+  const options = { ...nssocketDefaults, stallTimeoutMs: 100 }
   const watched: Connection[] = []
-  const context = { codec, options, watchdog: new Watchdog(watched) }
-  const connection = new Connection(socket, true, context, events)
+  const limits = new InboundLimits(options, (_, kind, detail) => void events.problem(kind, detail))
+  const context = { options, limits, report: events.problem, watchdog: new Watchdog(watched) }
+  const connection = new Connection({ tcp: socket, stream: socket, remote: '10.0.0.1:1' }, context)
+  const { received } = new GossipConnection(connection, codec, events.received)
+  connection.use({ maxFrameBytes: 1e6, idleTimeoutMs: 1000, received, ended: events.ended })
+  limits.add(socket)
   watched.push(connection)
   const says = async (text: string): Promise<void> => {
     socket.push(text)
-    // what was pushed is told to be readable in the next tick
     await turn()
   }
   return { connection, events, says }
 }
 
-test('the first message has a deadline from the connect on, and each later one has its own', async () => {
+test('the stall timeout starts with the first byte of a frame, and again after each 64 KiB', async () => {
   const { connection, says } = newcomer()
   const line = lineOf(message(1))
   const [start, middle, rest] = [line.slice(0, 20), line.slice(20, 30), line.slice(30)]
   const startMs = performance.now()
   const due = [connection.dueMs - startMs]
-  for (const text of [start, middle + rest, start, middle, rest + start]) {
+  for (const text of [start, middle + rest, start, middle, rest + start, 'x'.repeat(65_536)]) {
     jest.advanceTimersByTime(10)
     await says(text)
     due.push(connection.dueMs - startMs)
   }
   connection.destroy()
-  expect(due).toEqual([100, 100, 1_020, 130, 130, 150])
+  expect(due).toEqual([1000, 110, 1020, 130, 130, 150, 160])
 })
 
 test('a silent connection is reported as stalled, unless it was closed before', async () => {
@@ -56,7 +59,7 @@ test('a silent connection is reported as stalled, unless it was closed before', 
   cut.connection.destroy()
   jest.advanceTimersByTime(1_000)
   await turn()
-  expect(silent.events.problem.mock.calls).toEqual([['stalled', 'connected, and silent for 100 ms']])
+  expect(silent.events.problem.mock.calls).toEqual([['stalled', 'connected, and no valid message for 100 ms']])
   expect(cut.events.problem).not.toHaveBeenCalled()
 })
 
@@ -68,15 +71,15 @@ test('after a pause of this process, pending data is read before a timeout fires
   await turn()
   expect(events.received).toHaveBeenCalledTimes(1)
   expect(events.problem).not.toHaveBeenCalled()
-  expect(events.unusable).not.toHaveBeenCalled()
+  expect(events.ended).not.toHaveBeenCalled()
   connection.destroy()
 })
 
-test('a connection survives 64 messages for an earlier run, and no flood of them', async () => {
+test('a connection stays open through 64 messages for an earlier run, and closes at the 65th', async () => {
   const decode: Codec['decode'] = () => left({ kind: 'possible-replay', detail: 'for another run' })
   const { connection, events, says } = newcomer({ ...jsonCodec(), decode })
   await says(lineOf(message(1)).repeat(64))
-  expect(events.unusable).not.toHaveBeenCalled()
+  expect(events.ended).not.toHaveBeenCalled()
   await says(lineOf(message(1)).repeat(64))
   expect(events.received).toHaveBeenCalledTimes(65)
   connection.destroy()

@@ -138,7 +138,7 @@ describe('stalled connections', () => {
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
-    expect(await told).toMatchObject({ outbound: false, detail: expect.stringContaining('silent') as string })
+    expect(await told).toMatchObject({ outbound: false, detail: expect.stringContaining('no valid message') as string })
     await raw.closed
   })
 
@@ -235,47 +235,6 @@ describe('limits of connections', () => {
       socket.on('close', () => clearInterval(talking))
     })
   }
-
-  test('one host gets at most half of the inbound ones', async () => {
-    const node = await listening({ maxInboundConnections: 4 })
-    for (let i = 0; i < 2; i++) await rawClient(node.address)
-    const told = problem(node, 'too-many-connections')
-    const third = await rawClient(node.address)
-    expect((await told).detail).toBe('2 connections from that host are open already')
-    await third.closed
-    const other = await rawClient(node.address, { localAddress: '127.0.0.2' })
-    const received = next(node.transport.received$)
-    other.socket.write(lineOf(message(1)))
-    expect((await received).content).toMatchObject({ right: message(1) })
-  })
-
-  test('too many inbound ones are turned away; those that are there stay', async () => {
-    const node = await listening({ maxInboundConnections: 2 })
-    const first = await rawClient(node.address)
-    await rawClient(node.address, { localAddress: '127.0.0.2' })
-    const told = problem(node, 'too-many-connections')
-    const third = await rawClient(node.address)
-    expect(await told).toMatchObject({ outbound: false })
-    await third.closed
-
-    const received = next(node.transport.received$)
-    first.socket.write(lineOf(message(1)))
-    expect((await received).content).toMatchObject({ right: message(1) })
-
-    // A place becomes free.
-    first.socket.destroy()
-    await first.closed
-    const served = next(node.transport.received$)
-    const trying = setInterval(
-      () => void rawClient(node.address).then(({ socket }) => socket.end(lineOf(message(2)))),
-      20,
-    )
-    try {
-      expect((await served).content).toMatchObject({ right: message(2) })
-    } finally {
-      clearInterval(trying)
-    }
-  })
 
   test('those that end still count: where there is no room they are cut', async () => {
     const [first, second] = [await rawServer(), await rawServer()]

@@ -2,7 +2,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
 import { HostNames } from '../../../src/network/transport/host-names.js'
 import { dial, type DialFailure } from '../../../src/network/transport/tcp/dial.js'
-import { isOutOfResources } from '../../../src/network/transport/resource-errors.js'
+import { isOutOfResources } from '../../../src/network/transport/transport-streams.js'
 
 afterEach(() => jest.restoreAllMocks())
 

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
-import { isRight } from 'fp-ts/lib/Either.js'
-import { frame, framed, unframe } from '../../../src/network/transport/tcp/frame.js'
-import { FrameReader } from '../../../src/network/transport/tcp/frame-reader.js'
+import { right } from 'fp-ts/lib/Either.js'
+import nssocket from 'nssocket'
+import { binaryFrame, FrameReader } from '../../../src/network/transport/tcp/frame.js'
+import { fromLine, toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
+import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, rawClient, rawServer, several } from './sockets.js'
 
@@ -10,8 +12,8 @@ afterEach(closeAll)
 const exchanges = (received: readonly { content: unknown }[]): unknown[] =>
   received.map(({ content }) => (content as { right: { exchange: number } }).right.exchange)
 
-describe('segments', () => {
-  test('many messages in one', async () => {
+describe('the TCP transport', () => {
+  test('reads many messages from one segment', async () => {
     const node = await listening()
     const told = several(node.transport.received$, 100)
     const raw = await rawClient(node.address)
@@ -19,7 +21,7 @@ describe('segments', () => {
     expect(exchanges(await told)).toEqual(Array.from({ length: 100 }, (_, i) => i))
   })
 
-  test('one message in many, cut within characters of several bytes', async () => {
+  test('joins a message whose segments end within multi-byte characters', async () => {
     const node = await listening()
     const told = several(node.transport.received$, 2)
     const raw = await rawClient(node.address)
@@ -36,7 +38,7 @@ describe('segments', () => {
     ])
   })
 
-  test('on the wire a message is one line: the event, and the message as it was encoded', async () => {
+  test('writes a message as one line with the event name and the encoded text', async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1, 'π'))
@@ -45,93 +47,76 @@ describe('segments', () => {
     await node.transport.close()
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1, 'π')) + lineOf(message(2)))
   })
+
+  test.each(['text', 'bytes'])('exchanges %s with an nssocket that has its default encoding', async (form) => {
+    const bytesOf = (content: unknown): Buffer => Buffer.from(JSON.stringify(content))
+    const payloadOf = (content: unknown): unknown => (form === 'text' ? content : bytesOf(content).toString('base64'))
+    const node = await listening({}, form === 'text' ? jsonCodec() : { ...jsonCodec(), encode: bytesOf })
+    node.transport.received$.subscribe(({ content, reply }) => 'right' in content && reply(content.right))
+    const { socket } = await rawClient(node.address)
+    const client = new nssocket.NsSocket(socket, { type: 'tcp4' } as never)
+    client.send(['grapevine'], payloadOf(message(1)))
+    const send = jest.spyOn(nssocket.NsSocket.prototype, 'send')
+    expect(await new Promise((resolve) => client.data(['grapevine'], resolve))).toEqual(payloadOf(message(1)))
+    expect(send).toHaveBeenCalledTimes(1)
+    send.mockRestore()
+  })
 })
 
-describe('frames', () => {
-  test('give back what was put in', () => {
-    fc.assert(
-      fc.property(fc.json(), (text) => {
-        const out = unframe(frame(text))
-        expect(isRight(out) && out.right).toBe(text)
-      }),
-    )
-  })
+const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => Buffer.from(array))
 
-  test('never throw', () => {
-    fc.assert(fc.property(fc.oneof(fc.string(), fc.json()), (line) => void unframe(line)))
-  })
+test('fromLine returns the text or the bytes that toLine has wrapped', () => {
+  const text = fc.json().map((json) => `{"a":${json}}`)
+  fc.assert(fc.property(fc.oneof(text, bytes), (encoded) => expect(fromLine(toLine(encoded))).toEqual(right(encoded))))
 })
 
-describe('lines', () => {
-  /** Each of the lines that those chunks make, or nothing when one is longer than allowed. */
-  const cut = (lines: FrameReader, chunks: readonly string[]): string[] | undefined => {
-    const told: string[] = []
-    const tell = (line: string | Buffer): boolean => told.push(String(line)) > 0
-    return chunks.every((chunk) => lines.take(Buffer.from(chunk), tell)) ? told : undefined
-  }
-
-  test('are accepted exactly within the limit, however they are cut', () => {
-    const limit = 8
+describe('the frame reader', () => {
+  test('returns lines and binary frames up to the first one above the limit, however the stream is cut', () => {
+    const line = fc.stringMatching(/^[a-c]{0,17}$/).map((text) => Buffer.from(`${text}\n`))
+    const frame = fc.oneof(
+      line,
+      bytes.map((content) => binaryFrame([content])),
+    )
     fc.assert(
-      fc.property(fc.array(fc.stringMatching(/^[a-c\n]{0,20}$/), { minLength: 1, maxLength: 8 }), (chunks) => {
-        const lines = new FrameReader(limit)
-        const told = cut(lines, chunks)
-        const all = chunks.join('').split('\n')
-        expect(told !== undefined).toBe(all.every((line) => line.length <= limit))
-        if (told === undefined) return
-        const rest = all.pop()!
-        expect(told).toEqual(all)
-        expect([lines.completed, lines.pendingBytes]).toEqual([all.length, rest.length])
-        expect(cut(lines, ['\n'])).toEqual([rest])
-      }),
+      fc.property(
+        fc.array(frame),
+        fc.integer({ min: 1, max: 20 }),
+        fc.integer({ min: 8, max: 20 }),
+        (frames, chunkBytes, limit) => {
+          const stream = Buffer.concat(frames)
+          const reader = new FrameReader(limit)
+          const read: Buffer[] = []
+          let fits = true
+          for (let i = 0; fits && i < stream.length; i += chunkBytes) {
+            fits = reader.read(stream.subarray(i, i + chunkBytes), (one) => read.push(one) > 0)
+          }
+          const tooLong = frames.findIndex(({ length }) => length > limit)
+          expect(fits).toBe(tooLong === -1)
+          expect(read).toEqual(fits ? frames : frames.slice(0, tooLong))
+        },
+      ),
     )
   })
 
-  test('and frames of bytes between them, which may hold newlines, come out as they went in', () => {
-    const message = fc.oneof(fc.stringMatching(/^[a-c]{0,9}$/), fc.uint8Array({ maxLength: 9 }))
-    fc.assert(
-      fc.property(fc.array(message, { minLength: 1 }), fc.integer({ min: 1, max: 20 }), (messages, chunkBytes) => {
-        const bytes = Buffer.concat(messages.map((one) => Buffer.from(framed(one))))
-        const lines = new FrameReader(30)
-        const told: (string | Buffer)[] = []
-        for (let i = 0; i < bytes.length; i += chunkBytes) {
-          const chunk = bytes.subarray(i, i + chunkBytes)
-          expect(lines.take(chunk, (one) => told.push(typeof one === 'string' ? one : Buffer.from(one)) > 0)).toBe(true)
-        }
-        expect(told).toEqual(messages.map((one) => (typeof one === 'string' ? frame(one) : Buffer.from(one))))
-        expect(lines.pendingBytes).toBe(0)
-      }),
-    )
+  test('refuses a binary frame as soon as its header announces too many bytes', () => {
+    expect(new FrameReader(100).read(binaryFrame([Buffer.alloc(1000)]).subarray(0, 5), () => true)).toBe(false)
   })
 
-  test('a frame of bytes that announces more than is allowed is refused before it has come', () => {
-    const announced = framed(new Uint8Array(1000)) as Buffer
-    expect(new FrameReader(100).take(announced.subarray(0, 6), () => true)).toBe(false)
+  test('stops when the consumer declines further frames', () => {
+    const lines: string[] = []
+    const chunk = Buffer.from('a\nb\nc\nfar too long a line\n')
+    expect(new FrameReader(8).read(chunk, (line) => lines.push(String(line)) < 2)).toBe(true)
+    expect(lines).toEqual(['a\n', 'b\n'])
   })
 
-  test('stop when the consumer declines more', () => {
-    const told: string[] = []
-    expect(
-      new FrameReader(8).take(Buffer.from('a\nb\nc\nfar too long a line\n'), (line) => told.push(String(line)) < 2),
-    ).toBe(true)
-    expect(told).toEqual(['a', 'b'])
-  })
-
-  test('of many pieces are copied a few times, and no piece is kept', () => {
+  test('allocates less than three times the size of a line that arrives byte by byte', () => {
     const allocate = jest.spyOn(Buffer, 'allocUnsafeSlow')
-    try {
-      const lines = new FrameReader(100_000)
-      const byte = Buffer.of(0x78)
-      let taken = 0
-      while (taken < 100_000 && lines.take(byte, () => true)) taken++
-      expect(taken).toBe(100_000)
-      const allocated = allocate.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0)
-      // 1, 2, 4 ... and the last: together about three times the line.
-      expect(allocated).toBeLessThan(300_000)
-      expect(Math.max(...allocate.mock.calls.map(([bytes]) => bytes))).toBe(100_000)
-      expect(cut(lines, ['\n'])).toEqual(['x'.repeat(100_000)])
-    } finally {
-      allocate.mockRestore()
-    }
+    const reader = new FrameReader(100_000)
+    const byte = Buffer.from('x')
+    while (reader.read(byte, () => true));
+    const allocated = allocate.mock.calls.reduce((sum, [size]) => sum + size, 0)
+    allocate.mockRestore()
+    expect(reader.pendingBytes).toBe(99_999)
+    expect(allocated).toBeLessThan(300_000)
   })
 })

@@ -1,7 +1,7 @@
 import { ConfigError } from '../../../src/lib/errors.js'
 import { completeNssocketOptions, nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
-import { nssocketTransport } from '../../../src/network/transport/tcp/index.js'
-import { udpTransport } from '../../../src/network/transport/udp/index.js'
+import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
+import { udpTransport } from '../../../src/network/transport/udp/transport.js'
 import { completeUdpOptions, udpDefaults } from '../../../src/network/transport/udp/options.js'
 
 const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))

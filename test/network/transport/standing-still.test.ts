@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { udpTransport } from '../../../src/network/transport/udp/index.js'
+import { udpTransport } from '../../../src/network/transport/udp/transport.js'
 import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { cleanUp, closeAll, listening, next, rawClient, rawServer } from './sockets.js'

@@ -1,15 +1,12 @@
-import { connect, type Socket } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
-import { merge, Subject } from 'rxjs'
-import { type Address, type Json, type Transport } from '../../../index.js'
-import type { TransportProblem } from '../../../protocol/index.js'
+import type { Address, Json, Transport } from '../../../index.js'
 import { formatAddress, parseAddress } from '../../../core/lib/address.js'
 import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
 import type { Peers } from '../peers.js'
-import { exchange } from './exchange.js'
-import { SharedPort } from './shared-port.js'
-import { encode, MalformedError } from './messages.js'
+import type { Connection, Handler } from '../../../network/transport/tcp/connection.js'
+import { sharedByTransport, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
+import { decode, encode, linePrefix } from './messages.js'
 import { LegacyNode } from './node.js'
 
 /** Old nodes gossip, and raise their heartbeats, once a second. */
@@ -18,7 +15,10 @@ const tickMs = 1_000
 /** For so long at most the start waits until the seeds have told which protocols they speak. */
 const firstExchangesMs = 1_000
 
-const loopback = { host: '127.0.0.1', port: 0 }
+/** A line may be as long as a message of the new protocol. */
+const maxLineBytes = 16 * 1024 * 1024
+
+const idleTimeoutMs = 5_000
 
 /**
  * Both protocols on one port. The transport carries the new protocol, and only to processes that are known to speak it. The old
@@ -26,9 +26,8 @@ const loopback = { host: '127.0.0.1', port: 0 }
  */
 export class Legacy {
   readonly #node: LegacyNode
-  readonly #port = new SharedPort((socket) => this.#accept(socket))
   readonly #inner = gossiperTransport()
-  readonly #problems = new Subject<TransportProblem>()
+  #port: TcpPort | undefined
   #timer: NodeJS.Timeout | undefined
   #isOn = true
 
@@ -48,26 +47,21 @@ export class Legacy {
   /** For `createGossip`. Starts and closes the old protocol along with the new one. */
   readonly transport: Transport = {
     listen: async (codec, bind) => {
-      await this.#port.listen(bind, await this.#inner.listen(codec, loopback))
-      this.#timer = setInterval(() => this.#tick(), tickMs)
-      await Promise.race([
-        Promise.all(this.seeds.map((seed) => this.#introduceTo(seed))),
-        delay(firstExchangesMs, undefined, { ref: false }),
-      ])
-      return bind
+      const bound = await this.#inner.listen(codec, bind)
+      this.#port = sharedByTransport.get(bound)?.port
+      if (this.#isOn) await this.#start()
+      return bound
     },
     send: (to, message) => {
       const address = this.#isOn ? this.#newSpeaker(to) : to
       if (address !== undefined) this.#inner.send(address, message)
-      else this.#report('unreachable', formatAddress(to), true, 'no process there is known to speak the new protocol')
+      else this.#reportOld(formatAddress(to))
     },
     received$: this.#inner.received$,
-    problems$: merge(this.#inner.problems$, this.#problems),
+    problems$: this.#inner.problems$,
     close: async (flushMs) => {
       this.stop()
       await this.#inner.close(flushMs)
-      this.#port.close()
-      this.#problems.complete()
     },
   }
 
@@ -110,30 +104,50 @@ export class Legacy {
     await this.#exchangeWith(seed)
   }
 
-  /** Begins an exchange with a peer; resolves when it is over, however it ended. */
+  async #start(): Promise<void> {
+    this.#port?.serve({
+      maxFirstFrameBytes: maxLineBytes,
+      matches: (line) => line.toString('latin1', 0, linePrefix.length) === linePrefix,
+      accept: (connection) => this.#handlerOf(connection),
+    })
+    this.#timer = setInterval(() => this.#tick(), tickMs)
+    await Promise.race([
+      Promise.all(this.seeds.map((seed) => this.#introduceTo(seed))),
+      delay(firstExchangesMs, undefined, { ref: false }),
+    ])
+  }
+
+  /** Begins an exchange with a peer, and resolves when it is over. An unreachable peer is not reported: it counts as failed in time. */
   #exchangeWith(name: string, request = this.#node.request()): Promise<void> {
-    const socket = connect({ ...(parseAddress(name) as Address), noDelay: true })
-    socket.write(encode(request))
-    return this.#carryOut(socket, name, true)
+    const address = parseAddress(name)
+    return new Promise((resolve) => {
+      if (!this.#isOn || address === undefined) return resolve()
+      this.#port?.dial(address, {
+        connected: (connection) => {
+          connection.use({ ...this.#handlerOf(connection), closed: resolve })
+          connection.write(encode(request))
+        },
+        failed: () => resolve(),
+      })
+    })
   }
 
-  #accept(socket: Socket): void {
-    if (this.#isOn) void this.#carryOut(socket, `${socket.remoteAddress}:${socket.remotePort}`, false)
-    else socket.destroy()
-  }
-
-  async #carryOut(socket: Socket, address: string, outbound: boolean): Promise<void> {
-    try {
-      await exchange(socket, (message, nowMs) => this.#node.reply(message, nowMs))
-    } catch (cause) {
-      socket.destroy()
-      // That a peer cannot be reached is no news: it is tried again, and counts as failed in time.
-      if (cause instanceof MalformedError) this.#report('socket-error', address, outbound, cause.message)
+  /** Either end of an exchange answers each message, and closes after the last. The connection reports an invalid line. */
+  #handlerOf(connection: Connection): Handler {
+    const received = (line: Buffer): void => {
+      if (!this.#isOn) return connection.destroy()
+      const message = decode(line.toString())
+      connection.prove()
+      const answer = this.#node.reply(message, Date.now())
+      if (answer !== undefined) connection.write(encode(answer))
+      if (message.type !== 0) connection.end('muted')
     }
+    return { maxFrameBytes: maxLineBytes, idleTimeoutMs, received }
   }
 
-  #report(kind: TransportProblem['kind'], address: string, outbound: boolean, detail: string): void {
-    setImmediate(() => this.#problems.next({ kind, address, outbound, refused: false, detail }))
+  #reportOld(address: string): void {
+    const detail = 'no process there is known to speak the new protocol'
+    this.#port?.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
   }
 }
 

@@ -1,233 +1,225 @@
-import { type Either, isLeft, right } from 'fp-ts/lib/Either.js'
 import type { Socket } from 'node:net'
-import type { Message } from '../../../core/protocol/message.js'
-import { decodeReceived } from '../decode-received.js'
-import type { Encoded, TransportProblem, WireError } from '../transport.js'
-import type { Context } from './context.js'
-import { dispatchLine, type LineReader } from './dispatch.js'
-import { framed, frameOverheadBytes } from './frame.js'
-import { FrameReader } from './frame-reader.js'
-import type { Watched } from './watchdog.js'
+import { messageOf } from '../../../lib/show.js'
+import type { TransportProblem } from '../transport.js'
+import { FrameReader } from './frame.js'
+import type { InboundLimits } from './inbound-limits.js'
+import type { NssocketTransportOptions } from './options.js'
+import type { PeerCertificate } from './tls/certificate.js'
+import type { Watchdog, Watched } from './watchdog.js'
 
-/** What a connection tells its owner. */
-export interface ConnectionEvents {
-  readonly received: (content: Either<WireError, Message>) => void
-  readonly problem: (kind: TransportProblem['kind'], detail: string) => void
-  /** Called once, when the connection stops sending. */
-  readonly unusable: () => void
-  /** Called once and last, when the socket is closed. */
-  readonly closed: () => void
-  /** Whether it stays open although it is idle. */
-  readonly isKept: () => boolean
+/** A connected socket, after its TLS handshake if there is one. */
+export interface Established {
+  readonly tcp: Socket
+  /** Carries the frames: the TLS socket, or else `tcp`. */
+  readonly stream: Socket
+  /** The remote IP address and port. */
+  readonly remote: string
+  /** The `host:port` that this node dialled. Left out for an inbound connection. */
+  readonly dialled?: string
+  readonly certificate?: PeerCertificate
 }
 
-type ConnectionContext = Pick<Context, 'codec' | 'options' | 'watchdog'>
+/** One protocol's side of a connection. */
+export interface Handler {
+  readonly maxFrameBytes: number
+  /** The connection closes if the peer leaves more bytes unread. The default is the transport's option. */
+  readonly maxQueuedBytes?: number
+  /** The connection closes if nothing arrives for this time. */
+  readonly idleTimeoutMs: number
+  /** Whether it stays open although it is idle. It still closes if the peer has not answered the last write. */
+  readonly isKept?: () => boolean
+  /** Whether the protocol closes the connection itself when the node stops. It gets `flushMs` to do so. */
+  readonly closesItself?: boolean
+  /** If this throws, the connection reports the error and closes. */
+  readonly received: (frame: Buffer) => void
+  readonly drained?: () => void
+  /** Called once, when the connection stops sending. `lost` is the reason, unless this side has closed it. */
+  readonly ended?: (lost: string | undefined) => void
+  /** Called once and last, when the socket is closed. */
+  readonly closed?: () => void
+}
+
+/** What all connections of a port share. */
+export interface ConnectionContext {
+  readonly options: NssocketTransportOptions
+  readonly watchdog: Watchdog
+  readonly limits: InboundLimits
+  readonly report: (problem: TransportProblem) => void
+}
+
+/** NATs and firewalls forget a silent connection, some after 30 s. The probes also end a connection to a machine that is gone. */
+const keepAliveMs = 15_000
+
+/** A large frame gets `stallTimeoutMs` for each part of this size, so that it can cross a slow link. */
+const progressBytes = 64 * 1024
+
+/** Between two frames these are normal: a peer that stops resets each connection on which it has unread data. */
+const disconnectCodes: readonly unknown[] = ['ECONNRESET', 'EPIPE', 'ETIMEDOUT']
 
 /**
- * The most consecutive repeated or misaddressed messages that a connection ignores before it closes. After a restart, a peer
- * addresses the earlier generation until this node has answered its next digest.
- */
-const maxIgnored = 64
-
-/** Links a socket to its connection, so that all sockets share their listeners. Closures would take 0.3 KB for each. */
-const connection = Symbol('connection')
-
-type Owned = Socket & { [connection]: Connection }
-
-/**
- * A connected socket with its timeouts and size limits. It reports problems and never throws.
+ * A socket that carries frames, with its timeouts and size limits. It reports problems and never throws.
  *
  * It is first `open`, then `ending`, then `gone`. While it is ending it sends what is queued, and still receives unless it
  * is muted.
  */
-export class Connection implements Watched, LineReader {
-  static readonly #listeners = {
-    error(this: Owned, error: Error): void {
-      this[connection].#failed(error)
-    },
-    close(this: Owned): void {
-      this[connection].#gone()
-    },
-    readable(this: Owned): void {
-      this[connection].#read()
-    },
-  }
-
-  readonly #socket: Socket
-  readonly #context: ConnectionContext
-  readonly #events: ConnectionEvents
-  /** Exists only while a frame is incomplete, because most connections are idle. */
-  #reader: FrameReader | undefined
+export class Connection implements Watched {
+  readonly #reader = new FrameReader(0)
+  #handler: Handler = { maxFrameBytes: 0, idleTimeoutMs: Infinity, received: () => undefined }
   #stage: 'open' | 'ending' | 'gone' = 'open'
-  #muted = false
-  #ignored = 0
-  #awaitsFrame = false
-  /** An inbound connection must deliver its first message within `stallTimeoutMs`. */
-  #awaitsFirstMessage: boolean
-  readonly #isDialled: boolean
-  readonly #idleTimeoutMs: number
+  #isMuted = false
   /** Whether something was sent since the other end was last heard. */
-  #awaitsData = false
+  #awaitsAnswer = false
+  /** When the incomplete frame reaches this size, its stall timeout starts anew. */
+  #nextProgressBytes = 0
   dueMs = Infinity
 
-  constructor(socket: Socket, isInbound: boolean, context: ConnectionContext, events: ConnectionEvents) {
-    const { inboundIdleTimeoutMs, idleTimeoutMs } = context.options
-    this.#socket = socket
-    this.#context = context
-    this.#events = events
-    this.#awaitsFirstMessage = isInbound
-    this.#isDialled = !isInbound
-    this.#idleTimeoutMs = isInbound ? inboundIdleTimeoutMs : idleTimeoutMs
-
-    Object.assign(socket, { [connection]: this })
-    for (const [event, listener] of Object.entries(Connection.#listeners)) socket.on(event, listener)
-
-    if (isInbound) this.#startStallTimeout()
-    else this.#startIdleTimeout()
+  /** The creator calls `use` in the same turn. */
+  constructor(
+    readonly socket: Established,
+    private readonly context: ConnectionContext,
+  ) {
+    socket.tcp.setKeepAlive(true, keepAliveMs)
+    socket.stream
+      .on('data', (chunk: Buffer) => this.#read(chunk))
+      .on('drain', () => this.#handler.drained?.())
+      .on('end', () => this.#endedByPeer())
+      .on('error', (error) => this.#failed(error))
+      .on('close', () => {
+        this.destroy()
+        this.#handler.closed?.()
+      })
   }
 
   /** Whether nothing waits to be sent. */
-  get drained(): boolean {
-    return this.#socket.writableLength === 0
+  get isDrained(): boolean {
+    return this.socket.stream.writableLength === 0
   }
 
-  /** Sends a message unless the connection is closing. Closes the connection if the peer leaves too many bytes unread. */
-  send(message: Encoded): void {
-    if (this.#stage !== 'open') return
-    this.#awaitsData = true
-    if (this.dueMs === Infinity) this.#startIdleTimeout()
-    const waiting = this.#socket.writableLength
-    if (waiting > this.#context.options.maxQueuedBytes) {
-      this.#events.problem('slow-reader', `${waiting} bytes wait unread`)
-      this.destroy()
-      return
-    }
-    this.#socket.write(framed(message))
+  /** Passes all further frames and events to this handler. */
+  use(handler: Handler): void {
+    this.#handler = handler
+    this.#reader.maxBytes = handler.maxFrameBytes
+    if (this.#stage === 'open') this.#dueIn(handler.idleTimeoutMs)
   }
 
-  /** Closes after the queued messages are sent. `muted` ignores the messages that still arrive. */
+  /** Lifts the limits for unproven connections, because the sender is authenticated. */
+  prove(): void {
+    this.context.limits.prove(this.socket.tcp)
+  }
+
+  /** Sends a frame unless the connection is closing. Returns whether there is room for more. */
+  write(frame: Buffer | string): boolean {
+    if (this.#stage !== 'open') return false
+    this.#awaitsAnswer = true
+    if (this.dueMs === Infinity) this.#dueIn(this.#handler.idleTimeoutMs)
+    const { stream } = this.socket
+    const { maxQueuedBytes = this.context.options.maxQueuedBytes } = this.#handler
+    if (stream.writableLength <= maxQueuedBytes) return stream.write(frame)
+    this.drop('slow-reader', `${stream.writableLength} bytes wait unread`)
+    return false
+  }
+
+  /** Closes after the queued frames are sent. `muted` ignores the frames that still arrive. */
   end(how: 'listening' | 'muted'): void {
-    if (how === 'muted') this.#muted = true
-    if (this.#stage !== 'open') return
-    this.#stage = 'ending'
-    this.#events.unusable()
-    this.#socket.end()
-    this.#dueIn(this.#context.options.lingerMs)
+    if (how === 'muted') this.#isMuted = true
+    this.#end(undefined)
   }
 
-  /** Closes at once. */
+  /** The node stops. */
+  stop(): void {
+    if (this.#handler.closesItself !== true) this.end('muted')
+  }
+
+  /** Closes at once. The kernel still delivers the bytes that it has accepted. */
   destroy(): void {
-    if (this.#stage === 'gone') return
-    const wasOpen = this.#stage === 'open'
-    this.#stage = 'gone'
-    this.#muted = true
-    this.dueMs = Infinity
-    this.#socket.destroy()
-    if (wasOpen) this.#events.unusable()
+    this.#destroy(undefined)
   }
 
-  /** Handles the content of a received frame. */
-  line(message: Either<WireError, Encoded>): void {
-    if (this.#muted) return
-    const content = decodeReceived(this.#context.codec, message)
-    this.#events.received(content)
-    if (!isLeft(content)) this.#ignored = 0
-    // The refusal is already queued. Further frames of this sender are ignored.
-    else if (content.left.kind !== 'possible-replay' || ++this.#ignored > maxIgnored) this.end('muted')
+  /** Closes at once, and drops the bytes that the kernel would otherwise deliver when a partition heals. */
+  reset(): void {
+    if (this.socket.stream.writable && !this.socket.tcp.destroyed) this.socket.tcp.resetAndDestroy()
+    this.destroy()
+  }
+
+  /** Reports a problem and closes at once. */
+  drop(kind: TransportProblem['kind'], detail: string): void {
+    this.report(kind, detail)
+    this.destroy()
+  }
+
+  report(kind: TransportProblem['kind'], detail: string): void {
+    const { dialled, remote } = this.socket
+    this.context.report({ kind, address: dialled ?? remote, outbound: dialled !== undefined, refused: false, detail })
   }
 
   overdue(): void {
+    const { stallTimeoutMs } = this.context.options
     this.dueMs = Infinity
     if (this.#stage === 'ending') this.destroy()
-    else if (this.#awaitsFrame) this.#stalled()
+    else if (this.#reader.pendingBytes > 0) this.drop('stalled', `no end of a message for ${stallTimeoutMs} ms`)
     // A peer that has not answered may have vanished. One that was not asked anything may stay connected.
-    else if (this.#awaitsData || !this.#events.isKept()) this.end('listening')
+    else if (this.#awaitsAnswer || this.#handler.isKept?.() !== true) this.end('listening')
   }
 
-  /**
-   * A muted connection discards what it reads. Closing a socket with unread data sends a reset, which can overtake the last
-   * message.
-   */
-  #read(): void {
-    const chunk = this.#socket.read() as Buffer | null
-    // A stream signals its end with a `readable` event without data.
-    if (chunk === null) this.#ended()
-    else if (!this.#muted) this.#take(chunk)
-  }
-
-  #take(chunk: Buffer): void {
-    this.#awaitsData = false
-    const { codec } = this.#context
-    const begun = this.#reader
-    const reader = begun ?? new FrameReader(codec.maxMessageBytes + frameOverheadBytes)
-    const { completed } = reader
-    if (!reader.take(chunk, (frame) => this.#dispatch(frame))) {
-      this.#events.problem('oversized', `a message longer than ${codec.maxMessageBytes} bytes`)
-      this.destroy()
-      return
+  /** A muted connection discards what it reads. Closing with unread data would send a reset, which can overtake the last frame. */
+  #read(chunk: Buffer): void {
+    if (this.#isMuted) return
+    this.#awaitsAnswer = false
+    try {
+      const fits = this.#reader.read(chunk, this.#deliver)
+      if (!fits) this.drop('oversized', `a frame longer than ${this.#reader.maxBytes} bytes`)
+    } catch (cause) {
+      this.drop('socket-error', messageOf(cause))
     }
-    const isOneComplete = reader.completed > completed
-    if (isOneComplete) this.#awaitsFirstMessage = false
-    this.#reader = reader.pendingBytes > 0 ? reader : undefined
+    const { pendingBytes } = this.#reader
+    this.context.limits.hold(this.socket.tcp, pendingBytes)
     if (this.#stage !== 'open') return
-    if (this.#reader === undefined) this.#startIdleTimeout()
-    // The timeout starts with the first byte of a message. Otherwise a sender could hold the socket with one byte now and then.
-    else if (isOneComplete || (begun === undefined && !this.#awaitsFirstMessage)) this.#startStallTimeout()
+    if (pendingBytes === 0) this.#dueIn(this.#handler.idleTimeoutMs)
+    else if (pendingBytes >= this.#nextProgressBytes) {
+      this.#nextProgressBytes = pendingBytes + progressBytes
+      this.#dueIn(this.context.options.stallTimeoutMs)
+    }
   }
 
   /** Returns whether to read on. One invalid frame is enough, because a chunk may contain thousands. */
-  #dispatch(frame: string | Buffer): boolean {
-    if (typeof frame === 'string') dispatchLine(frame, this)
-    else this.line(right(frame))
-    return !this.#muted
+  readonly #deliver = (frame: Buffer): boolean => {
+    this.#nextProgressBytes = 0
+    this.#handler.received(frame)
+    return !this.#isMuted
   }
 
-  /** The other side has closed. A killed process may leave an incomplete frame, which is discarded. */
-  #ended(): void {
-    if (this.#stage === 'open' && this.#reader !== undefined) {
-      this.#events.problem('stalled', 'the connection ended within a message')
-    }
-    this.#reportDisconnected()
-    this.end('listening')
+  /** A killed process may leave an incomplete frame, which is discarded. */
+  #endedByPeer(): void {
+    if (this.#stage === 'open' && this.#reader.pendingBytes > 0)
+      this.report('stalled', 'the connection ended within a message')
+    this.#end('the other side closed the connection')
   }
 
-  /** A reset between two messages is no error: a peer that stops resets each connection on which it has unread data. */
   #failed({ code, message }: NodeJS.ErrnoException): void {
-    const isClosedByPeer = (code === 'ECONNRESET' || code === 'EPIPE') && this.#reader === undefined
-    if (this.#stage === 'open' && !isClosedByPeer) this.#events.problem('socket-error', message)
-    this.#reportDisconnected()
-    this.destroy()
+    const isNormal = disconnectCodes.includes(code) && this.#reader.pendingBytes === 0
+    if (this.#stage === 'open' && !isNormal) this.report('socket-error', message)
+    this.#destroy(message)
   }
 
-  /** Only the side that dialled knows who is at the other end. */
-  #reportDisconnected(): void {
-    if (this.#stage !== 'open' || !this.#isDialled) return
-    this.#events.problem('disconnected', 'the other side closed the connection')
+  #end(lost: string | undefined): void {
+    if (this.#stage !== 'open') return
+    this.#stage = 'ending'
+    this.socket.stream.end()
+    this.#dueIn(this.context.options.lingerMs)
+    this.#handler.ended?.(lost)
   }
 
-  #gone(): void {
-    this.destroy()
-    this.#events.closed()
-  }
-
-  #stalled(): void {
-    const complaint = this.#reader === undefined ? 'connected, and silent' : 'no end of a message'
-    this.#events.problem('stalled', `${complaint} for ${this.#context.options.stallTimeoutMs} ms`)
-    this.destroy()
-  }
-
-  #startIdleTimeout(): void {
-    this.#awaitsFrame = false
-    this.#dueIn(this.#idleTimeoutMs)
-  }
-
-  #startStallTimeout(): void {
-    this.#awaitsFrame = true
-    this.#dueIn(this.#context.options.stallTimeoutMs)
+  #destroy(lost: string | undefined): void {
+    const wasOpen = this.#stage === 'open'
+    this.#stage = 'gone'
+    this.#isMuted = true
+    this.dueMs = Infinity
+    this.socket.stream.destroy()
+    if (wasOpen) this.#handler.ended?.(lost)
   }
 
   #dueIn(ms: number): void {
     this.dueMs = performance.now() + ms
-    this.#context.watchdog.expect(this.dueMs)
+    this.context.watchdog.expect(this.dueMs)
   }
 }

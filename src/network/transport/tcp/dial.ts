@@ -3,35 +3,73 @@ import { connect, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { pickSome } from '../../../core/lib/random.js'
 import type { HostNames } from '../host-names.js'
-import { isOutOfResources } from '../resource-errors.js'
+import { isOutOfResources } from '../transport-streams.js'
 import { setIoTimeout } from '../io-timeout.js'
+import { withoutMapping } from '../ip.js'
+import { messageOf } from '../../../lib/show.js'
+import type { Established } from './connection.js'
+import { HandshakeTimeout, type Tls } from './tls/tls.js'
 import type { NssocketTransportOptions } from './options.js'
 
 /** Why a connection attempt failed. */
 export interface DialFailure {
   /** Whether all addresses of the host were tried and refused the connection. */
   readonly refused: boolean
-  /** Only `unreachable` is evidence of a crash. */
-  readonly kind: 'unreachable' | 'not-sent' | 'stalled'
+  /** Only `unreachable` is evidence of a crash. `certificate` means that this node does not accept the other's. */
+  readonly kind: 'unreachable' | 'not-sent' | 'stalled' | 'certificate' | 'cancelled'
   readonly detail: string
-}
-
-/** A connected socket and its remote IP address. The new owner replaces the error listener {@link ignoreError}. */
-export interface Dialled {
-  readonly socket: Socket
-  readonly host: string
 }
 
 // A name may stand for hundreds of nodes. A few of them show whether it can be reached now.
 const maxAttempts = 3
 
-/** Resolves the host and connects to one of its addresses, chosen at random; never rejects. `signal` gives up at once. */
+type DialOptions = Pick<NssocketTransportOptions, 'connectTimeoutMs' | 'random'>
+
+/** Resolves the host, connects to one of its addresses at random, and makes the TLS handshake. Never rejects. `signal` gives up at once. */
 export const dial = async (
   to: Address,
   names: HostNames,
-  { connectTimeoutMs, random }: Pick<NssocketTransportOptions, 'connectTimeoutMs' | 'random'>,
+  options: DialOptions,
   signal: AbortSignal,
-): Promise<Either<DialFailure, Dialled>> => {
+  tls?: Tls,
+): Promise<Either<DialFailure, Established>> => {
+  try {
+    const result = await connectToAny(to, names, options, signal)
+    return isRight(result) && tls !== undefined ? await secure(result.right, tls, options, signal) : result
+  } catch (cause) {
+    return left({ kind: 'not-sent', refused: false, detail: messageOf(cause) })
+  }
+}
+
+const secure = async (
+  socket: Established,
+  tls: Tls,
+  { connectTimeoutMs }: DialOptions,
+  signal: AbortSignal,
+): Promise<Either<DialFailure, Established>> => {
+  const destroy = (): void => void socket.tcp.destroy()
+  const fail = (kind: DialFailure['kind'], detail: string): Either<DialFailure, never> => {
+    destroy()
+    return left({ kind, refused: false, detail })
+  }
+  signal.addEventListener('abort', destroy)
+  try {
+    const secured = await tls.connect(socket.tcp, connectTimeoutMs)
+    const { fault } = secured.certificate
+    return fault === undefined ? right({ ...socket, ...secured }) : fail('certificate', fault)
+  } catch (cause) {
+    return fail(cause instanceof HandshakeTimeout ? 'stalled' : 'unreachable', (cause as Error).message)
+  } finally {
+    signal.removeEventListener('abort', destroy)
+  }
+}
+
+const connectToAny = async (
+  to: Address,
+  names: HostNames,
+  { connectTimeoutMs, random }: DialOptions,
+  signal: AbortSignal,
+): Promise<Either<DialFailure, Established>> => {
   const resolved = await names.resolve(to.host, signal).then(right, left<NodeJS.ErrnoException>)
   if (!isRight(resolved)) return left(failureOf([resolved.left]))
 
@@ -39,7 +77,10 @@ export const dial = async (
   const failures: NodeJS.ErrnoException[] = []
   for (const host of tried) {
     const attempt = await connectTo({ host, port: to.port }, Math.ceil(connectTimeoutMs / tried.length), signal)
-    if (isRight(attempt)) return right({ socket: attempt.right, host })
+    if (isRight(attempt)) {
+      const remote = formatAddress({ host: withoutMapping(host), port: to.port })
+      return right({ tcp: attempt.right, stream: attempt.right, remote, dialled: formatAddress(to) })
+    }
     failures.push(attempt.left)
     if (signal.aborted) break
   }

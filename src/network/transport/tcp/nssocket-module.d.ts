@@ -1,23 +1,19 @@
-// nssocket has no types. Only what we touch is declared; none of it appears in ours.
+// nssocket has no types. This declares the part of its public API that the transport uses.
 declare module 'nssocket' {
-  import type { Socket } from 'node:net'
+  import type { EventEmitter } from 'node:events'
 
   namespace nssocket {
-    interface NsSocketOptions {
+    interface NsSocketOptions<Sent, Received> {
       readonly type: 'tcp4'
       readonly connected: true
-      readonly encode: (frame: readonly unknown[]) => string
-      readonly decode: (line: string) => [event: string, payload: unknown]
+      readonly encode: (frame: readonly [event: string, payload: Sent]) => string
+      readonly decode: (line: string) => [event: string, payload: Received]
     }
 
-    class NsSocket {
-      /** Makes a socket only where there are no options. */
-      constructor(socket: Socket | undefined, options: NsSocketOptions)
-      data(event: string, listener: (payload: unknown) => void): void
-      /** Attaches it to its socket; called by the constructor. */
-      protected _setup(): void
-      /** Decodes a line and dispatches it. */
-      protected _onData(line: string): void
+    class NsSocket<Sent, Received> {
+      constructor(socket: EventEmitter & { write(line: Buffer): void }, options: NsSocketOptions<Sent, Received>)
+      send(event: readonly string[], payload: Sent): void
+      data(event: readonly string[], listener: (payload: Received) => void): void
     }
   }
 

@@ -1,6 +1,6 @@
-import { randomInt } from 'node:crypto'
 import type { Random } from '../../../core/lib/random.js'
 import type { Overrides } from '../../../lib/options.js'
+import { systemRandom } from '../../../lib/random.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 
@@ -16,7 +16,7 @@ export interface NssocketTransportOptions {
   /** The same for a connection that a peer opened. The peer should close it first, because it knows whether it is about to send. */
   readonly inboundIdleTimeoutMs: number
   /**
-   * How long a message may take from its first byte to its last. A new inbound connection has the same time for its first
+   * How long a message, or each 64 KiB of it, may take to arrive. A new inbound connection has the same time for its first valid
    * message. Raise it for slow links.
    */
   readonly stallTimeoutMs: number
@@ -25,12 +25,17 @@ export interface NssocketTransportOptions {
   /** How long `close` waits for queued messages by default. */
   readonly flushMs: number
   /**
-   * How many connections that peers opened may exist at once; further ones are refused. One host gets at most half of them. Each may hold
-   * one unfinished message and `maxQueuedBytes` of answers.
+   * How many authenticated connections that peers opened may exist at once, for gossip and messages together. At the limit the oldest
+   * one closes. Keep it above twice the number of nodes.
    */
   readonly maxInboundConnections: number
   /**
-   * How many outbound connections may exist at once. At the limit the least recently used one closes. If all are busy, the
+   * How many inbound connections may exist that have not sent a valid message yet. At the limit, the host with the most of them loses
+   * its oldest one.
+   */
+  readonly maxUnprovenConnections: number
+  /**
+   * How many outbound connections for gossip may exist at once. At the limit the least recently used one closes. If all are busy, the
    * message is lost.
    */
   readonly maxOutboundConnections: number
@@ -45,8 +50,6 @@ export interface NssocketTransportOptions {
   readonly random: Random
 }
 
-const sixBytes = 2 ** 48 - 1
-
 /** The defaults of {@link NssocketTransportOptions}. */
 export const nssocketDefaults: NssocketTransportOptions = {
   connectTimeoutMs: 2_000,
@@ -55,11 +58,12 @@ export const nssocketDefaults: NssocketTransportOptions = {
   stallTimeoutMs: 10_000,
   lingerMs: 1_000,
   flushMs: 500,
-  maxInboundConnections: 256,
+  maxInboundConnections: 2048,
+  maxUnprovenConnections: 256,
   maxOutboundConnections: 256,
   maxQueuedBytes: 1_048_576,
   lookup: lookUp,
-  random: () => randomInt(sixBytes) / sixBytes,
+  random: systemRandom,
 }
 
 /** Merges `given` into the defaults. Throws a `ConfigError` for an invalid option. */

@@ -1,9 +1,13 @@
+import { isRight, left } from 'fp-ts/lib/Either.js'
+import { isHandshakeRefusal } from '../../../core/protocol/codec.js'
 import { type Address, formatAddress, isDialable } from '../../../core/lib/address.js'
 import type { Message } from '../../../core/protocol/message.js'
-import type { Route, TransportProblem } from '../transport.js'
+import type { Codec, Received, Route, TransportProblem } from '../transport.js'
 import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
-import type { Context } from './context.js'
-import { Outbound } from './outbound.js'
+import type { Connection } from './connection.js'
+import type { DialFailure } from './dial.js'
+import { GossipConnection, maxLineBytes } from './gossip-connection.js'
+import type { TcpPort } from './tcp-port.js'
 
 /**
  * How many idle connections stay open: the last used ones. A node of a small cluster then rarely opens a new one, which costs more CPU
@@ -11,18 +15,29 @@ import { Outbound } from './outbound.js'
  */
 const maxIdle = 8
 
-/** The connections this node opened. */
+const maxWaitingMessages = 1024
+
+interface Outbound {
+  readonly address: string
+  readonly route: Route
+  /** Not encoded yet, because the keys of the node may change before the connection is established. */
+  readonly waiting: Message[]
+  gossip?: GossipConnection
+}
+
+/** The connections that this node opens for gossip. */
 export class Pool {
-  readonly #context: Context
   /** One for each address, used for all its messages. In order of use, the longest unused first. */
   readonly #byAddress = new Map<string, Outbound>()
   /** Those that take no further messages: used for one exchange with a seed, or closing. */
   readonly #others = new Set<Outbound>()
   readonly #unknown = new UnknownAddresses()
 
-  constructor(context: Context) {
-    this.#context = context
-  }
+  constructor(
+    private readonly port: TcpPort,
+    private readonly codec: Codec,
+    private readonly emit: (received: Received) => void,
+  ) {}
 
   send(to: Address, message: Message, route: Route): void {
     const address = formatAddress(to)
@@ -30,28 +45,9 @@ export class Pool {
     if (outbound === undefined) return
     if (route === 'any') this.#byAddress.set(address, outbound)
     else this.#others.add(outbound)
-    outbound.send(message)
-  }
-
-  /** The connection takes no further messages. */
-  forget(outbound: Outbound): void {
-    const { address } = outbound
-    if (this.#byAddress.get(address) === outbound) this.#byAddress.delete(address)
-    this.#others.add(outbound)
-  }
-
-  /** The connection is established. */
-  connected({ address }: Outbound): void {
-    this.#unknown.reached(address)
-  }
-
-  isKept(outbound: Outbound): boolean {
-    return [...this.#byAddress.values()].slice(-maxIdle).includes(outbound)
-  }
-
-  /** The socket is closed. */
-  left(outbound: Outbound): void {
-    this.#others.delete(outbound)
+    if (outbound.gossip !== undefined) outbound.gossip.send(message)
+    else if (outbound.waiting.length < maxWaitingMessages) outbound.waiting.push(message)
+    else this.#report(address, 'slow-reader', `not connected yet, and ${maxWaitingMessages} messages wait`)
   }
 
   #take(address: string): Outbound | undefined {
@@ -61,36 +57,78 @@ export class Pool {
   }
 
   #open(to: Address, address: string, route: Route): Outbound | undefined {
-    const { options } = this.#context
-    if (!isDialable(to)) {
-      this.#report(address, 'unreachable', 'not an address that can be dialled')
-      return undefined
-    }
-    if (!this.#unknown.admit(address)) {
-      this.#report(address, 'not-sent', tooManyUnknown)
-      return undefined
-    }
-    if (!this.#makeRoom()) {
-      const lost = `all ${options.maxOutboundConnections} connections are in use; the message is lost`
-      this.#report(address, 'not-sent', lost)
-      return undefined
-    }
-    return new Outbound(to, address, route, this.#context, this)
+    if (!isDialable(to)) this.#report(address, 'unreachable', 'not an address that can be dialled')
+    else if (!this.#unknown.admit(address)) this.#report(address, 'not-sent', tooManyUnknown)
+    else if (this.#makeRoom()) return this.#dial(to, { address, route, waiting: [] })
+    else
+      this.#report(
+        address,
+        'not-sent',
+        `all ${this.port.options.maxOutboundConnections} connections are in use; the message is lost`,
+      )
+    return undefined
   }
 
   /** At the limit this destroys an idle connection. A graceful close would not free its socket in time. */
   #makeRoom(): boolean {
-    if (this.#byAddress.size + this.#others.size < this.#context.options.maxOutboundConnections) return true
-    for (const outbound of [...this.#others, ...this.#byAddress.values()]) {
-      if (!outbound.disposable) continue
-      outbound.destroy()
-      this.#others.delete(outbound)
-      return true
-    }
-    return false
+    if (this.#byAddress.size + this.#others.size < this.port.options.maxOutboundConnections) return true
+    const idle = [...this.#others, ...this.#byAddress.values()].find(({ gossip }) => gossip?.connection.isDrained)
+    idle?.gossip?.connection.destroy()
+    return idle !== undefined && this.#others.delete(idle)
   }
 
-  #report(address: string, kind: TransportProblem['kind'], detail: string): void {
-    this.#context.streams.report({ kind, address, outbound: true, refused: false, detail })
+  #dial(to: Address, outbound: Outbound): Outbound {
+    this.port.dial(to, {
+      connected: (connection) => this.#connected(outbound, connection),
+      failed: (failure) => this.#failed(outbound, failure),
+    })
+    return outbound
+  }
+
+  #connected(outbound: Outbound, connection: Connection): void {
+    const { idleTimeoutMs, maxQueuedBytes } = this.port.options
+    const gossip = new GossipConnection(connection, this.codec, (received) => {
+      this.emit(received)
+      // A connection to a seed serves one exchange. Otherwise the seed would hold one for each node that has just started.
+      if (outbound.route === 'new' && !isHandshake(received)) setImmediate(() => connection.end('listening'))
+    })
+    connection.use({
+      maxFrameBytes: maxLineBytes(this.codec),
+      idleTimeoutMs,
+      isKept: () => [...this.#byAddress.values()].slice(-maxIdle).includes(outbound),
+      received: gossip.received,
+      ended: (lost) => {
+        if (lost !== undefined) connection.report('disconnected', lost)
+        this.#retire(outbound)
+      },
+      closed: () => this.#others.delete(outbound),
+    })
+    outbound.gossip = gossip
+    this.#unknown.reached(outbound.address)
+    for (const message of outbound.waiting.splice(0)) {
+      if (connection.socket.stream.writableLength <= maxQueuedBytes) gossip.send(message)
+      else connection.report('slow-reader', 'too many bytes waited for the connection')
+    }
+  }
+
+  #failed(outbound: Outbound, { kind, refused, detail }: DialFailure): void {
+    const { address } = outbound
+    this.#retire(outbound)
+    this.#others.delete(outbound)
+    if (kind === 'certificate')
+      this.emit({ from: address, content: left({ kind: 'not-admitted', detail }), reply: () => undefined })
+    if (kind !== 'cancelled') this.#report(address, kind === 'certificate' ? 'unreachable' : kind, detail, refused)
+  }
+
+  /** The connection takes no further messages, but counts until its socket is closed. */
+  #retire(outbound: Outbound): void {
+    if (this.#byAddress.get(outbound.address) === outbound) this.#byAddress.delete(outbound.address)
+    this.#others.add(outbound)
+  }
+
+  #report(address: string, kind: TransportProblem['kind'], detail: string, refused = false): void {
+    this.port.report({ kind, address, outbound: true, refused, detail })
   }
 }
+
+const isHandshake = ({ content }: Received): boolean => isRight(content) && isHandshakeRefusal(content.right)

@@ -6,13 +6,13 @@ import type { Overrides } from '../../../lib/options.js'
 import { HostNames } from '../host-names.js'
 import { TransportStreams } from '../transport-streams.js'
 import type { Codec, Route, Transport } from '../transport.js'
-import { Acceptor } from './acceptor.js'
-import { OpenConnections } from './open-connections.js'
+import { isBinary } from './frame.js'
+import { GossipConnection, maxLineBytes } from './gossip-connection.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Pool } from './pool.js'
 import type { TlsCredentials } from './tls/credentials.js'
-import { Tls, type TlsOwner } from './tls/tls.js'
-import { Watchdog } from './watchdog.js'
+import { Tls } from './tls/tls.js'
+import { type Protocol, sharedByTransport, TcpPort } from './tcp-port.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */
 export interface TlsOption {
@@ -21,7 +21,7 @@ export interface TlsOption {
 }
 
 /**
- * A transport over TCP, each message one line in an nssocket frame. Opens nothing before `listen`.
+ * A transport over TCP, in which nssocket carries each message as one line. Opens nothing before `listen`.
  *
  * `received$` and `problems$` are hot, replay nothing, never error and complete at the end of `close`. An invalid
  * message appears on `received$` as well. A subscriber can answer it synchronously, and then its connection closes.
@@ -37,17 +37,16 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
   return new NssocketTransport(completeNssocketOptions(others), tls === undefined ? undefined : new Tls(tls))
 }
 
-/** The certificates of a transport, if it has any. `grapevine-rx/messages` uses them for its own connections. */
-export const tlsOf = (transport: Transport): Tls | undefined => NssocketTransport.tlsOf(transport)
+/** Over TCP each new connection resolves its host again, so that it finds a peer that has moved. */
+export const hostNamesFor = ({ lookup, connectTimeoutMs }: NssocketTransportOptions): HostNames =>
+  new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: connectTimeoutMs })
 
 class NssocketTransport implements Transport {
-  readonly #options: NssocketTransportOptions
   readonly #streams = new TransportStreams()
-  readonly #open = new OpenConnections()
   readonly #names: HostNames
-  readonly #tls: Tls | undefined
-  #isListening = false
-  #node: { readonly acceptor: Acceptor; readonly pool: Pool } | undefined
+  readonly #port: TcpPort
+  /** Exists from the call of `listen` on, unless that fails. */
+  #pool: Pool | undefined
   #closing: Promise<void> | undefined
 
   readonly isProtected: boolean
@@ -55,83 +54,61 @@ class NssocketTransport implements Transport {
   readonly problems$ = this.#streams.problems$
 
   constructor(options: NssocketTransportOptions, tls: Tls | undefined) {
-    this.#options = options
-    this.#tls = tls
-    this.isProtected = tls !== undefined
-    const { lookup, connectTimeoutMs } = options
-    this.#names = new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: connectTimeoutMs })
-  }
-
-  static tlsOf(transport: Transport): Tls | undefined {
-    return #tls in transport ? transport.#tls : undefined
+    this.#names = hostNamesFor(options)
+    this.#port = new TcpPort(options, this.#names, this.#streams.report, tls)
+    this.isProtected = this.#port.isProtected
   }
 
   // Arrow functions, so that a wrapper can copy them from the transport.
   readonly listen = async (codec: Codec, bind: Address): Promise<Address> => {
     const refusal = this.#bindFault(bind)
     if (refusal !== undefined) throw new BindError(`cannot listen on ${formatAddress(bind)}: ${refusal}`)
-    this.#isListening = true
+    const stopServing = this.#port.serve(this.#gossip(codec))
+    this.#pool = new Pool(this.#port, codec, this.#streams.receive)
     try {
-      if (this.#tls !== undefined) await this.#tls.open(this.#tlsOwner)
-      return await this.#listen(codec, bind)
+      const bound = await this.#port.listen(bind)
+      sharedByTransport.set(bound, { names: this.#names, port: this.#port })
+      return bound
     } catch (error) {
-      this.#isListening = false
-      throw error
-    }
-  }
-
-  async #listen(codec: Codec, bind: Address): Promise<Address> {
-    if (this.#closing !== undefined) throw new BindError(`closed before ${formatAddress(bind)} was bound`)
-    const context = {
-      codec,
-      options: this.#options,
-      names: this.#names,
-      streams: this.#streams,
-      open: this.#open,
-      watchdog: new Watchdog(this.#open),
-      tls: this.#tls,
-    }
-    const acceptor = new Acceptor(context, bind)
-    this.#node = { acceptor, pool: new Pool(context) }
-    try {
-      return await acceptor.bound
-    } catch (error) {
-      this.#node = undefined
+      stopServing()
+      this.#pool = undefined
       throw error
     }
   }
 
   readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
     if (this.#closing !== undefined) return
-    if (this.#node !== undefined) return this.#node.pool.send(to, message, route)
+    if (this.#pool !== undefined) return this.#pool.send(to, message, route)
     const detail = 'sent before listening'
     this.#streams.report({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused: false, detail })
   }
 
   readonly prefetch = (host: string): void => this.#names.prefetch(host)
 
-  readonly close = (flushMs: number = this.#options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
+  readonly close = (flushMs = this.#port.options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
-  readonly #tlsOwner: TlsOwner = {
-    // A connection keeps the credentials that it began with: the next message to each peer makes a new one.
-    renewed: () => {
-      for (const end of [...this.#open]) end.end('listening')
-    },
-    notRenewed: (detail) => {
-      this.#streams.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail })
-    },
+  /** Gossip takes every line that no other protocol claims, so that the node reports the invalid ones. */
+  #gossip(codec: Codec): Protocol {
+    return {
+      maxFirstFrameBytes: maxLineBytes(codec),
+      matches: (frame) => !isBinary(frame),
+      accept: (connection) => ({
+        maxFrameBytes: maxLineBytes(codec),
+        idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
+        received: new GossipConnection(connection, codec, this.#streams.receive).received,
+      }),
+    }
   }
 
   async #close(flushMs: number): Promise<void> {
-    this.#tls?.close()
-    await Promise.all([this.#node?.acceptor.close(flushMs), this.#open.close(flushMs)])
+    await this.#port.close(flushMs)
     this.#names.close()
     await this.#streams.complete()
   }
 
   #bindFault(bind: Address): string | undefined {
     if (this.#closing !== undefined) return 'this transport was closed; make a new one'
-    if (this.#isListening) return 'this transport listens already; make another one'
+    if (this.#pool !== undefined) return 'this transport listens already; make another one'
     return isAddress(bind) ? undefined : 'no host with a port from 0 to 65535'
   }
 }

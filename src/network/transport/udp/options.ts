@@ -1,7 +1,7 @@
-import { randomInt } from 'node:crypto'
 import type { Random } from '../../../core/lib/random.js'
 import { ConfigError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/options.js'
+import { systemRandom } from '../../../lib/random.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 import type { Codec } from '../transport.js'
@@ -41,8 +41,6 @@ export interface UdpTransportOptions {
   readonly random: Random
 }
 
-const sixBytes = 2 ** 48 - 1
-
 /** What one IPv4 datagram can carry. */
 const longestDatagram = 65_507
 
@@ -56,7 +54,7 @@ export const udpDefaults: UdpTransportOptions = {
   refusalWaitMs: 1_000,
   flushMs: 500,
   lookup: lookUp,
-  random: () => randomInt(sixBytes) / sixBytes,
+  random: systemRandom,
 }
 
 const mayBeZero = ['receiveBufferBytes', 'lookupCacheMs', 'refusalWaitMs', 'flushMs']

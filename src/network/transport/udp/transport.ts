@@ -4,6 +4,7 @@ import type { Message } from '../../../core/protocol/message.js'
 import { BindError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/options.js'
 import { HostNames } from '../host-names.js'
+import { sharedByTransport } from '../tcp/tcp-port.js'
 import { TransportStreams } from '../transport-streams.js'
 import type { Codec, Route, Transport } from '../transport.js'
 import { bindSocket } from './bind.js'
@@ -49,6 +50,7 @@ class UdpTransport implements Transport {
     this.#binding = this.#bind(codec, bind)
     try {
       this.#endpoint = await this.#binding
+      sharedByTransport.set(this.#endpoint.bound, { names: this.#names })
       return this.#endpoint.bound
     } catch (error) {
       this.#binding = undefined

@@ -1,0 +1,213 @@
+import * as t from 'io-ts'
+import type { SchedulerLike, Subscription } from 'rxjs'
+import type { Diagnostic } from '../../core/events.js'
+import type { Address } from '../../core/lib/address.js'
+import type { PeerName } from '../../core/protocol/message.js'
+import { commonVersion, formatVersions, protocolVersions } from '../../core/protocol/version.js'
+import { messageOf } from '../../lib/show.js'
+import type { Keyring } from '../security/keyring.js'
+import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
+import type { Connections, FrameConnection } from './connections.js'
+import { maxHandshakeBytes, readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from './records.js'
+
+/** What all channels of a node share. */
+export interface ChannelContext extends ChannelOptions {
+  readonly cluster: string
+  readonly name: PeerName
+  readonly keyring: Keyring | undefined
+  readonly scheduler: SchedulerLike
+  /** The channels that have not closed yet. Each adds and removes itself. */
+  readonly channels: Set<Channel>
+  /** Why the peer may not take part, by its certificate or by the option `admit`. */
+  readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
+  readonly count: (direction: 'sent' | 'received', bytes: number) => void
+  readonly report: (diagnostic: Diagnostic) => void
+}
+
+/** Later versions may add properties. */
+const Hello = t.type({ cluster: t.string, from: t.string, to: t.string, versions: t.tuple([t.number, t.number]) })
+type Hello = t.TypeOf<typeof Hello>
+
+/** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. */
+const handshakeTimeoutMs = 5000
+
+/**
+ * One end of a channel. The handshake takes two round trips:
+ *
+ * 1. The dialler sends its salt, and the acceptor answers with its own. With keys, all that follows is encrypted.
+ * 2. The dialler sends its hello. The acceptor admits the dialler, and answers with its own hello.
+ *
+ * Both then compare the two hellos, and come to the same result.
+ */
+export class PeerChannel implements Channel {
+  /** The acceptor learns it from the hello. */
+  peer: PeerName
+  readonly #records: Records
+  readonly #timeout: Subscription
+  #stage: 'salt' | 'hello' | 'open' | 'closed' = 'salt'
+  #connection: FrameConnection | undefined
+  #events: ChannelEvents | undefined
+  #cancelDial: (() => void) | undefined
+
+  /** @param dialled Left out at the end that accepts. */
+  constructor(
+    private readonly context: ChannelContext,
+    private readonly dialled?: { readonly peer: PeerName; readonly events: DialledChannelEvents },
+  ) {
+    this.peer = dialled?.peer ?? ''
+    this.#events = dialled?.events
+    this.#records = new Records(context.keyring, dialled !== undefined)
+    this.#timeout = context.scheduler.schedule(
+      () => this.#fail(`no handshake in ${handshakeTimeoutMs} ms`),
+      handshakeTimeoutMs,
+    )
+    context.channels.add(this)
+  }
+
+  dial(connections: Connections, to: Address): this {
+    this.#cancelDial = connections.dial(to, this.attach, this.#fail)
+    return this
+  }
+
+  readonly attach = (connection: FrameConnection): ChannelEvents => {
+    this.#connection = connection
+    this.#cancelDial = undefined
+    if (this.dialled !== undefined) this.#send(this.#records.saltRecord)
+    return {
+      received: (record) => this.#guard(() => this.#receive(record, connection)),
+      drained: () => this.#guard(() => this.#events?.drained()),
+      closed: this.#fail,
+    }
+  }
+
+  readonly write = (frame: Buffer): boolean => this.#stage === 'open' && this.#send(this.#records.wrap(frame))
+
+  readonly end = (fault?: string): void => {
+    if (!this.#markClosed()) return
+    if (fault !== undefined) this.#refuse(fault)
+    this.#connection?.end()
+  }
+
+  readonly destroy = (): void => {
+    if (this.#markClosed()) this.#connection?.destroy()
+  }
+
+  #receive(record: Buffer, connection: FrameConnection): void {
+    this.context.count('received', record.length)
+    // A stranger must not choose the text of a diagnostic.
+    const reason = this.peer === '' ? undefined : readRefusal(record)
+    if (reason !== undefined) {
+      this.#report('transport', `the peer refused it: ${reason}`)
+      return this.#fail(`the peer refused the connection: ${reason}`)
+    }
+    const maxBytes = this.#stage === 'open' ? this.context.maxFrameBytes + recordOverheadBytes : maxHandshakeBytes
+    if (record.length > maxBytes) throw new Refusal('refused-message', `a record is longer than ${maxBytes} bytes`)
+    if (this.#stage === 'salt') return this.#receiveSalt(record)
+    const frame = this.#records.unwrap(record)
+    if (this.#stage === 'hello') return this.#receiveHello(readHello(frame), connection)
+    // A certificate can expire, and `admit` can change its answer.
+    this.#admit(this.peer, connection)
+    this.#events?.received(frame)
+  }
+
+  #receiveSalt(record: Buffer): void {
+    this.#records.readSalt(record)
+    this.#stage = 'hello'
+    if (this.dialled === undefined) this.#send(this.#records.saltRecord)
+    else this.#sendHello()
+  }
+
+  #receiveHello({ cluster, from, to, versions }: Hello, connection: FrameConnection): void {
+    const { context, dialled } = this
+    this.#admit(from, connection)
+    if (cluster !== context.cluster) throw new Refusal('refused-message', 'the nodes belong to different clusters')
+    if (commonVersion(versions) === undefined) {
+      const [theirs, ours] = [versions, protocolVersions].map(formatVersions)
+      throw new Refusal('refused-message', `the sender speaks ${theirs}, and the receiver speaks ${ours}`)
+    }
+    if (dialled === undefined) {
+      this.peer = from
+      this.#sendHello()
+    }
+    // Addresses are reused during a deploy, so this is not worth a diagnostic.
+    if (from !== this.peer || to !== context.name)
+      return dialled === undefined ? this.end() : this.#fail(`${from} has that address now`)
+    this.#stage = 'open'
+    this.#timeout.unsubscribe()
+    connection.prove(context.maxFrameBytes + recordOverheadBytes)
+    if (dialled === undefined) this.#events = context.accept(this)
+    else dialled.events.opened()
+  }
+
+  #sendHello(): void {
+    const { cluster, name } = this.context
+    const hello: Hello = { cluster, from: name, to: this.peer, versions: [...protocolVersions] }
+    this.#send(this.#records.wrap(Buffer.from(JSON.stringify(hello))))
+  }
+
+  #send(record: readonly Buffer[]): boolean {
+    const bytes = record.reduce((sum, { length }) => sum + length, 0)
+    this.context.count('sent', bytes)
+    return this.#connection?.write(record) ?? false
+  }
+
+  #admit(peer: PeerName, connection: FrameConnection): void {
+    const fault = this.context.admissionFault(peer, connection)
+    if (fault !== undefined) throw new Refusal('not-admitted', fault)
+  }
+
+  /** Handles an event of the connection. An error ends only this channel. */
+  #guard(handle: () => void): void {
+    try {
+      if (this.#stage !== 'closed') handle()
+    } catch (cause) {
+      const detail = cause instanceof Refusal ? cause.message : messageOf(cause)
+      const wasOpen = this.#markClosed()
+      this.#refuse(cause instanceof Refusal ? cause : detail)
+      this.#connection?.end()
+      if (wasOpen) this.#emitClosed(detail)
+    }
+  }
+
+  /** The text of any other fault may quote a frame, so the peer does not get it. */
+  #refuse(fault: Refusal | string): void {
+    const isRefusal = fault instanceof Refusal
+    this.#send(refusalRecord(isRefusal ? fault.message : "a frame is invalid; see the receiver's diagnostics"))
+    this.#report(isRefusal ? fault.kind : 'refused-message', isRefusal ? fault.message : fault)
+  }
+
+  readonly #fail = (detail: string): void => {
+    if (this.#stage === 'closed') return
+    this.destroy()
+    this.#emitClosed(detail)
+  }
+
+  #emitClosed(detail: string): void {
+    try {
+      this.#events?.closed(detail)
+    } catch (cause) {
+      this.#report('transport', messageOf(cause))
+    }
+  }
+
+  /** Returns `false` if the channel was closed before. */
+  #markClosed(): boolean {
+    this.#stage = 'closed'
+    this.#timeout.unsubscribe()
+    this.#cancelDial?.()
+    return this.context.channels.delete(this)
+  }
+
+  #report(kind: Diagnostic['kind'], detail: string): void {
+    const { peer } = this
+    const address = this.#connection?.remote ?? peer
+    const message = `the connection for messages with ${address} was closed: ${detail}`
+    this.context.report({ kind, message, address, ...(peer === '' ? {} : { peer }) })
+  }
+}
+
+const readHello = (frame: Buffer): Hello => {
+  const hello: unknown = JSON.parse(frame.toString())
+  if (Hello.is(hello)) return hello
+  throw new Refusal('refused-message', 'the hello is malformed')
+}

@@ -1,0 +1,141 @@
+import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
+import { type ClusterKey, keyIdBytes, saltBytes, type SecretUse } from '../security/key.js'
+import { idOf, type Keyring, plain } from '../security/keyring.js'
+
+/** The first byte of each record. */
+const kinds = { salt: 0, plain: 1, sealed: 2, refusal: 3 } as const
+
+const algorithm = 'aes-256-gcm'
+const nonceBytes = 12
+const tagBytes = 16
+const sealedHeaderBytes = 1 + keyIdBytes
+const plainHeader = Buffer.of(kinds.plain)
+const maxReasonLength = 500
+
+/** The most that a record adds to its frame. */
+export const recordOverheadBytes = sealedHeaderBytes + tagBytes
+
+/** The limit for a record before the other end is authenticated. */
+export const maxHandshakeBytes = 16 * 1024
+
+/** Why this node closes a channel. The peer gets the message unencrypted, so it must not quote a frame. */
+export class Refusal extends Error {
+  constructor(
+    readonly kind: 'other-key' | 'not-admitted' | 'refused-message',
+    message: string,
+  ) {
+    super(message)
+  }
+}
+
+export const refusalRecord = (reason: string): Buffer[] => [
+  Buffer.of(kinds.refusal),
+  Buffer.from(reason.slice(0, maxReasonLength)),
+]
+
+/** The reason, if the record is a refusal. Anybody can forge one, so this removes control characters. */
+export const readRefusal = (record: Buffer): string | undefined =>
+  record[0] === kinds.refusal ? record.toString('utf8', 1, 1 + maxReasonLength).replace(/\p{Cc}/gu, ' ') : undefined
+
+/** The secret and the record counter of one direction. */
+class Direction {
+  #count = 0
+  #derived: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
+  readonly #nonce = Buffer.alloc(nonceBytes)
+
+  constructor(private readonly use: SecretUse) {}
+
+  nextNonce(): Buffer {
+    this.#nonce.writeUIntBE(++this.#count, nonceBytes - 6, 6)
+    return this.#nonce
+  }
+
+  secretOf(key: ClusterKey, salts: string): KeyObject {
+    if (this.#derived?.key !== key) this.#derived = { key, secret: key.secretOf(salts, this.use) }
+    return this.#derived.secret
+  }
+}
+
+/**
+ * Wraps the frames of one channel in records:
+ *
+ * | first byte | then |
+ * |---|---|
+ * | 0 | 16 random bytes of salt. Each end starts with this record |
+ * | 1 | the frame, not encrypted |
+ * | 2 | the key's id (4 bytes), the frame encrypted with AES-256-GCM, the tag (16 bytes) |
+ * | 3 | the reason for a refusal, as text |
+ *
+ * A secret depends on the key, the direction and both salts. So a record is useless on any other connection, also for a replay of
+ * the whole connection. The nonce is the record's number, which both ends count. So a record cannot be repeated or left out. Each
+ * record uses the current key, so a channel stays open through a rotation.
+ */
+export class Records {
+  readonly #ownSalt = randomBytes(saltBytes)
+  /** The dialler's salt and then the acceptor's, in hexadecimal digits. */
+  #salts = ''
+  readonly #sending: Direction
+  readonly #receiving: Direction
+
+  constructor(
+    private readonly keyring: Keyring | undefined,
+    private readonly isDialler: boolean,
+  ) {
+    this.#sending = new Direction(isDialler ? 'channel dialler' : 'channel acceptor')
+    this.#receiving = new Direction(isDialler ? 'channel acceptor' : 'channel dialler')
+  }
+
+  get saltRecord(): Buffer[] {
+    return [Buffer.of(kinds.salt), this.#ownSalt]
+  }
+
+  /** Reads the other end's first record. Call it before `wrap` and `unwrap`. Throws a `Refusal`. */
+  readSalt(record: Buffer): void {
+    if (record[0] !== kinds.salt || record.length <= saltBytes)
+      throw new Refusal('refused-message', 'the first record is not a salt')
+    const [own, other] = [this.#ownSalt.toString('hex'), record.toString('hex', 1, 1 + saltBytes)]
+    this.#salts = this.isDialler ? own + other : other + own
+  }
+
+  /** Returns the parts of the next record. */
+  wrap(frame: Buffer): Buffer[] {
+    const key = this.keyring?.sending ?? plain
+    const nonce = this.#sending.nextNonce()
+    if (key === plain) return [plainHeader, frame]
+    const header = Buffer.alloc(sealedHeaderBytes, kinds.sealed)
+    header.write(key.id, 1, 'hex')
+    const cipher = createCipheriv(algorithm, this.#sending.secretOf(key, this.#salts), nonce)
+    return [header, cipher.update(frame), cipher.final(), cipher.getAuthTag()]
+  }
+
+  /** Returns the frame in the next record. Throws a `Refusal`. */
+  unwrap(record: Buffer): Buffer {
+    const nonce = this.#receiving.nextNonce()
+    if (record[0] === kinds.plain) {
+      if (this.keyring?.acceptsPlain === false) throw this.#otherKey(plain)
+      return record.subarray(1)
+    }
+    if (record[0] !== kinds.sealed || record.length < recordOverheadBytes)
+      throw new Refusal('refused-message', 'a record is malformed')
+    const keyId = record.toString('hex', 1, sealedHeaderBytes)
+    const key = this.keyring?.find(keyId)
+    if (key === undefined || key === plain) throw this.#otherKey(keyId)
+    const decipher = createDecipheriv(algorithm, this.#receiving.secretOf(key, this.#salts), nonce, {
+      authTagLength: tagBytes,
+    })
+    const frame = decipher.setAuthTag(record.subarray(-tagBytes)).update(record.subarray(sealedHeaderBytes, -tagBytes))
+    try {
+      decipher.final()
+    } catch {
+      throw new Refusal('refused-message', 'a record was changed, repeated or left out on the way')
+    }
+    return frame
+  }
+
+  #otherKey(received: string): Refusal {
+    const [theirs, ours] = [received, idOf(this.keyring?.sending ?? plain)].map((id) =>
+      id === plain ? 'no key' : `the key ${id}`,
+    )
+    return new Refusal('other-key', `the sender uses ${theirs}, and the receiver uses ${ours}`)
+  }
+}

@@ -1,0 +1,169 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { type Address, formatAddress } from '../../../core/lib/address.js'
+import { BindError } from '../../../lib/errors.js'
+import type { HostNames } from '../host-names.js'
+import { setIoTimeout } from '../io-timeout.js'
+import type { TransportProblem } from '../transport.js'
+import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
+import { dial, type DialFailure } from './dial.js'
+import { isBinary } from './frame.js'
+import { InboundLimits } from './inbound-limits.js'
+import { Listener } from './listener.js'
+import type { NssocketTransportOptions } from './options.js'
+import type { Tls } from './tls/tls.js'
+import { Watchdog } from './watchdog.js'
+import { messageOf } from '../../../lib/show.js'
+
+/** A protocol that shares the port with others. */
+export interface Protocol {
+  readonly maxFirstFrameBytes: number
+  readonly matches: (firstFrame: Buffer) => boolean
+  /** The handler receives the first frame, too. */
+  readonly accept: (connection: Connection) => Handler
+}
+
+/** The outcome of `dial`. It never comes in the same turn. */
+export interface DialEvents {
+  /** Must give the connection its handler. */
+  readonly connected: (connection: Connection) => void
+  readonly failed: (failure: DialFailure) => void
+}
+
+/**
+ * What a transport shares with other protocols, by the address object that its `listen` resolved to. An application's wrapper around
+ * the transport passes that object on, so it hides nothing.
+ */
+export const sharedByTransport = new WeakMap<Address, { readonly names: HostNames; readonly port?: TcpPort }>()
+
+/**
+ * The one TCP port of a node, and all its connections in both directions.
+ *
+ * Gossip, channels and the protocol of npm `grapevine` 1.x share its name lookups, certificates, keep-alive, limits and reports. Each
+ * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
+ */
+export class TcpPort {
+  readonly #connections = new Set<Connection>()
+  readonly #dials = new Set<AbortController>()
+  readonly #context: ConnectionContext
+  #protocols: readonly Protocol[] = []
+  #listener: Listener | undefined
+  #stage: 'open' | 'closing' | 'closed' = 'open'
+  /** Continues `close` after the last connection has closed. */
+  #emptied: (() => void) | undefined
+
+  constructor(
+    readonly options: NssocketTransportOptions,
+    private readonly names: HostNames,
+    readonly report: (problem: TransportProblem) => void,
+    private readonly tls?: Tls,
+  ) {
+    const limits = new InboundLimits(options, (address, kind, detail) =>
+      report({ kind, address, outbound: false, refused: false, detail }),
+    )
+    this.#context = { options, report, limits, watchdog: new Watchdog(this.#connections) }
+  }
+
+  /** Whether its connections use TLS. */
+  get isProtected(): boolean {
+    return this.tls !== undefined
+  }
+
+  /** Resolves to the bound address. After a `BindError` it can be called again. */
+  async listen(bind: Address): Promise<Address> {
+    if (this.tls !== undefined) await this.#followCredentials(this.tls)
+    if (this.#stage !== 'open') throw new BindError(`closed before ${formatAddress(bind)} was bound`)
+    this.#listener = new Listener(bind, this.#context, this.tls, (socket) => this.#accept(socket))
+    return this.#listener.bound
+  }
+
+  /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
+  serve(protocol: Protocol): () => void {
+    this.#protocols = [protocol, ...this.#protocols]
+    return () => (this.#protocols = this.#protocols.filter((other) => other !== protocol))
+  }
+
+  /** Opens a connection. The returned function cancels the attempt, which then fails as `cancelled`. */
+  dial(to: Address, { connected, failed }: DialEvents): () => void {
+    const attempt = new AbortController()
+    this.#dials.add(attempt)
+    if (this.#stage === 'closed') attempt.abort()
+    void dial(to, this.names, this.options, attempt.signal, this.tls).then((result) => {
+      if (attempt.signal.aborted) {
+        if (!isLeft(result)) result.right.stream.destroy()
+        failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
+      } else if (isLeft(result)) failed(result.left)
+      else this.#add(result.right, connected)
+      this.#dials.delete(attempt)
+      this.#checkEmpty()
+    })
+    return () => attempt.abort()
+  }
+
+  /** Frees the port and closes all connections gracefully. Destroys those that are still open after `flushMs`. */
+  async close(flushMs: number): Promise<void> {
+    this.#stage = 'closing'
+    this.tls?.close()
+    for (const connection of this.#connections) connection.stop()
+    const cancelTimeout = setIoTimeout(flushMs, () => this.#destroyAll())
+    const emptied = new Promise<void>((resolve) => (this.#emptied = resolve))
+    // A protocol may still dial in this turn, to send its last frames.
+    setImmediate(() => this.#checkEmpty())
+    await Promise.all([this.#listener?.close(flushMs), emptied])
+    cancelTimeout()
+    this.#destroyAll()
+  }
+
+  #followCredentials(tls: Tls): Promise<void> {
+    return tls.open({
+      // A connection keeps the credentials that it began with, so each protocol has to dial again.
+      renewed: () => {
+        for (const connection of this.#connections) connection.end('listening')
+      },
+      notRenewed: (detail) =>
+        this.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail }),
+    })
+  }
+
+  #accept(socket: Established): void {
+    const maxFrameBytes = Math.max(0, ...this.#protocols.map(({ maxFirstFrameBytes }) => maxFirstFrameBytes))
+    this.#add(socket, (connection) =>
+      connection.use({ maxFrameBytes, idleTimeoutMs: Infinity, received: (frame) => this.#choose(connection, frame) }),
+    )
+  }
+
+  #choose(connection: Connection, firstFrame: Buffer): void {
+    const handler = this.#protocols.find(({ matches }) => matches(firstFrame))?.accept(connection)
+    if (handler !== undefined) {
+      connection.use(handler)
+      handler.received(firstFrame)
+    }
+    // During a deploy, peers open channels to a process that takes no messages yet, or no longer.
+    else if (isBinary(firstFrame)) connection.end('muted')
+    else connection.drop('socket-error', 'a line of text, and this node does not gossip over TCP')
+  }
+
+  #add(socket: Established, start: (connection: Connection) => void): void {
+    const connection = new Connection(socket, this.#context)
+    this.#connections.add(connection)
+    socket.stream.on('close', () => {
+      this.#connections.delete(connection)
+      this.#checkEmpty()
+    })
+    try {
+      start(connection)
+    } catch (cause) {
+      connection.drop('socket-error', messageOf(cause))
+    }
+    if (this.#stage !== 'open') connection.stop()
+  }
+
+  #destroyAll(): void {
+    this.#stage = 'closed'
+    for (const attempt of this.#dials) attempt.abort()
+    for (const connection of this.#connections) connection.destroy()
+  }
+
+  #checkEmpty(): void {
+    if (this.#connections.size + this.#dials.size === 0) this.#emptied?.()
+  }
+}

@@ -1,2 +1,0 @@
-export { udpTransport } from './transport.js'
-export type { UdpTransportOptions } from './options.js'
