@@ -4,7 +4,7 @@
 // empty, so keep in a database whatever must last.
 import { createGossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
-import { of, takeWhile } from 'rxjs'
+import { takeWhile } from 'rxjs'
 
 const startProcess = async (name: string, ...seeds: readonly string[]) => {
   const gossip = createGossip({ cluster: 'carts', name, seeds })
@@ -14,7 +14,7 @@ const startProcess = async (name: string, ...seeds: readonly string[]) => {
   messages.answer<{ id: string; item: string }, string>('add', ({ id, item }) => {
     const items = [...(carts.get(id) ?? []), item]
     carts.set(id, items)
-    return of(`${name} holds ${items.join(', ')}`)
+    return `${name} holds ${items.join(', ')}`
   })
 
   const add = (id: string, item: string) =>

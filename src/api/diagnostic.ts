@@ -41,6 +41,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'messages-delayed': 'warning',
   'messages-lost': 'warning',
   'messages-missed': 'warning',
+  'handler-failed': 'warning',
   stopped: 'info',
   'internal-error': 'error',
   sink: 'warning',

@@ -1,57 +1,219 @@
-import { defer, finalize, map, type ObservableInput, Subscription, take, takeUntil, throwIfEmpty, timer } from 'rxjs'
+import { isObservable, Observable, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../index.js'
-import type { Context } from './context.js'
-import type { Outbox } from './outbox.js'
-import type { Topics } from './topics.js'
+import { messageOf, show } from '../lib/show.js'
+import { box, type Question } from './envelope.js'
+import { type Context, maxTimeoutMs } from './environment.js'
+import { full, type Outbox } from './outbox.js'
+import type { RequestError } from './requests.js'
+import type { Caller } from './types.js'
 
-/** Its first value answers the question. */
-export type Answer = (value: unknown, peer: PeerName) => ObservableInput<unknown>
+type Kind = Question[0]
 
-/** The reason of a refusal is cut to this length, which fits the smallest `maxMessageBytes` in any encoding. */
-const maxReasonLength = 500
+export type Handler = (value: unknown, caller: Caller) => unknown
 
-/** What this node answers, by topic. */
+/** The detail of an error is cut to this length, which fits the smallest `maxMessageBytes` in any encoding. */
+const maxDetailLength = 500
+
+/** One call of a handler. */
+class Run implements Caller {
+  isOver = false
+  timer: Subscription | undefined
+  /** Unsubscribes from the handler's Observable, or ends its iterator. */
+  release: (() => unknown) | undefined
+  #controller: AbortController | undefined
+
+  constructor(
+    readonly peer: PeerName,
+    readonly id: number,
+    readonly topic: string,
+    readonly kind: Kind,
+  ) {}
+
+  /** Created on demand, because a signal is expensive and most handlers use none. */
+  get signal(): AbortSignal {
+    return (this.#controller ??= new AbortController()).signal
+  }
+
+  abort(): void {
+    this.#controller ??= new AbortController()
+    this.#controller.abort()
+  }
+}
+
+/** The answering side of requests and streams. */
 export class Answers {
-  readonly #answers = new Map<string, Answer>()
-  readonly #inProgress = new Set<Subscription>()
+  readonly #handlers = new Map<string, { readonly kind: Kind; readonly handler: Handler }>()
+  readonly #registrations = new Subscription()
+  readonly #callers = new Map<PeerName, { lastId: number; readonly runs: Map<number, Run> }>()
 
   constructor(
     private readonly context: Context,
-    private readonly topics: Topics,
     private readonly outbox: Outbox,
   ) {}
 
-  add(topic: string, project: Answer): Subscription {
-    this.topics.check(topic)
-    if (this.#answers.has(topic)) {
-      throw new LifecycleError(`requests about "${topic}" are answered already: unsubscribe that answer first`)
+  add(kind: Kind, topic: string, handler: Handler): Subscription {
+    this.context.topics.check(topic)
+    if (this.#registrations.closed) return Subscription.EMPTY
+    if (this.#handlers.has(topic)) {
+      throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
     }
-    this.#answers.set(topic, project)
-    return new Subscription(() => this.#answers.delete(topic))
+    const registration = new Subscription(() => this.#handlers.delete(topic))
+    if (kind === 'request') registration.add(this.context.directory.offer(topic))
+    this.#handlers.set(topic, { kind, handler })
+    this.#registrations.add(registration)
+    return registration
   }
 
-  /** Sends an answer or a refusal. Gives up after `timeoutMs`, when the peer no longer waits. */
-  reply(peer: PeerName, topic: string, question: unknown, id: string, timeoutMs: number): void {
-    const { context, topics, outbox } = this
-    const refuse = (why: string): void => void outbox.send(peer, topic, ['refusal', id, why.slice(0, maxReasonLength)])
-    const project = this.#answers.get(topic)
-    if (project === undefined) return refuse(`nobody answers requests about "${topic}" there`)
-    const work = new Subscription()
-    this.#inProgress.add(work)
-    const sent$ = defer(() => project(topics.decode(topic, question), peer)).pipe(
-      take(1),
-      throwIfEmpty(() => new Error('the answer completed without a value')),
-      map((value) => outbox.send(peer, topic, ['answer', id, topics.encode(topic, value, 'answer')])),
-      takeUntil(timer(timeoutMs, context.scheduler)),
-      finalize(() => this.#inProgress.delete(work)),
-    )
-    work.add(
-      sent$.subscribe({ error: (cause: unknown) => refuse(cause instanceof Error ? cause.message : String(cause)) }),
-    )
+  start(peer: PeerName, [kind, id, topic, [value], timeoutMs]: Question): void {
+    const { topics, scheduler } = this.context
+    const run = new Run(peer, id, topic, kind)
+    this.#register(run)
+    const registered = this.#handlers.get(topic)
+    if (registered?.kind !== kind) {
+      const method = kind === 'request' ? 'answer' : 'answerStream'
+      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic`)
+    }
+    try {
+      this.#follow(run, registered.handler(topics.decode(topic, value), run))
+    } catch (cause) {
+      this.#refuse(run, cause)
+    }
+    if (run.isOver || timeoutMs === undefined) return
+    // The caller cancels at its timeout, but it may be unable to reach this node.
+    run.timer = scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimeoutMs))
   }
 
+  /** The id of the last call that has arrived from a peer. */
+  lastIdOf(peer: PeerName): number {
+    return this.#callers.get(peer)?.lastId ?? 0
+  }
+
+  cancel(peer: PeerName, id: number): void {
+    const run = this.#callers.get(peer)?.runs.get(id)
+    if (run !== undefined) this.#abort(run)
+  }
+
+  /** Aborts the handlers that run for a peer. The peer is not told. */
+  cancelAll(peer: PeerName): void {
+    const runs = [...(this.#callers.get(peer)?.runs.values() ?? [])]
+    for (const run of runs) run.isOver = true // the end of one handler may make another one emit
+    for (const run of runs) this.#abort(run)
+  }
+
+  forget(peer: PeerName): void {
+    this.cancelAll(peer)
+    this.#callers.delete(peer)
+  }
+
+  /** Removes all handlers, and ends the running calls with an error. */
   close(): void {
-    this.#answers.clear()
-    for (const work of this.#inProgress) work.unsubscribe()
+    this.#registrations.unsubscribe()
+    for (const { runs } of this.#callers.values()) {
+      for (const run of runs.values()) this.#fail(run, 'GONE', 'the peer has closed its messages')
+    }
+  }
+
+  #register(run: Run): void {
+    let caller = this.#callers.get(run.peer)
+    if (caller === undefined) {
+      caller = { lastId: 0, runs: new Map() }
+      this.#callers.set(run.peer, caller)
+      this.outbox.open(run.peer) // the outbox reports the caller's end
+    }
+    caller.lastId = run.id
+    caller.runs.set(run.id, run)
+  }
+
+  /** Sends the result of a handler, whatever its form. */
+  #follow(run: Run, result: unknown): void {
+    const refuse = (cause: unknown): void => this.#refuse(run, cause)
+    if (isThenable(result)) {
+      Promise.resolve(result)
+        .then((value) => this.#follow(run, value))
+        .catch(refuse)
+    } else if (isObservable(result)) this.#subscribe(run, result)
+    else if (run.kind === 'request') this.#emit(run, result)
+    else if (isAsyncIterable(result)) this.#iterate(run, result[Symbol.asyncIterator]()).catch(refuse)
+    else throw new TypeError('the handler of a stream must return an Observable or an async iterable')
+  }
+
+  #subscribe(run: Run, values$: Observable<unknown>): void {
+    if (run.isOver) return
+    // The wrapper provides the subscriber before the first value, so that a synchronous source can be stopped, too.
+    new Observable((subscriber) => {
+      run.release = () => subscriber.unsubscribe()
+      return values$.subscribe(subscriber)
+    }).subscribe({
+      next: (value) => this.#emit(run, value),
+      error: (cause: unknown) => this.#refuse(run, cause),
+      complete: () => this.#complete(run),
+    })
+  }
+
+  async #iterate(run: Run, iterator: AsyncIterator<unknown>): Promise<void> {
+    const { outbox } = this
+    const hasRoom = (): boolean => !outbox.isBusy(run.peer)
+    run.release = () => iterator.return?.()
+    if (run.isOver) this.#end(run)
+    while (!run.isOver) {
+      const step = await iterator.next()
+      if (step.done === true) return this.#complete(run)
+      this.#emit(run, step.value, true)
+      if (!hasRoom()) await new Promise<void>((resolve) => outbox.when(hasRoom, resolve))
+    }
+  }
+
+  #emit(run: Run, value: unknown, isPaced = false): void {
+    if (run.isOver) return
+    if (!isPaced && this.outbox.isFull(run.peer)) {
+      return this.#fail(run, 'OVERFLOW', `the handler has run, but on that peer ${full.detail}`)
+    }
+    try {
+      this.outbox.send(run.peer, ['next', run.id, box(this.context.topics.encode(run.topic, value, 'answer'))])
+      if (run.kind === 'request') this.#end(run)
+    } catch (cause) {
+      this.#refuse(run, cause)
+    }
+  }
+
+  #complete(run: Run): void {
+    if (run.isOver) return
+    if (run.kind === 'request') return this.#fail(run, 'REFUSED', "the handler's Observable completed without a value")
+    this.outbox.send(run.peer, ['complete', run.id])
+    this.#end(run)
+  }
+
+  #refuse(run: Run, cause: unknown): void {
+    this.#fail(run, 'REFUSED', messageOf(cause))
+  }
+
+  #fail(run: Run, code: RequestError['code'], detail: string): void {
+    if (run.isOver) return
+    this.outbox.send(run.peer, ['error', run.id, code, detail.slice(0, maxDetailLength)])
+    this.#abort(run)
+  }
+
+  #abort(run: Run): void {
+    this.#end(run)
+    run.abort()
+  }
+
+  #end(run: Run): void {
+    const { peer, topic, release } = run
+    run.isOver = true
+    run.release = undefined
+    run.timer?.unsubscribe()
+    const runs = this.#callers.get(peer)?.runs
+    if (runs?.get(run.id) === run) runs.delete(run.id)
+    if (release === undefined) return
+    new Promise((resolve) => resolve(release())).catch((cause: unknown) => {
+      const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
+      this.context.report({ kind: 'handler-failed', peer, message })
+    })
   }
 }
+
+const isThenable = (value: unknown): value is PromiseLike<unknown> =>
+  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+
+const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> => Symbol.asyncIterator in Object(value)

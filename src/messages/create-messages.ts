@@ -1,38 +1,57 @@
-import { randomBytes } from 'node:crypto'
-import { combineLatest, type Observable, type SchedulerLike } from 'rxjs'
+import type { Observable } from 'rxjs'
+import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
 import { ConfigError, type Gossip, LifecycleError } from '../index.js'
-import { listenOnFirstFree } from '../lib/ports.js'
-import { tlsOf } from '../network/transport/tcp/transport.js'
-import type { Answer } from './answers.js'
-import type { Connections } from './connections.js'
-import { Directory, endpointKey } from './directory.js'
-import { Inbox } from './inbox.js'
-import { MessageNode } from './node.js'
-import { type MessagesOptions, readOptions } from './options.js'
-import { tcpConnections } from './tcp.js'
-import type { MessageSchema } from './topics.js'
-import { turnScheduler } from './turn-scheduler.js'
-import type { Messages, Received, TypedMessages } from './types.js'
+import { show } from '../lib/show.js'
+import type { ChannelOptions, Channels } from '../network/channels/channel.js'
+import type { Handler } from './answers.js'
+import { Directory } from './directory.js'
+import { maxEnvelopeBytes, maxFrameBytes } from './envelope.js'
+import { connectToSelf, type Context, type MessagesEnvironment, type Settings, turnScheduler } from './environment.js'
+import { Losses } from './losses.js'
+import { allPeers, MessageNode } from './node.js'
+import { anyNode } from './requests.js'
+import { type MessageSchema, Topics } from './topics.js'
+import type { Messages, TypedMessages } from './types.js'
 
-/** What messages take from the world; both parts are replaced together in tests. */
-export interface MessagesEnvironment {
-  /** How processes connect. Default: TCP. */
-  readonly connections: Connections
-  /** Carries all timers. */
-  readonly scheduler: SchedulerLike
+/** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
+export interface MessagesOptions {
+  /** What the messages about each topic must be: io-ts codecs or Standard Schema validators. Both sides check every value. */
+  readonly schema?: MessageSchema | undefined
+  /**
+   * The largest encoded message that this node sends, from 4 KiB to 32 MiB.
+   *
+   * @defaultValue 8 MiB
+   */
+  readonly maxMessageBytes?: number | undefined
+  /**
+   * While a peer has not confirmed this many bytes, further messages to it are lost. At least 4 KiB.
+   *
+   * @defaultValue 8 MiB
+   */
+  readonly maxQueuedBytes?: number | undefined
+  /**
+   * While all queues together hold this many bytes, only those below an equal share of it take further messages. A broadcast counts
+   * once. At least 4 KiB.
+   *
+   * @defaultValue 8 times `maxQueuedBytes`
+   */
+  readonly maxTotalQueuedBytes?: number | undefined
 }
 
-/** The gossip nodes whose messages are open. A node publishes one port only. */
+/** The gossip nodes whose messages are open. A node has one endpoint only. */
 const inUse = new WeakSet<object>()
 
 /**
- * Messages between the nodes of a cluster, each over a direct connection. Starts the gossip node if it does not run yet.
+ * Messages, requests and remote Observables between the nodes of a cluster. Starts the gossip node if it does not run yet.
  *
- * @throws `BindError` if the port cannot be listened on, `ConfigError` for an invalid option.
+ * Rejects with a `ConfigError` for an invalid option, a `LifecycleError` if the node has stopped or has messages already, or the error
+ * of `gossip.start()`.
+ *
+ * @see docs/messages.md
  * @example
- * const messages = await createMessages(gossip, { port: 9100 })
+ * const messages = await createMessages(gossip)
  * messages.of$<Chat>('chat').subscribe(({ peer, value }) => console.log(peer, value.text))
  * messages.broadcast('chat', { text: 'hello' })
  */
@@ -54,7 +73,7 @@ export async function createMessages<V extends object>(
   if (inUse.has(gossip)) throw new LifecycleError('this node has messages already: share them, or close them first')
   inUse.add(gossip)
   try {
-    return await open(gossip as unknown as GossipInstance<AnyValues>, options, environment)
+    return await open(gossip as unknown as GossipInstance<AnyValues>, readOptions(options), environment)
   } catch (cause) {
     inUse.delete(gossip)
     throw cause
@@ -63,55 +82,78 @@ export async function createMessages<V extends object>(
 
 const open = async (
   gossip: GossipInstance<AnyValues>,
-  options: MessagesOptions,
-  { connections = protectedLike(gossip), scheduler = turnScheduler }: Partial<MessagesEnvironment>,
+  settings: Settings,
+  { connections, scheduler = turnScheduler }: Partial<MessagesEnvironment>,
 ): Promise<Messages> => {
-  const { ports, topics, ...limits } = readOptions(options)
   await gossip.start()
-  const { name, keyring } = gossip
-  const { host, admit } = gossip.config
-  const run = randomBytes(12).toString('base64url')
-  const directory = new Directory(gossip)
-  const context = { gossip, name, run, directory, keyring, admit, connections, scheduler, ...limits }
-  const inbox = new Inbox(context)
-  const listener = await listenOnFirstFree(ports, (port) => connections.listen({ host, port }, inbox.accept))
-  const node = new MessageNode(context, topics, inbox, listener)
+  const keys = gossip.namespace('messages')
+  const report: Context['report'] = (diagnostic) => keys.report(diagnostic)
+  const accept: ChannelOptions['accept'] = (channel) => node.inbox.accept(channel)
+  const connect: Channels['connect'] = (peer, at, events) =>
+    peer === gossip.name ? connectToSelf(peer, events, accept, scheduler) : channels.connect(peer, at, events)
+  const directory = new Directory(gossip, keys, scheduler)
+  const losses = new Losses(report, scheduler)
+  const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
+  const channels = await openChannels(gossip, { maxFrameBytes, accept }, connections)
 
-  gossip.set(endpointKey, { port: listener.port, run })
-  // `peers$` is there for a peer that moves to another address.
-  const following = combineLatest([gossip.values$(endpointKey), gossip.peers$]).subscribe(([values]) => {
-    directory.update(values)
-  })
-  let closed = Promise.resolve()
-  following.add(() => {
-    inUse.delete(gossip)
-    closed = node.close()
-  })
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> =>
+    (closing ??= new Promise((resolve) => {
+      node.close(() => resolve(channels.close().finally(() => inUse.delete(gossip))))
+    }))
+  try {
+    directory.start(() => void close())
+    if (closing !== undefined) throw new LifecycleError('the node stopped while its messages were starting')
+  } catch (cause) {
+    await close()
+    throw cause
+  }
 
   // The casts: only the caller knows what it expects to receive.
+  const { requests, answers } = node
   return {
-    port: listener.port,
     peers$: directory.peers$,
-    lost$: node.lost$,
-    of$: <T>(topic: string) => node.of$(topic) as Observable<Received<T>>,
-    broadcast: (topic, value) => node.broadcast(topic, value),
+    lost$: losses.lost$,
+    gaps$: losses.gaps$,
+    of$: (topic) => node.of$(topic) as Observable<never>,
     send: (peer, topic, value) => node.send(peer, topic, value),
-    request: <A>(...question: Parameters<Messages['request']>) => node.request(...question) as Observable<A>,
-    answer: (topic, project) => node.answer(topic, project as Answer),
-    close: () => {
-      if (!following.closed) gossip.delete(endpointKey)
-      following.unsubscribe()
-      return closed
-    },
+    sendPaced: (peer, topic, value) => node.sendPaced(peer, topic, value),
+    broadcast: (topic, value) => node.send(allPeers, topic, value),
+    broadcastPaced: (topic, value) => node.sendPaced(allPeers, topic, value),
+    request: (peer, topic, value, options) =>
+      requests.request(peer, topic, value, options?.timeoutMs) as Observable<never>,
+    requestAny: (topic, value, options) =>
+      requests.request(anyNode, topic, value, options?.timeoutMs) as Observable<never>,
+    stream: (peer, topic, value) => requests.stream(peer, topic, value) as Observable<never>,
+    answer: (topic, handler) => answers.add('request', topic, handler as Handler),
+    answerStream: (topic, handler) => answers.add('stream', topic, handler as Handler),
+    close,
   }
 }
 
-/** TCP connections that are no less protected than the gossip of this node. */
-const protectedLike = ({ config, environment: { transport } }: GossipInstance<AnyValues>): Connections => {
-  const tls = tlsOf(transport)
-  if (transport.isProtected !== true || tls !== undefined || config.keys !== undefined) return tcpConnections(tls)
-  throw new ConfigError(
-    'messages cannot use the transport of this node and would not be encrypted: give createGossip the option "encryptionKeys", ' +
-      'or in a simulation pass cluster.messaging(name)',
-  )
+const defaultBytes = 8 * 1024 * 1024
+const minBytes = 4096
+
+/** Fills in the defaults. Throws a `ConfigError` that names the option. */
+const readOptions = ({
+  schema,
+  maxMessageBytes = defaultBytes,
+  maxQueuedBytes = defaultBytes,
+  maxTotalQueuedBytes = 8 * maxQueuedBytes,
+  ...others
+}: MessagesOptions): Settings => {
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) {
+    const hint = unknown === 'port' ? ': messages use the port of the gossip node' : ''
+    throw new ConfigError(`createMessages has no option "${unknown}"${hint}`)
+  }
+  const limits = { maxMessageBytes, maxQueuedBytes, maxTotalQueuedBytes }
+  for (const [name, bytes] of Object.entries(limits)) {
+    if (Number.isInteger(bytes) && bytes >= minBytes) continue
+    throw new ConfigError(`option "${name}" must be a whole number of at least ${minBytes}, not ${show(bytes)}`)
+  }
+  if (maxMessageBytes > maxEnvelopeBytes) {
+    throw new ConfigError(`option "maxMessageBytes" must be at most ${maxEnvelopeBytes}: send larger data as a stream`)
+  }
+  return { topics: new Topics(schema), ...limits }
 }

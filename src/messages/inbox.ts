@@ -1,49 +1,154 @@
-import { Subject } from 'rxjs'
-import type { Accept } from './connections.js'
-import type { Context } from './context.js'
-import type { Content } from './envelope.js'
-import { Incoming, type Sender } from './incoming.js'
-import type { Received } from './types.js'
+import type { Subscription } from 'rxjs'
+import { isDialable } from '../core/lib/address.js'
+import { BoundedMap } from '../core/lib/bounded-map.js'
+import type { PeerName } from '../index.js'
+import type { Channel, ChannelEvents } from '../network/channels/channel.js'
+import { type Endpoint, maxRememberedEndpoints } from './directory.js'
+import { type Content, encode, type Envelope, envelopesIn, frameOf, fullFrameBytes } from './envelope.js'
+import type { Context } from './environment.js'
 
-/** The node remembers the connection numbers of this many processes. */
-const maxRuns = 32_768
+/** What the inbox tells the node. */
+export interface InboxEvents {
+  readonly received: (peer: PeerName, content: Content) => void
+  /** The peer has discarded an earlier queue for this node, which may have held replies. */
+  readonly interrupted: (peer: PeerName, detail: string) => void
+}
 
-/** All connections over which peers send to this node. */
+/** How far this node has read the queue of a sender. It outlives the connections. */
+interface Progress {
+  readonly queueId: number
+  nextNumber: number
+  messages: number
+}
+
+interface Sender {
+  /** The name is a part of the key, because only the name is authenticated. */
+  readonly key: string
+  readonly endpoint: Endpoint
+  readonly progress: Progress
+}
+
+interface Connection {
+  readonly channel: Channel
+  /** `undefined` before the hello. */
+  sender: Sender | undefined
+  /** Waits for the hello, and later for the time to confirm. */
+  timer: Subscription | undefined
+  unconfirmedBytes: number
+}
+
+const helloTimeoutMs = 10_000
+/** One confirmation covers the envelopes of this time, or a full frame. */
+const confirmAfterMs = 50
+
+/**
+ * The connections over which peers send to this node.
+ *
+ * Nothing arrives twice: a hello ends the earlier connection of its sender, and the reply tells the sender where to resume.
+ */
 export class Inbox {
-  readonly #open = new Set<Incoming>()
-  /** The number of the latest connection of each run. The run that connected last is at the end. */
-  readonly #latest = new Map<string, number>()
-  readonly #received = new Subject<Received<Content>>()
+  readonly #open = new Set<Connection>()
+  readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
 
-  readonly received$ = this.#received.asObservable()
+  constructor(
+    private readonly context: Context,
+    private readonly events: InboxEvents,
+  ) {}
 
-  constructor(private readonly context: Context) {
-    context.directory.changes$.subscribe(() => this.#open.forEach((incoming) => incoming.checkDirectory()))
+  accept(channel: Channel): ChannelEvents {
+    const timer = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
+    const connection: Connection = { channel, sender: undefined, timer, unconfirmedBytes: 0 }
+    this.#open.add(connection)
+    return {
+      received: (frame) => this.#read(connection, frame),
+      drained: () => undefined,
+      closed: () => this.#release(connection),
+    }
   }
 
-  readonly accept: Accept = (connection, caller) => {
-    const incoming: Incoming = new Incoming(connection, caller, this.context, {
-      introduced: (sender) => this.#replaceEarlier(sender),
-      received: (peer, value) => this.#received.next({ peer, value }),
-      closed: () => this.#open.delete(incoming),
-    })
-    this.#open.add(incoming)
-    return incoming
+  confirmAll(): void {
+    for (const connection of this.#open) if (connection.unconfirmedBytes > 0) this.#confirm(connection)
   }
 
   close(): void {
-    for (const incoming of this.#open) incoming.close('the receiver is closing')
-    this.#received.complete()
+    this.confirmAll()
+    for (const connection of this.#open) this.#end(connection)
   }
 
-  /** Only the latest connection of a process counts. This keeps its messages in order, and refuses recordings. */
-  #replaceEarlier({ endpoint: { run }, connection }: Sender): void {
-    const why = 'there is a later connection'
-    if (connection <= (this.#latest.get(run) ?? 0)) throw new Error(why)
-    for (const incoming of this.#open) if (incoming.run === run) incoming.close(why)
-    this.#latest.delete(run)
-    this.#latest.set(run, connection)
-    const [oldest = run] = this.#latest.keys()
-    if (this.#latest.size > maxRuns) this.#latest.delete(oldest)
+  #read(connection: Connection, frame: Buffer): void {
+    const { directory, scheduler } = this.context
+    const { sender, channel } = connection
+    const envelopes = envelopesIn(frame)
+    if (sender === undefined) return this.#greet(connection, envelopes[0])
+    if (directory.find(channel.peer) === undefined) directory.connected(channel.peer, sender.endpoint)
+    const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
+    connection.unconfirmedBytes += frame.length
+    for (const envelope of envelopes) {
+      this.#take(channel.peer, sender.progress, envelope, isCurrent)
+      if (!this.#open.has(connection)) return // a subscriber has closed the node
+    }
+    if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
+    else connection.timer ??= scheduler.schedule(() => this.#confirm(connection), confirmAfterMs)
+  }
+
+  /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
+  #take(peer: PeerName, progress: Progress, envelope: Envelope | undefined, isCurrent: boolean): void {
+    if (envelope?.[0] === 'hello' || envelope?.[0] === 'confirm') throw new Error(`an unexpected ${envelope[0]}`)
+    if (envelope?.[0] === 'skip') return this.#skip(peer, progress, envelope[1], envelope[2])
+    progress.nextNumber += 1
+    if (envelope === undefined) return
+    const isMessage = envelope[0] === 'message'
+    if (isMessage) progress.messages += 1
+    if (isMessage || isCurrent) this.events.received(peer, envelope)
+  }
+
+  #skip(peer: PeerName, progress: Progress, number: number, messagesBefore: number): void {
+    if (number < progress.nextNumber) throw new Error('a skip must not go backwards')
+    const missed = messagesBefore - progress.messages
+    progress.nextNumber = number
+    progress.messages = messagesBefore
+    if (missed > 0) this.context.losses.missed(peer, missed)
+  }
+
+  #greet(connection: Connection, hello: Envelope | undefined): void {
+    if (hello?.[0] !== 'hello') throw new Error('a connection must begin with a hello')
+    const [, endpointId, to, queueId, host, port] = hello
+    if (!isDialable({ host, port })) throw new Error('a hello must contain the address of its sender')
+    const { directory } = this.context
+    const { peer } = connection.channel
+    const key = JSON.stringify([peer, endpointId])
+    for (const other of this.#open) if (other.sender?.key === key) this.#end(other)
+    const known = this.#progress.get(key)
+    if (to !== directory.endpointId || queueId < (known?.queueId ?? 0)) return this.#end(connection)
+
+    const progress = known?.queueId === queueId ? known : { queueId, nextNumber: 0, messages: 0 }
+    const endpoint = { endpointId, address: { host, port }, isAlive: true }
+    connection.sender = { key, endpoint, progress }
+    directory.connected(peer, endpoint)
+    this.#confirm(connection)
+    if (known !== undefined && known !== progress) this.events.interrupted(peer, 'the peer had given up this node')
+  }
+
+  #confirm(connection: Connection): void {
+    const { channel, sender, timer } = connection
+    if (sender === undefined) return
+    timer?.unsubscribe()
+    connection.timer = undefined
+    connection.unconfirmedBytes = 0
+    // Confirmations fill the buffers only if the sender never reads them.
+    if (!channel.write(frameOf([encode(['confirm', sender.progress.nextNumber])]))) this.#end(connection)
+  }
+
+  #end(connection: Connection): void {
+    connection.channel.end()
+    this.#release(connection)
+  }
+
+  #release(connection: Connection): void {
+    const { channel, sender, timer } = connection
+    timer?.unsubscribe()
+    if (!this.#open.delete(connection) || sender === undefined) return
+    this.#progress.set(sender.key, sender.progress)
+    this.context.directory.disconnected(channel.peer, sender.endpoint)
   }
 }

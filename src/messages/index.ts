@@ -1,12 +1,21 @@
 /**
- * Messages between the nodes of a cluster: broadcasts, messages to one peer, and requests with an answer.
+ * Messages between the nodes of a cluster: broadcasts, messages to one peer, requests, and Observables across processes.
  *
  * @see docs/messages.md
  * @module
  */
-export { createMessages, type MessagesEnvironment } from './create-messages.js'
-export type { MessagesOptions } from './options.js'
-export type { Accept, Caller, Connection, ConnectionEvents, Connections, DialEvents, Listener } from './connections.js'
-export { RequestError } from './request-error.js'
+export { createMessages, type MessagesOptions } from './create-messages.js'
+export type { MessagesEnvironment } from './environment.js'
+export { RequestError } from './requests.js'
 export type { MessageSchema, TopicSchema } from './topics.js'
-export type { LostMessage, Messages, Received, RequestOptions, TypedMessages } from './types.js'
+export type {
+  Caller,
+  Gap,
+  LostMessage,
+  Messages,
+  Received,
+  RequestHandler,
+  RequestOptions,
+  StreamHandler,
+  TypedMessages,
+} from './types.js'

@@ -1,52 +1,55 @@
-import { Observable, Subject, type Subscription } from 'rxjs'
+import { Observable, Subject } from 'rxjs'
 import type { PeerName } from '../index.js'
-import { type Answer, Answers } from './answers.js'
-import type { Listener } from './connections.js'
-import type { Context } from './context.js'
-import type { Content } from './envelope.js'
-import type { Inbox } from './inbox.js'
+import { messageOf } from '../lib/show.js'
+import { Answers } from './answers.js'
+import { box, type Content } from './envelope.js'
+import type { Context } from './environment.js'
+import { Inbox } from './inbox.js'
 import { Outbox } from './outbox.js'
 import { Requests } from './requests.js'
-import type { Topics } from './topics.js'
-import type { LostMessage, Received, RequestOptions } from './types.js'
+import type { Received } from './types.js'
+
+/** The target of a broadcast. */
+export const allPeers = Symbol('all peers')
+
+type Target = PeerName | typeof allPeers
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
-const closePollMs = 10
 
-/** Connects the application with the inbox and the outbox. */
+/** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
 export class MessageNode {
-  readonly #subscribed = new Map<string, Subject<Received<unknown>>>()
-  readonly #lost = new Subject<LostMessage>()
+  readonly inbox: Inbox
+  readonly requests: Requests
+  readonly answers: Answers
   readonly #outbox: Outbox
-  readonly #requests: Requests
-  readonly #answers: Answers
-  readonly #deferred: (() => void)[] = []
+  readonly #subscribed = new Map<string, Subject<Received<unknown>>>()
   #isClosed = false
 
-  readonly lost$ = this.#lost.asObservable()
-
-  constructor(
-    private readonly context: Context,
-    private readonly topics: Topics,
-    private readonly inbox: Inbox,
-    private readonly listener: Listener,
-  ) {
-    this.#outbox = new Outbox(context, listener.port, {
-      lost: (message) => this.#defer(() => this.#lost.next(message)),
-      looped: (content) => this.#defer(() => this.#take(context.name, content)),
-      ended: (peer, cause) => {
-        this.#requests.failAll(peer, cause)
-        if (cause.reason === 'disconnected') context.gossip.suspect(peer)
+  constructor(private readonly context: Context) {
+    const interrupted = (peer: PeerName, detail: string): void => {
+      this.#outbox.send(peer, ['reset', this.answers.lastIdOf(peer)])
+      this.requests.failAll(peer, detail)
+      this.answers.cancelAll(peer)
+    }
+    this.inbox = new Inbox(context, { interrupted, received: (peer, content) => this.#take(peer, content) })
+    this.#outbox = new Outbox(context, {
+      interrupted,
+      disconnected: (peer) => {
+        this.requests.reroute(peer)
+        context.gossip.suspect(peer)
+      },
+      ended: (peer, detail) => {
+        this.requests.failAll(peer, detail)
+        this.answers.forget(peer)
       },
     })
-    this.#requests = new Requests(context, topics, this.#outbox)
-    this.#answers = new Answers(context, topics, this.#outbox)
-    inbox.received$.subscribe(({ peer, value }) => this.#take(peer, value))
+    this.requests = new Requests(context, this.#outbox)
+    this.answers = new Answers(context, this.#outbox)
   }
 
   of$(topic: string): Observable<Received<unknown>> {
-    this.topics.check(topic)
+    this.context.topics.check(topic)
     return new Observable((subscriber) => {
       if (this.#isClosed) return subscriber.complete()
       const messages = this.#subscribed.get(topic) ?? new Subject()
@@ -57,72 +60,73 @@ export class MessageNode {
     })
   }
 
-  broadcast(topic: string, value: unknown): void {
-    this.#outbox.broadcast(topic, ['message', topic, this.topics.encode(topic, value)])
+  send(target: Target, topic: string, value: unknown, isPaced = false): void {
+    const content = ['message', topic, box(this.context.topics.encode(topic, value))] as const
+    this.#outbox.sendMessage(this.#peersOf(target), this.#outbox.pack(content, target === allPeers), isPaced)
   }
 
-  send(peer: PeerName, topic: string, value: unknown): void {
-    this.#outbox.send(peer, topic, ['message', topic, this.topics.encode(topic, value)])
-  }
-
-  request(peer: PeerName | undefined, topic: string, value: unknown, options?: RequestOptions): Observable<unknown> {
-    return this.#requests.make(peer, topic, value, options?.timeoutMs)
-  }
-
-  answer(topic: string, project: Answer): Subscription {
-    return this.#answers.add(topic, project)
-  }
-
-  close(): Promise<void> {
+  sendPaced(target: Target, topic: string, value: unknown): Promise<void> {
     return new Promise((resolve) => {
-      const poll = (leftMs: number): void => {
-        if (this.#outbox.isEmpty || leftMs <= 0) resolve(this.#closeNow())
-        else this.context.scheduler.schedule(() => poll(leftMs - closePollMs), closePollMs)
-      }
-      poll(closeTimeoutMs)
+      const { directory, scheduler } = this.context
+      this.send(target, topic, value, true)
+      const peers = [...this.#peersOf(target)]
+      // Without a live receiver no queue may ever fill, and a loop of paced messages would block the event loop.
+      const mustYield = this.#isClosed || peers.every((peer) => directory.isDown(peer))
+      const proceed = mustYield ? () => void scheduler.schedule(() => resolve()) : resolve
+      this.#outbox.when(() => !peers.some((peer) => this.#outbox.isBusy(peer)), proceed)
     })
   }
 
-  #closeNow(): Promise<void> {
-    this.#isClosed = true
-    this.inbox.close()
-    this.#answers.close()
-    this.#outbox.close()
-    this.context.directory.close()
-    this.#defer(() => {
+  /** Delivers what is queued, releases everything, and then calls `closed`. */
+  close(closed: () => void): void {
+    const { scheduler, directory, losses } = this.context
+    const finish = (): void => {
+      if (this.#isClosed) return
+      this.#isClosed = true
+      timeout.unsubscribe()
+      this.#outbox.close()
+      this.inbox.close()
+      directory.close()
+      losses.close()
       for (const messages of this.#subscribed.values()) messages.complete()
-      this.#lost.complete()
-    })
-    return this.listener.close()
+      closed()
+    }
+    const timeout = scheduler.schedule(finish, closeTimeoutMs)
+    this.requests.close()
+    this.answers.close()
+    this.inbox.confirmAll()
+    this.#outbox.when(() => this.#outbox.isFlushed, finish)
+  }
+
+  #peersOf(target: Target): Iterable<PeerName> {
+    return target === allPeers ? this.context.directory.listed : [target]
   }
 
   #take(peer: PeerName, content: Content): void {
     switch (content[0]) {
       case 'message':
-        return this.#emit(peer, content[1], content[2])
-      case 'question':
-        return this.#answers.reply(peer, content[1], content[2], content[3], content[4])
-      case 'answer':
-        return this.#requests.answered(peer, content[1], content[2])
-      case 'refusal':
-        return this.#requests.refused(peer, content[1], content[2])
+        return this.#emit(peer, content[1], content[2][0])
+      case 'request':
+      case 'stream':
+        return this.answers.start(peer, content)
+      case 'next':
+      case 'complete':
+      case 'error':
+        return this.requests.take(peer, content)
+      case 'cancel':
+        return this.answers.cancel(peer, content[1])
+      case 'reset':
+        this.requests.failAll(peer, 'the peer could not reach this node', content[1])
+        return this.answers.cancelAll(peer)
     }
   }
 
   #emit(peer: PeerName, topic: string, value: unknown): void {
+    const { topics, losses } = this.context
     try {
-      this.#subscribed.get(topic)?.next({ peer, value: this.topics.decode(topic, value) })
+      this.#subscribed.get(topic)?.next({ peer, value: topics.decode(topic, value) })
     } catch (cause) {
-      this.#lost.next({ peer, topic, reason: 'invalid', detail: (cause as Error).message })
+      losses.invalid(peer, topic, messageOf(cause))
     }
-  }
-
-  /** No subscriber runs during a `send`, because it may send again. */
-  #defer(work: () => void): void {
-    if (this.#deferred.push(work) === 1) this.context.scheduler.schedule(() => this.#runDeferred())
-  }
-
-  #runDeferred(): void {
-    for (const work of this.#deferred.splice(0)) work()
   }
 }

@@ -1,137 +1,226 @@
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../index.js'
-import { batchesOf, batchOf, envelopesIn } from './batch.js'
-import type { Context } from './context.js'
-import { type Content, encode, type Encoded } from './envelope.js'
-import { type Cause, Outgoing, type Receipt } from './outgoing.js'
-import type { LostMessage } from './types.js'
+import { messageOf } from '../lib/show.js'
+import { type Endpoint, maxRememberedEndpoints } from './directory.js'
+import { type Content, encode, type Encoded, frameOf } from './envelope.js'
+import type { Context } from './environment.js'
+import type { Cause } from './losses.js'
+import { Outgoing } from './outgoing.js'
+import { type Entry, type Parcel, Queue } from './queue.js'
 
-/** What the outbox tells its owner. */
+/** What the outbox tells the node about a peer. */
 export interface OutboxEvents {
-  readonly lost: (message: LostMessage) => void
-  /** The queue for a peer has ended. */
-  readonly ended: (peer: PeerName, cause: Cause) => void
-  /** This node sent something to itself. */
-  readonly looped: (content: Content) => void
+  /** A connection has ended or could not be opened. The queue stays. */
+  readonly disconnected: (peer: PeerName) => void
+  /** The peer has failed, or its queue was emptied. It may come back. */
+  readonly interrupted: (peer: PeerName, detail: string) => void
+  /** The endpoint is gone, and its queue with it. */
+  readonly ended: (peer: PeerName, detail: string) => void
 }
 
-/** A queued message takes about this much memory beyond its encoded size. */
-const overheadBytes = 100
-
 const closed: Cause = { reason: 'gone', detail: 'the messages of this node are closed' }
-const gone: Cause = { reason: 'gone', detail: 'it has left or failed' }
-const full: Cause = { reason: 'full', detail: 'its queue has reached "maxQueuedBytes"' }
+const gone: Cause = { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' }
+const failed: Cause = { reason: 'gone', detail: 'the peer has failed' }
+export const full: Cause = { reason: 'full', detail: 'the queue has reached "maxQueuedBytes" or "maxTotalQueuedBytes"' }
 
-/** The queues for all peers. */
+/** The queues for all peers, and their limits. */
 export class Outbox {
-  readonly #queues = new Map<PeerName, Outgoing>()
-  #connections = 0
+  readonly #senders = new Map<PeerName, Outgoing>()
+  readonly #unflushed = new Set<Outgoing>()
+  readonly #total = { bytes: 0 }
+  /** The endpoints whose queues have ended. One that returns after all, for example after it was forgotten, learns of the gap. */
+  readonly #former = new BoundedMap<string, true>(maxRememberedEndpoints)
+  readonly #waiting = new Set<{ readonly isReady: () => boolean; readonly proceed: () => void }>()
+  #queues = 0
   #isBatching = false
   #isClosed = false
 
   constructor(
     private readonly context: Context,
-    private readonly port: number,
     private readonly events: OutboxEvents,
   ) {
-    context.directory.changes$.subscribe(() => {
-      for (const queue of this.#queues.values()) queue.checkDirectory()
-      this.#flush()
-    })
+    context.directory.changes$.subscribe((peer) => this.#follow(peer))
   }
 
-  /** Whether all messages are confirmed or lost. */
-  get isEmpty(): boolean {
-    return [...this.#queues.values()].every(({ queuedBytes }) => queuedBytes === 0)
+  /** Whether no live peer has anything left to confirm. */
+  get isFlushed(): boolean {
+    return [...this.#senders.values()].every(({ queue, endpoint }) => queue.isSettled || endpoint?.isAlive === false)
   }
 
-  /** Returns the cause if the message is lost at once. Throws a `ValueError` if it cannot be encoded. */
-  send(peer: PeerName, topic: string, content: Content): Cause | undefined {
-    return this.#sendTo([peer], topic, content)
+  isFull(peer: PeerName): boolean {
+    return this.#isFilledTo(1, this.#senders.get(peer))
   }
 
-  broadcast(topic: string, content: Content): void {
-    this.#sendTo(this.context.directory.published.keys(), topic, content)
+  /** Whether a sender that can wait should do so. Such senders leave half of the queue to those that cannot. */
+  isBusy(peer: PeerName): boolean {
+    return this.#isFilledTo(0.5, this.#senders.get(peer))
+  }
+
+  isReconnecting(peer: PeerName): boolean {
+    return this.#senders.get(peer)?.isReconnecting === true
+  }
+
+  /** Calls `proceed` as soon as the queues have shrunk enough for `isReady`. After `close` they are empty. */
+  when(isReady: () => boolean, proceed: () => void): void {
+    if (isReady()) proceed()
+    else this.#waiting.add({ isReady, proceed })
+  }
+
+  /** Encodes an envelope. Throws a `ValueError` if it cannot travel. */
+  pack(content: Content, isBroadcast = false): Parcel {
+    const encoded = encodeWithin(content, this.context.maxMessageBytes)
+    return { encoded, topic: content[0] === 'message' ? content[1] : undefined, isBroadcast, holders: 0 }
+  }
+
+  /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
+  sendMessage(peers: Iterable<PeerName>, parcel: Parcel, isPaced: boolean): void {
+    const { losses } = this.context
+    for (const peer of peers) {
+      const sender = this.open(peer)
+      if (sender === undefined) {
+        losses.lost(peer, parcel, this.#isClosed ? closed : gone)
+        continue
+      }
+      if (sender.isSuspended || (!isPaced && this.#isFilledTo(1, sender))) {
+        sender.queue.addGap(1)
+        losses.lost(peer, parcel, sender.isSuspended ? failed : full)
+      } else sender.queue.add(parcel)
+      this.#unflushed.add(sender)
+    }
+    this.#flushSoon()
+  }
+
+  /** Queues an envelope of a call, whatever the limits. Returns `undefined` if the peer is gone. */
+  send(peer: PeerName, content: Content): Entry | undefined {
+    const parcel = this.pack(content)
+    const sender = this.open(peer)
+    if (sender === undefined) return undefined
+    const entry = sender.queue.add(parcel)
+    sender.resume() // a peer that wrongly counts as failed still gets its replies
+    this.#unflushed.add(sender)
+    this.#flushSoon()
+    return entry
+  }
+
+  /** The sender for a peer, unless the peer is gone. From now on, the outbox reports the events of this peer. */
+  open(peer: PeerName): Outgoing | undefined {
+    return this.#senders.get(peer) ?? this.#create(peer)
   }
 
   close(): void {
     this.#isClosed = true
-    for (const queue of this.#queues.values()) queue.end(closed.reason, closed.detail)
-    this.events.ended(this.context.name, closed)
+    for (const sender of this.#senders.values()) this.#end(sender, closed)
   }
 
-  #sendTo(peers: Iterable<PeerName>, topic: string, content: Content): Cause | undefined {
-    const envelope = encodeWithin(content, this.context.maxMessageBytes)
-    const receipt = { topic, bytes: envelope.bytes + overheadBytes }
-    let cause: Cause | undefined
-    for (const peer of peers) {
-      cause = this.#enqueue(peer, envelope, receipt)
-      if (cause !== undefined) this.events.lost({ peer, topic, ...cause })
+  #create(peer: PeerName): Outgoing | undefined {
+    const { directory, losses } = this.context
+    const endpoint = directory.find(peer)
+    if (this.#isClosed || (endpoint === undefined && directory.isDown(peer))) return undefined
+    const sender: Outgoing = new Outgoing(peer, new Queue(this.#total), ++this.#queues, this.context, {
+      confirmed: () => this.#wake(),
+      disconnected: () => this.events.disconnected(peer),
+      delayed: (detail) => losses.delayed(peer, detail),
+      timedOut: (detail) => this.#giveUp(sender, detail),
+    })
+    this.#senders.set(peer, sender)
+    if (endpoint !== undefined) this.#direct(sender, endpoint)
+    return sender
+  }
+
+  #follow(peer: PeerName): void {
+    const endpoint = this.context.directory.find(peer)
+    const sender = this.#senders.get(peer)
+    const before = sender?.endpoint
+    if (sender !== undefined) {
+      if (endpoint === undefined || (before ?? endpoint).endpointId !== endpoint.endpointId) this.#end(sender, gone)
+      else {
+        this.#direct(sender, endpoint)
+        if (before?.isAlive !== false && !endpoint.isAlive) this.events.interrupted(peer, failed.detail)
+      }
     }
-    if (!this.#isBatching) this.#startBatch()
-    return cause
+    if (endpoint !== undefined && this.#former.has(endpoint.endpointId)) this.open(peer)
   }
 
-  #enqueue(peer: PeerName, envelope: Encoded, receipt: Receipt): Cause | undefined {
-    const { directory, name, maxQueuedBytes } = this.context
-    if (this.#isClosed) return closed
-    if (peer === name) {
-      this.events.looped(envelopesIn(batchOf([envelope]))[0] as Content)
-      return undefined
+  #direct(sender: Outgoing, endpoint: Endpoint): void {
+    if (this.#former.delete(endpoint.endpointId)) sender.queue.addGap(1)
+    sender.follow(endpoint)
+    sender.flush()
+  }
+
+  #giveUp(sender: Outgoing, detail: string): void {
+    const { peer, queue, endpoint } = sender
+    if (endpoint === undefined) return this.#end(sender, { reason: 'gone', detail })
+    for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, { reason: 'unreachable', detail })
+    this.events.interrupted(peer, detail)
+    if (!endpoint.isAlive) sender.suspend()
+    this.#wake()
+  }
+
+  #end(sender: Outgoing, cause: Cause): void {
+    const { peer, queue, endpoint } = sender
+    this.#senders.delete(peer)
+    sender.suspend()
+    if (endpoint !== undefined) this.#former.set(endpoint.endpointId, true)
+    for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, cause)
+    this.events.ended(peer, cause.detail)
+    this.#wake()
+  }
+
+  /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
+  #isFilledTo(fraction: number, sender: Outgoing | undefined): boolean {
+    const bytes = sender?.queue.bytes ?? 0
+    const maxTotalBytes = fraction * this.context.maxTotalQueuedBytes
+    if (bytes >= fraction * this.context.maxQueuedBytes) return true
+    return this.#total.bytes >= maxTotalBytes && bytes >= maxTotalBytes / this.#senders.size
+  }
+
+  #wake(): void {
+    for (const waiter of this.#waiting) {
+      if (!waiter.isReady()) continue
+      this.#waiting.delete(waiter)
+      waiter.proceed()
     }
-    const queue = this.#queues.get(peer) ?? (directory.isGone(peer) ? undefined : this.#open(peer))
-    if (queue === undefined) return gone
-    if (queue.queuedBytes >= maxQueuedBytes) return full
-    queue.add(envelope, receipt)
-    return undefined
   }
 
-  #open(peer: PeerName): Outgoing {
-    this.#connections += 1
-    const queue = new Outgoing(
-      peer,
-      { port: this.port, connection: this.#connections },
-      this.context,
-      (lost, cause) => {
-        this.#queues.delete(peer)
-        for (const { topic } of lost) this.events.lost({ peer, topic, ...cause })
-        this.events.ended(peer, cause)
-      },
-    )
-    this.#queues.set(peer, queue)
-    return queue
-  }
-
-  /** The first message of a turn of the event loop leaves at once, for latency. The others leave together at its end, for throughput. */
-  #startBatch(): void {
-    this.#flush()
+  /** The first envelope of a turn of the event loop leaves at once, for latency. The others leave together at its end, for throughput. */
+  #flushSoon(): void {
+    if (this.#isBatching) return
     this.#isBatching = true
+    this.#flush()
     this.context.scheduler.schedule(() => {
       this.#isBatching = false
       this.#flush()
     })
   }
 
-  /** Peers that get the same messages, as after broadcasts, share the batches. */
   #flush(): void {
-    let last: readonly Encoded[] = []
-    let batches: readonly Buffer[] = []
-    const sharedBatchesOf = (envelopes: readonly Encoded[]): readonly Buffer[] => {
-      const isSame = envelopes.length === last.length && envelopes.every((envelope, i) => envelope === last[i])
-      if (!isSame) batches = batchesOf(envelopes)
-      last = envelopes
-      return batches
+    const toFrame = this.#unflushed.size > 1 ? sharedFrames() : frameOf
+    for (const sender of this.#unflushed) sender.flush(toFrame)
+    this.#unflushed.clear()
+  }
+}
+
+/** Like `frameOf`, but peers that get the same envelopes, as after broadcasts, share one buffer. */
+const sharedFrames = (): typeof frameOf => {
+  const byFirstEnvelope = new Map<unknown, { envelopes: readonly Encoded[]; frame: Buffer }>()
+  return (envelopes) => {
+    const known = byFirstEnvelope.get(envelopes[0])
+    if (known?.envelopes.length === envelopes.length && known.envelopes.every((one, i) => one === envelopes[i])) {
+      return known.frame
     }
-    for (const queue of this.#queues.values()) queue.flush(sharedBatchesOf)
+    const frame = frameOf(envelopes)
+    byFirstEnvelope.set(envelopes[0], { envelopes, frame })
+    return frame
   }
 }
 
 const encodeWithin = (content: Content, maxBytes: number): Encoded => {
-  let envelope: Encoded
+  let encoded: Encoded
   try {
-    envelope = encode(content)
+    encoded = encode(content)
   } catch (cause) {
-    throw new ValueError(`cannot send this value: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    throw new ValueError(`cannot send this value: ${messageOf(cause)}`, { cause })
   }
-  if (envelope.bytes <= maxBytes) return envelope
-  throw new ValueError(`cannot send ${envelope.bytes} bytes: "maxMessageBytes" is ${maxBytes}`)
+  if (encoded.bytes <= maxBytes) return encoded
+  throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxMessageBytes" is ${maxBytes}`)
 }

@@ -1,134 +1,194 @@
 import type { Subscription } from 'rxjs'
+import { isSameAddress } from '../core/lib/address.js'
 import type { PeerName } from '../index.js'
-import { batchesOf, batchOf, envelopesIn } from './batch.js'
-import type { Connection } from './connections.js'
-import type { Context } from './context.js'
-import { type Endpoint, isSameEndpoint } from './directory.js'
-import { encode, type Encoded, version } from './envelope.js'
-import { Records } from './records.js'
-import type { LostMessage } from './types.js'
+import type { Channel } from '../network/channels/channel.js'
+import type { Endpoint } from './directory.js'
+import { encode, envelopesIn, frameOf } from './envelope.js'
+import type { Context } from './environment.js'
+import type { Queue } from './queue.js'
 
-/** What the sender keeps of a message until the peer confirms it. */
-export interface Receipt {
-  readonly topic: string
-  readonly bytes: number
+/** What a sender tells the outbox. */
+export interface OutgoingEvents {
+  readonly confirmed: () => void
+  /** A connection has ended or could not be opened. */
+  readonly disconnected: () => void
+  /** A live peer has confirmed nothing for `warnAfterMs`. */
+  readonly delayed: (detail: string) => void
+  /** The peer has confirmed nothing for `giveUpAfterMs`, or has no endpoint after `endpointTimeoutMs`. */
+  readonly timedOut: (detail: string) => void
 }
-
-/** Why messages were lost. */
-export type Cause = Pick<LostMessage, 'reason' | 'detail'>
 
 /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
 const tickMs = 1000
 /** Gossip spreads the endpoint of a new peer well within this time. */
 const endpointTimeoutMs = 3000
-/** TCP alone would retransmit for a quarter of an hour, and gossip keeps a peer alive that only this node cannot reach. */
-const confirmTimeoutMs = 10_000
+const warnAfterMs = 10_000
+/** An interruption of 30 s, and time to connect again after it. */
+const giveUpAfterMs = 45_000
+/** A connection without confirmations is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
+const stallTimeoutMs = 5000
+/** The receiver confirms whole frames only, so a long frame gets the time that it needs at this rate. */
+const slowLinkBytesPerMs = 250
+const maxStallTimeoutMs = 35_000
+const firstRedialMs = 25
+const maxRedialMs = 1000
 
-/** The queue for one peer, and its connection. Both end together, and the next message starts new ones. */
+interface Connection {
+  readonly channel: Channel
+  /** `opening` lasts until the receiver has said where to resume. */
+  state: 'opening' | 'ready' | 'congested'
+  silentMs: number
+  /** Of the frames that were written since the queue was last empty. */
+  longestFrameBytes: number
+}
+
+/** Delivers one queue to one endpoint, over as many connections as that takes. */
 export class Outgoing {
-  readonly #records: Records
-  readonly #unconfirmed: Receipt[] = []
-  #unconfirmedBytes = 0
-  #unwritten: Encoded[] = []
-  #link: { readonly endpoint: Endpoint; readonly connection: Connection } | undefined
-  #timer: Subscription | undefined
+  #endpoint: Endpoint | undefined
+  #connection: Connection | undefined
+  #tickTimer: Subscription | undefined
+  #redialTimer: Subscription | undefined
+  /** These three describe the time since the last new confirmation. */
   #waitedMs = 0
-  #isConnected = false
-  #hasEnded = false
+  #failures = 0
+  #lastFailure = 'no reply'
+  #isSuspended = false
 
   constructor(
-    private readonly peer: PeerName,
-    /** The port of this node, and the number of this connection. */
-    private readonly own: { readonly port: number; readonly connection: number },
+    readonly peer: PeerName,
+    readonly queue: Queue,
+    private readonly queueId: number,
     private readonly context: Context,
-    private readonly ended: (lost: readonly Receipt[], cause: Cause) => void,
-  ) {
-    this.#records = new Records(context.keyring)
+    private readonly events: OutgoingEvents,
+  ) {}
+
+  /** `undefined` until the directory knows the peer. */
+  get endpoint(): Endpoint | undefined {
+    return this.#endpoint
   }
 
-  get queuedBytes(): number {
-    return this.#unconfirmedBytes
+  get isSuspended(): boolean {
+    return this.#isSuspended
   }
 
-  add(envelope: Encoded, receipt: Receipt): void {
-    this.#unwritten.push(envelope)
-    this.#unconfirmed.push(receipt)
-    this.#unconfirmedBytes += receipt.bytes
-    this.#timer ??= this.context.scheduler.schedule(this.#tick, tickMs)
+  get isReconnecting(): boolean {
+    return this.#failures > 0 && !this.queue.isSettled
   }
 
-  /** Writes what was added. Nothing is encrypted before the connection is established, because the keys may change until then. */
-  flush(toBatches: (envelopes: readonly Encoded[]) => readonly Buffer[]): void {
-    if (this.#unwritten.length === 0) return
-    if (this.#link === undefined) return this.#connect()
-    if (!this.#isConnected) return
-    for (const batch of toBatches(this.#unwritten)) this.#link.connection.write(this.#records.wrap(batch))
-    this.#unwritten = []
+  /** Takes the current address and status of the endpoint. */
+  follow(endpoint: Endpoint): void {
+    const before = this.#endpoint ?? endpoint
+    this.#endpoint = endpoint
+    if (endpoint.isAlive) this.resume()
+    // The requests to a failed peer have failed, so the socket must not deliver them later.
+    const isStale = (before.isAlive && !endpoint.isAlive) || !isSameAddress(before.address, endpoint.address)
+    if (isStale || this.#connection === undefined) this.#disconnect()
   }
 
-  checkDirectory(): void {
-    const { directory } = this.context
-    const endpoint = this.#link?.endpoint
-    const isGone = endpoint ? !isSameEndpoint(endpoint, directory.find(this.peer)) : directory.isGone(this.peer)
-    if (isGone) this.end('gone', 'it has left, failed or restarted')
+  /** Writes what waits, and connects if necessary. */
+  flush(toFrame = frameOf): void {
+    if (this.queue.isSettled || this.#isSuspended) return
+    this.#tickTimer ??= this.context.scheduler.schedule(this.#tick, tickMs)
+    const connection = this.#connection
+    if (connection === undefined) return this.#connect()
+    while (connection.state === 'ready' && this.queue.hasUnwritten) {
+      const frame = toFrame(this.queue.nextFrame())
+      connection.longestFrameBytes = Math.max(connection.longestFrameBytes, frame.length)
+      if (!connection.channel.write(frame)) connection.state = 'congested'
+    }
   }
 
-  /** Gives up all messages that the peer has not confirmed. */
-  end(reason: Cause['reason'], detail: string): void {
-    if (this.#hasEnded) return
-    this.#hasEnded = true
-    this.#timer?.unsubscribe()
-    this.#link?.connection.close()
-    this.ended(this.#unconfirmed.splice(0), { reason, detail })
+  /** Releases the connection and all timers. */
+  suspend(): void {
+    this.#isSuspended = true
+    this.#tickTimer?.unsubscribe()
+    this.#tickTimer = undefined
+    this.#disconnect()
   }
 
-  /** Does nothing while the endpoint of the peer is unknown. */
+  resume(): void {
+    this.#isSuspended = false
+  }
+
   #connect(): void {
-    const { connections, directory, gossip, name, run } = this.context
-    const endpoint = directory.find(this.peer)
-    if (endpoint === undefined) return
-    const from: Endpoint = { host: gossip.address.host, port: this.own.port, run }
-    const hello = encode(['hello', version, name, from, endpoint.run, this.own.connection])
-    const connection = connections.connect(this.peer, endpoint, {
-      connected: () => {
-        this.#isConnected = true
-        connection.write(this.#records.wrap(batchOf([hello])))
-        this.flush(batchesOf)
+    if (this.#endpoint === undefined || this.#redialTimer !== undefined) return
+    const { connect, directory, gossip } = this.context
+    const { endpointId, address } = this.#endpoint
+    const { host, port } = gossip.address
+    const hello = encode(['hello', directory.endpointId, endpointId, this.queueId, host, port])
+    const channel = connect(this.peer, address, {
+      opened: () => void channel.write(frameOf([hello])),
+      received: (frame) => {
+        for (const envelope of envelopesIn(frame))
+          if (envelope?.[0] === 'confirm') this.#confirm(connection, envelope[1])
       },
-      received: (bytes) => this.#read(bytes),
-      closed: (detail) => this.end('disconnected', detail),
+      drained: () => {
+        if (connection.state === 'congested') connection.state = 'ready'
+        this.flush()
+      },
+      closed: (detail) => this.#redialLater(detail),
     })
-    this.#link = { endpoint, connection }
+    const connection: Connection = { channel, state: 'opening', silentMs: 0, longestFrameBytes: 0 }
+    this.#connection = connection
   }
 
-  #read(bytes: Buffer): void {
-    try {
-      this.#records.read(bytes, (batch) => this.#takeConfirmation(batch))
-    } catch (cause) {
-      this.end('disconnected', (cause as Error).message)
-    }
-  }
-
-  #takeConfirmation(batch: Buffer): void {
-    for (const [kind, run, connection, messages] of envelopesIn(batch)) {
-      if (kind !== 'confirm' || run !== this.context.run || connection !== this.own.connection) {
-        throw new Error('its reply is no confirmation for this connection')
-      }
-      for (const { bytes } of this.#unconfirmed.splice(0, messages)) this.#unconfirmedBytes -= bytes
+  #confirm(connection: Connection, number: number): void {
+    if (this.queue.confirm(number)) {
       this.#waitedMs = 0
+      this.#failures = 0
+      this.#lastFailure = 'no reply'
     }
+    connection.silentMs = 0
+    if (this.queue.isSettled) connection.longestFrameBytes = 0
+    if (connection.state === 'opening') {
+      connection.state = 'ready'
+      this.queue.rewind(number)
+      this.flush()
+    }
+    this.events.confirmed()
+  }
+
+  #disconnect(): void {
+    this.#connection?.channel.destroy()
+    this.#connection = undefined
+    this.#redialTimer?.unsubscribe()
+    this.#redialTimer = undefined
+  }
+
+  #redialLater(detail: string): void {
+    this.#disconnect()
+    this.#lastFailure = detail
+    const delayMs = Math.min(maxRedialMs, firstRedialMs * 2 ** this.#failures++)
+    this.#redialTimer = this.context.scheduler.schedule(() => {
+      this.#redialTimer = undefined
+      this.flush()
+    }, delayMs)
+    this.events.disconnected()
   }
 
   readonly #tick = (): void => {
-    this.#timer = undefined
-    if (this.#unconfirmed.length === 0) return
+    this.#tickTimer = undefined
+    if (this.queue.isSettled) return
+    this.#tickTimer = this.context.scheduler.schedule(this.#tick, tickMs)
     this.#waitedMs += tickMs
-    if (this.#link === undefined && this.#waitedMs >= endpointTimeoutMs) {
-      this.end('gone', 'no live peer of this name takes messages')
-    } else if (this.#waitedMs >= confirmTimeoutMs) {
-      this.end('disconnected', `it has confirmed nothing for ${confirmTimeoutMs} ms; is its port for messages open?`)
+    const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure})`
+    if (this.#endpoint === undefined) {
+      if (this.#waitedMs >= endpointTimeoutMs) this.events.timedOut('no live peer of this name takes messages')
+    } else if (this.#waitedMs >= giveUpAfterMs) {
+      this.#waitedMs = 0
+      this.#disconnect()
+      this.events.timedOut(detail)
     } else {
-      this.#timer = this.context.scheduler.schedule(this.#tick, tickMs)
+      this.#replaceStalledConnection()
+      if (this.#waitedMs === warnAfterMs && this.#endpoint.isAlive) this.events.delayed(detail)
     }
+  }
+
+  #replaceStalledConnection(): void {
+    const connection = this.#connection
+    if (connection === undefined) return
+    connection.silentMs += tickMs
+    const timeoutMs = Math.min(maxStallTimeoutMs, stallTimeoutMs + connection.longestFrameBytes / slowLinkBytesPerMs)
+    if (connection.silentMs > timeoutMs) this.#redialLater('no reply')
   }
 }

@@ -1,5 +1,5 @@
 import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
-import { show } from '../lib/show.js'
+import { messageOf, show } from '../lib/show.js'
 import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 
 /** What the values about a topic must be: one entry as in the schema of a gossip node, or two for requests. */
@@ -46,7 +46,7 @@ export class Topics {
     try {
       return codec.encode(value)
     } catch (cause) {
-      throw new ValueError(`cannot send about ${show(topic)}: ${(cause as Error).message}`, { cause })
+      throw new ValueError(`cannot send about ${show(topic)}: ${messageOf(cause)}`, { cause })
     }
   }
 

@@ -1,5 +1,4 @@
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { createMessages } from 'grapevine-rx/messages'
 import { reservePorts } from '../support/ports.js'
 
 const started: Gossip[] = []
@@ -21,11 +20,4 @@ test('each node takes the first free port of its range, and start rejects if all
   await expect(start(range)).rejects.toThrow(`cannot listen on 127.0.0.1:${port + 1}: the port is in use`)
   await first.stop()
   expect((await start(range)).address.port).toBe(port)
-})
-
-test('so do messages', async () => {
-  const [first, second] = [await createMessages(await start(0), { port: await reservePorts() }), await start(0)]
-  const { port } = await createMessages(second, { port: `${first.port}-${first.port + 1}` })
-  expect(port).toBe(first.port + 1)
-  await expect(createMessages(await start(0), { port: '9' })).rejects.toThrow('or a range like "9000-9015", not "9"')
 })

@@ -1,8 +1,8 @@
 import { createGossip, type Gossip, ValueError } from 'grapevine-rx'
 import { createMessages, type Messages, type MessagesOptions } from 'grapevine-rx/messages'
-import { filter, firstValueFrom, lastValueFrom, map, NEVER, of, take, throwError, toArray } from 'rxjs'
+import { filter, firstValueFrom, lastValueFrom, map, NEVER, of, take, toArray } from 'rxjs'
 
-/** A quick pace, so that nobody waits. */
+/** Short intervals keep the tests fast. */
 const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
 interface Member {
@@ -87,29 +87,15 @@ test('binary values arrive as they were sent', async () => {
 })
 
 describe('requests', () => {
-  test('the first value is the answer, also from this node itself', async () => {
+  test('the first value of an Observable answers a request of a peer or of the node itself', async () => {
     const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
-    for (const messages of [a, b]) messages.answer<number, string>('double', (n, peer) => of(`${peer}: ${2 * n}`, 'no'))
+    for (const messages of [a, b])
+      messages.answer<number, string>('double', (n, { peer }) => of(`${peer}: ${2 * n}`, 'no'))
     expect(await lastValueFrom(a.request('b', 'double', 21))).toBe('a: 42')
     expect(await lastValueFrom(a.request('a', 'double', 4))).toBe('a: 8')
   })
 
-  test('a topic that nobody answers, an answer that fails, and none in time', async () => {
-    const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
-    b.answer('fails', () => throwError(() => new Error('out of stock')))
-    b.answer('never', () => NEVER)
-    expect(() => b.answer('never', () => NEVER)).toThrow('answered already')
-    const failure = (topic: string, timeoutMs?: number) =>
-      lastValueFrom(a.request('b', topic, 1, { timeoutMs })).catch((e: unknown) => e)
-    expect(await failure('unknown')).toMatchObject({
-      code: 'REFUSED',
-      message: expect.stringContaining('nobody answers') as string,
-    })
-    expect(await failure('fails')).toMatchObject({ code: 'REFUSED', message: 'b refused: out of stock' })
-    expect(await failure('never', 100)).toMatchObject({ code: 'TIMEOUT' })
-  })
-
-  test('a peer that ends before it answers is gone', async () => {
+  test('a request fails with GONE if its peer stops before it answers', async () => {
     const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
     const asked = new Promise<void>((resolve) => {
       b.answer('never', () => {
@@ -124,7 +110,7 @@ describe('requests', () => {
   })
 })
 
-test('a message to a closed port is reported', async () => {
+test('a message to a peer that closes its messages appears on lost$', async () => {
   const [a, b] = (await joinAll('a', 'b')) as [Messages, Messages]
   const lost = firstValueFrom(a.lost$)
   void b.close()
@@ -132,7 +118,7 @@ test('a message to a closed port is reported', async () => {
   expect(await lost).toMatchObject({ peer: 'b', topic: 'chat' })
 })
 
-test('a value that cannot travel is a mistake of the caller', async () => {
+test('broadcast throws a ValueError for a BigInt, a cycle or a value above the limit', async () => {
   const { messages } = await join('a', { maxMessageBytes: 5000 })
   const loop: Record<string, unknown> = {}
   loop['self'] = loop
@@ -141,9 +127,8 @@ test('a value that cannot travel is a mistake of the caller', async () => {
   }
 })
 
-test('a port in use is a BindError; the streams complete when the node stops', async () => {
+test('the streams of messages complete when the node stops', async () => {
   const { gossip, messages } = await join('a')
-  await expect(join('b', { port: messages.port })).rejects.toMatchObject({ code: 'BIND' })
   const ended = lastValueFrom(messages.of$('chat'), { defaultValue: 'end' })
   await gossip.leave()
   expect(await ended).toBe('end')

@@ -1,7 +1,7 @@
 import { createGossip, type Gossip, UnknownKeyError, ValueError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import * as t from 'io-ts'
-import { filter, firstValueFrom, lastValueFrom, of } from 'rxjs'
+import { filter, firstValueFrom, lastValueFrom } from 'rxjs'
 
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
@@ -31,9 +31,9 @@ test('a schema types the messages, and both sides check them', async () => {
   b.broadcast('chat', 'hello')
   const { value }: { value: string } = await heard
   expect(value).toBe('hello')
-  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'it is not string' })
+  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'Error: it is not string' })
 
-  a.answer('price', (sku) => of(sku.length))
+  a.answer('price', (sku) => sku.length)
   expect(await lastValueFrom(b.request('a', 'price', 'apple'))).toBe(5)
   await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({ code: 'REFUSED' })
 })

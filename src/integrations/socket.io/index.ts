@@ -16,7 +16,7 @@ export type AdapterFactory = (this: unknown, namespace: { readonly name: string 
  * Makes the adapter with which several Socket.IO servers act as one: rooms, broadcasts and `fetchSockets` span all of them.
  *
  * @example
- * const messages = await createMessages(gossip, { port: 9100 })
+ * const messages = await createMessages(gossip)
  * const io = new Server(httpServer, { adapter: createAdapter(gossip, messages) })
  */
 export const createAdapter = <V extends object, S extends MessageSchema>(

@@ -43,7 +43,7 @@ export const authorize = (
  * Without a token, the server only listens on loopback. A website can give its own name the address 127.0.0.1 and so make the
  * browser read this server, but the `Host` header then contains that name.
  */
-const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
+export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
   if (token === undefined) return isLoopbackHeader(headers.host ?? '') ? 'read' : 'none'
   const [scheme = '', credentials = ''] = (headers.authorization ?? '').split(' ')
   switch (scheme.toLowerCase()) {

@@ -1,0 +1,83 @@
+import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import type { Gossip, Namespace, PeerName } from '../index.js'
+import type {
+  Channel,
+  ChannelEvents,
+  ChannelOptions,
+  Channels,
+  DialledChannelEvents,
+} from '../network/channels/channel.js'
+import type { Connections } from '../network/channels/connections.js'
+import type { Directory } from './directory.js'
+import type { Losses } from './losses.js'
+import type { Topics } from './topics.js'
+
+/** The network and the time that messages use. `SimulatedCluster.messaging` replaces both. */
+export interface MessagesEnvironment {
+  /** How processes connect. Default: TCP. */
+  readonly connections: Connections
+  /** Carries all timers. */
+  readonly scheduler: SchedulerLike
+}
+
+/** The options, checked and with their defaults. */
+export interface Settings {
+  readonly topics: Topics
+  readonly maxMessageBytes: number
+  readonly maxQueuedBytes: number
+  readonly maxTotalQueuedBytes: number
+}
+
+/** What all parts of one node's messages share. */
+export interface Context extends Settings {
+  readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect'>
+  readonly directory: Directory
+  readonly losses: Losses
+  readonly report: Namespace['report']
+  readonly connect: Channels['connect']
+  readonly scheduler: SchedulerLike
+}
+
+/** The limit of Node's timers. */
+export const maxTimeoutMs = 2 ** 31 - 1
+
+/**
+ * Real time, in which work without a delay runs at the end of this turn of the event loop: everything written in one turn can leave
+ * together. `asyncScheduler` would wait for a millisecond, `asapScheduler` for the current callback alone.
+ */
+export const turnScheduler: SchedulerLike = {
+  now: () => performance.now(),
+  schedule: <T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0) => {
+    if (delayMs > 0) {
+      const timeout = setTimeout(work, delayMs)
+      return new Subscription(() => clearTimeout(timeout))
+    }
+    const immediate = setImmediate(work)
+    return new Subscription(() => clearImmediate(immediate))
+  },
+}
+
+/** A channel in memory, so that what a node sends to itself has the same order, limits and encoding as everything else. */
+export const connectToSelf = (
+  peer: PeerName,
+  dialler: DialledChannelEvents,
+  accept: ChannelOptions['accept'],
+  scheduler: SchedulerLike,
+): Channel => {
+  let isOpen = true
+  const later = (event: () => void): void => void scheduler.schedule(() => (isOpen ? event() : undefined))
+  const channelTo = (other: () => ChannelEvents): Channel => {
+    const close = (): void => {
+      if (isOpen) scheduler.schedule(() => other().closed('the connection was closed'))
+      isOpen = false
+    }
+    const write = (frame: Buffer): boolean => {
+      later(() => other().received(frame))
+      return true
+    }
+    return { peer, write, end: close, destroy: close }
+  }
+  const acceptor = accept(channelTo(() => dialler))
+  later(dialler.opened)
+  return channelTo(() => acceptor)
+}

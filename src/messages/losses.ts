@@ -1,0 +1,107 @@
+import { type SchedulerLike, Subject, type Subscription } from 'rxjs'
+import type { Namespace, PeerName } from '../index.js'
+import { show } from '../lib/show.js'
+import type { Parcel } from './queue.js'
+import type { Gap, LostMessage } from './types.js'
+
+/** Why messages were lost. */
+export type Cause = Pick<LostMessage, 'reason' | 'detail'>
+
+interface Tally {
+  readonly kind: 'messages-lost' | 'messages-missed'
+  readonly peer: PeerName
+  readonly explanation: string
+  count: number
+}
+
+/** The first loss becomes a diagnostic at once. Further ones are summed up for this long. */
+const reportIntervalMs = 10_000
+
+const advice: Readonly<Record<Cause['reason'], string>> = {
+  gone: 'messages.peers$ lists the peers that take messages',
+  full: 'use sendPaced or broadcastPaced, or raise the limit',
+  unreachable: 'unless the peer has crashed, check that this node can open TCP connections to its address',
+  invalid: 'use compatible schemas on all nodes',
+}
+
+/** Reports lost messages: one by one on `lost$`, by gap on `gaps$`, and summed up on the `diagnostics$` of the gossip node. */
+export class Losses {
+  readonly #lost = new Subject<LostMessage>()
+  readonly #gaps = new Subject<Gap>()
+  readonly #unreported: LostMessage[] = []
+  readonly #tallies = new Map<string, Tally>()
+  #timer: Subscription | undefined
+  #isClosed = false
+
+  readonly lost$ = this.#lost.asObservable()
+  readonly gaps$ = this.#gaps.asObservable()
+
+  constructor(
+    private readonly report: Namespace['report'],
+    private readonly scheduler: SchedulerLike,
+  ) {}
+
+  /** This node gave up a parcel. Calls are left out: they end with an error. */
+  lost(peer: PeerName, { topic, isBroadcast }: Parcel, cause: Cause): void {
+    if (topic === undefined) return
+    // No subscriber runs during a `send`, because it may send again.
+    if (this.#unreported.push({ peer, topic, ...cause }) === 1) this.scheduler.schedule(() => this.#emitLost())
+    // In every deploy, broadcasts are on their way to processes that end.
+    if (isBroadcast && cause.reason === 'gone') return
+    this.#tally('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)
+  }
+
+  /** A peer gave up messages for this node. */
+  missed(peer: PeerName, count: number): void {
+    this.#tally('messages-missed', peer, count, 'its diagnostics say why; subscribe to gaps$ to repair the effects')
+    this.#gaps.next({ peer, count })
+  }
+
+  /** A message of a peer does not fit the schema. */
+  invalid(peer: PeerName, topic: string, detail: string): void {
+    this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
+    this.#lost.next({ peer, topic, reason: 'invalid', detail })
+    this.#gaps.next({ peer, count: 1 })
+  }
+
+  delayed(peer: PeerName, detail: string): void {
+    this.report({
+      kind: 'messages-delayed',
+      peer,
+      message: `messages for ${peer} wait: ${detail}; ${advice.unreachable}`,
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#emitLost()
+    this.#reportTallies()
+    this.#lost.complete()
+    this.#gaps.complete()
+  }
+
+  #emitLost(): void {
+    for (const message of this.#unreported.splice(0)) this.#lost.next(message)
+  }
+
+  #tally(kind: Tally['kind'], peer: PeerName, count: number, explanation: string): void {
+    const key = `${kind} ${peer}`
+    const tally = this.#tallies.get(key)
+    if (tally === undefined) this.#tallies.set(key, { kind, peer, explanation, count })
+    else tally.count += count
+    this.#timer ??= this.scheduler.schedule(this.#reportTallies)
+  }
+
+  readonly #reportTallies = (): void => {
+    const tallies = [...this.#tallies.values()]
+    this.#tallies.clear()
+    this.#timer?.unsubscribe()
+    const isIdle = tallies.length === 0 || this.#isClosed
+    this.#timer = isIdle ? undefined : this.scheduler.schedule(this.#reportTallies, reportIntervalMs)
+    for (const { kind, peer, count, explanation } of tallies) {
+      const messages = count === 1 ? '1 message' : `${count} messages`
+      const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`
+      this.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+    }
+  }
+}

@@ -1,0 +1,131 @@
+import { encode, type Encoded, fullFrameBytes } from './envelope.js'
+
+/** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
+export interface Parcel {
+  readonly encoded: Encoded
+  /** The topic of a message; `undefined` for the envelopes of calls. */
+  readonly topic: string | undefined
+  readonly isBroadcast: boolean
+  /** How many queues hold it. */
+  holders: number
+}
+
+/** The place of a parcel in one queue. */
+export interface Entry {
+  readonly queue: Queue
+  readonly number: number
+  readonly messagesBefore: number
+  /** `undefined` once it is confirmed or dropped. */
+  parcel: Parcel | undefined
+  /** While this is `false`, the peer has certainly not seen the envelope. */
+  wasWritten: boolean
+}
+
+/** A queued envelope counts with this many bytes beyond its encoded size, for the objects around it. */
+const overheadBytes = 100
+
+/**
+ * The envelopes that one endpoint has not confirmed yet.
+ *
+ * Each envelope takes the next number, even if it is dropped. Where numbers are missing, the queue writes a `skip`, from which the
+ * receiver computes how many messages it has missed.
+ */
+export class Queue {
+  bytes = 0
+  #entries: Entry[] = []
+  #nextNumber = 0
+  #messages = 0
+  #confirmedNumber = 0
+  /** The number that the receiver expects next on the current connection, and the index of the next entry to write. */
+  #writtenNumber = 0
+  #writtenEntries = 0
+
+  /** @param total The size of all queues of the node, in which a shared parcel counts once. */
+  constructor(private readonly total: { bytes: number }) {}
+
+  /** Whether the receiver has confirmed every envelope and every gap. */
+  get isSettled(): boolean {
+    return this.#confirmedNumber === this.#nextNumber
+  }
+
+  get hasUnwritten(): boolean {
+    return this.#writtenNumber < this.#nextNumber
+  }
+
+  add(parcel: Parcel): Entry {
+    const entry = { queue: this, number: this.#nextNumber++, messagesBefore: this.#messages, parcel, wasWritten: false }
+    const bytes = parcel.encoded.bytes + overheadBytes
+    this.#entries.push(entry)
+    this.bytes += bytes
+    if (parcel.holders++ === 0) this.total.bytes += bytes
+    if (parcel.topic !== undefined) this.#messages += 1
+    return entry
+  }
+
+  /** Records messages that were lost before they entered the queue. */
+  addGap(messages: number): void {
+    this.#nextNumber += 1
+    this.#messages += messages
+  }
+
+  /** Frees an entry, so that it is never written again. */
+  drop(entry: Entry): void {
+    const { parcel } = entry
+    if (parcel === undefined) return
+    const bytes = parcel.encoded.bytes + overheadBytes
+    entry.parcel = undefined
+    this.bytes -= bytes
+    if (--parcel.holders === 0) this.total.bytes -= bytes
+  }
+
+  /** Empties the queue, and returns what it held. */
+  dropAll(): Parcel[] {
+    const parcels = this.#entries.flatMap(({ parcel }) => parcel ?? [])
+    for (const entry of this.#entries) this.drop(entry)
+    this.#entries = []
+    this.#writtenEntries = 0
+    return parcels
+  }
+
+  /** Frees the entries below a number. Returns whether the number is new. Throws if it was never given out. */
+  confirm(number: number): boolean {
+    if (number > this.#nextNumber) throw new Error('the peer confirms more messages than it was sent')
+    if (number <= this.#confirmedNumber) return false
+    const firstKept = this.#entries.findIndex((entry) => entry.number >= number)
+    const confirmed = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)
+    for (const entry of confirmed) this.drop(entry)
+    this.#writtenEntries = Math.max(0, this.#writtenEntries - confirmed.length)
+    this.#confirmedNumber = number
+    return true
+  }
+
+  /** Starts over for a new connection, whose receiver has just confirmed this number. */
+  rewind(number: number): void {
+    this.#writtenNumber = number
+    this.#writtenEntries = 0
+  }
+
+  /** The envelopes for the next frame. They count as written from now on. */
+  nextFrame(): Encoded[] {
+    const frame: Encoded[] = []
+    let bytes = 0
+    const push = (encoded: Encoded, nextNumber: number): void => {
+      frame.push(encoded)
+      bytes += encoded.bytes + ','.length
+      this.#writtenNumber = nextNumber
+    }
+    while (this.hasUnwritten && bytes < fullFrameBytes) {
+      const entry = this.#entries[this.#writtenEntries]
+      if (entry === undefined) {
+        push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
+        break
+      }
+      this.#writtenEntries += 1
+      if (entry.parcel === undefined) continue
+      if (entry.number > this.#writtenNumber) push(encode(['skip', entry.number, entry.messagesBefore]), entry.number)
+      push(entry.parcel.encoded, entry.number + 1)
+      entry.wasWritten = true
+    }
+    return frame
+  }
+}
