@@ -1,4 +1,5 @@
 import * as t from 'io-ts'
+import { wireLimits } from '../../network/wire/bytes.js'
 import { isOneLine } from '../../network/wire/scalars.js'
 import { portsDescription, portsOf } from '../../lib/ports.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
@@ -50,10 +51,10 @@ export const optionCodecs = {
 /** The valid values of each option in `limits` and `tuning`. */
 export const groupCodecs = {
   limits: {
-    maxMessageBytes: numberIn(1024, 16 * 1024 * 1024),
-    maxEntryBytes: numberIn(64, 4 * 1024 * 1024),
-    maxKeyBytes: numberIn(1, 4096),
-    maxDepth: numberIn(1, 500),
+    maxMessageBytes: numberIn(1024, wireLimits.maxMessageBytes),
+    maxEntryBytes: numberIn(64, wireLimits.maxEntryBytes),
+    maxKeyBytes: numberIn(1, wireLimits.maxKeyBytes),
+    maxDepth: numberIn(1, wireLimits.maxDepth),
     maxKeysPerPeer: numberIn(1, 10_000_000),
     maxPeers: numberIn(1, 1_000_000),
     maxStateBytes: numberIn(1024, Number.MAX_SAFE_INTEGER),

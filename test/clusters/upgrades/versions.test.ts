@@ -3,7 +3,9 @@ import { codecOf } from '../../../src/api/security/codec-of.js'
 import { commonVersion, type VersionRange } from '../../../src/core/protocol/version.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
+import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
+import { closeAll, listening, several } from '../../network/transport/sockets.js'
 import { laterCodec } from './later-release.js'
 
 jest.mock('../../../src/api/security/codec-of.js')
@@ -86,6 +88,23 @@ test('a node without a common version cannot join, and the diagnostic names both
   expect(deployment.problems[0]).toContain(
     'b:7000: it speaks protocol versions 2 to 3, this node protocol version 1; upgrade',
   )
+})
+
+afterEach(closeAll)
+
+test('a TCP connection delivers the message that follows an unknown type and an unknown version', async () => {
+  const json = jsonCodec()
+  const unknown = ['{"v":1,"t":"hint"}', '{"v":2,"vs":[1,2],"t":"rumor"}']
+  const old = await listening({}, json)
+  const later = await listening({}, { ...json, encode: (message) => unknown.shift() ?? json.encode(message) })
+  const received = several(old.transport.received$, 3)
+  const sender = { name: 'later', address: later.address, generation: 1 }
+  for (let i = 0; i < 3; i++) later.transport.send(old.address, { type: 'rumor', cluster: 'c', sender, deltas: [] })
+  expect((await received).map(({ content }) => content)).toMatchObject([
+    { left: { kind: 'unknown-type' } },
+    { left: { kind: 'unknown-version' } },
+    { right: { type: 'rumor' } },
+  ])
 })
 
 test.each<[VersionRange, VersionRange, number | undefined]>([
