@@ -30,7 +30,7 @@ export const problemInput = ({ kind, address, outbound, detail }: TransportProbl
 const advice: Readonly<Record<Exclude<TransportProblem['kind'], 'unreachable' | 'disconnected' | 'not-sent'>, string>> =
   {
     'slow-reader': 'that process or its network link is too slow',
-    oversized: 'give all nodes the same "maxMessageBytes", no more than the transport carries',
+    oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
     stalled: 'check the network, and which programs connect to this port',
     'too-many-connections': 'raise the limit of the transport, or find out who connects to this port',
     credentials: 'correct what the option "tls" emits',

@@ -5,7 +5,11 @@ import { fitsBytes, wireLimits } from './bytes.js'
 import { converted, guard, Invalid } from './combinators.js'
 
 /** A safe integer in a range. `t.Int` accepts 1e300, and one such version would hide all later ones. */
-export const integer = <A extends number = number>(name: string, min = 0, max = Number.MAX_SAFE_INTEGER): t.Type<NoInfer<A>> =>
+export const integer = <A extends number = number>(
+  name: string,
+  min = 0,
+  max = Number.MAX_SAFE_INTEGER,
+): t.Type<NoInfer<A>> =>
   guard(
     name,
     (input) =>
