@@ -1,0 +1,224 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import { pipeline } from 'node:stream'
+import { BehaviorSubject, ReplaySubject, Subject } from 'rxjs'
+import { openChannels } from '../../../src/api/channels.js'
+import type { GossipInstance } from '../../../src/api/gossip.js'
+import { type Address, createGossip, type Diagnostic, type GossipOptions, nssocketTransport, type TlsCredentials, type Transport, udpTransport } from '../../../src/index.js'
+import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
+import { generateKey } from '../../../src/network/security/key.js'
+import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
+import { reservePorts } from '../../support/ports.js'
+import { makeAuthority } from '../security/certificates.js'
+import { cleanUp, closeAll, next, rawClient, rawServer } from '../transport/sockets.js'
+
+afterEach(closeAll)
+
+const encryptionKeys = [generateKey()]
+const maxFrameBytes = 1_000_000
+
+let authority: Awaited<ReturnType<typeof makeAuthority>>
+beforeAll(async () => (authority = await makeAuthority()))
+const certified = async (name: string): Promise<Transport> => nssocketTransport({ tls: await authority.issue(name) })
+
+/** A node that echoes each frame, and throws at the frame `invalid`. */
+const start = async (name: string, options: Partial<GossipOptions> = {}, transport?: Transport) => {
+  const gossip = createGossip({ cluster: 'test', name, ...options }, { transport })
+  const diagnostics = new ReplaySubject<Diagnostic>()
+  const closings = new ReplaySubject<string>()
+  const accepted: string[] = []
+  gossip.diagnostics$.subscribe(diagnostics)
+  cleanUp(() => gossip.stop())
+  await gossip.start()
+  const accept = (channel: Channel): ChannelEvents => {
+    accepted.push(channel.peer)
+    const received = (frame: Buffer): void => {
+      if (String(frame) === 'invalid') throw new Error('a secret is invalid')
+      channel.write(frame)
+    }
+    return { received, drained: () => undefined, closed: (detail) => closings.next(detail) }
+  }
+  const channels = await openChannels(gossip as unknown as GossipInstance<object>, { maxFrameBytes, accept })
+  cleanUp(channels.close)
+  const reported = async (kind: Diagnostic['kind']): Promise<string> => (await next(diagnostics, (one) => one.kind === kind)).message
+  return { name, address: gossip.address, gossip, channels, accepted, closings, reported }
+}
+
+/** `outcome` is `opened` or why the channel closed. `ask` resolves to the echo, or to why the channel closed. */
+const dial = async (from: Awaited<ReturnType<typeof start>>, to: { name: string; address: Address }) => {
+  const events = new Subject<string>()
+  const drains = new Subject<true>()
+  const channel = from.channels.connect(to.name, to.address, {
+    opened: () => events.next('opened'),
+    received: (frame) => events.next(String(frame)),
+    drained: () => drains.next(true),
+    closed: (detail) => events.next(`closed: ${detail}`),
+  })
+  const ask = (text: string): Promise<string> => {
+    channel.write(Buffer.from(text))
+    return next(events)
+  }
+  return { outcome: await next(events), channel, ask, events, drains }
+}
+
+/** Publishes a port under another number, and records what diallers send. */
+const proxyTo = async (target: Address) => {
+  const { server, address } = await rawServer()
+  const chunks: Buffer[] = []
+  server.on('connection', (socket) => {
+    socket.on('data', (chunk: Buffer) => chunks.push(chunk))
+    pipeline(socket, connect(target), socket, () => undefined)
+  })
+  return { address, recording: () => Buffer.concat(chunks) }
+}
+
+const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({ listen, send, close, received$, problems$ })
+
+describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
+  ['TCP', () => nssocketTransport()],
+  ['TLS', certified],
+  ['UDP', () => udpTransport()],
+  ['a wrapper around TCP', () => wrapped(nssocketTransport())],
+])('with gossip over %s, a channel to the gossip address', (_, transportOf) => {
+  const open = async () => {
+    const port = await reservePorts()
+    const a = await start('a', { port, encryptionKeys }, await transportOf('a'))
+    const b = await start('b', { port: port + 1, encryptionKeys }, await transportOf('b'))
+    return { a, b, ...(await dial(a, b)) }
+  }
+
+  test('carries the largest frame in both directions, and closes with a diagnostic at a larger one', async () => {
+    const { a, b, ask } = await open()
+    expect(await ask('x'.repeat(maxFrameBytes))).toHaveLength(maxFrameBytes)
+    expect(b.accepted).toEqual(['a'])
+    expect(a.gossip.traffic.sent.bytes).toBeGreaterThan(maxFrameBytes)
+    expect(await ask('x'.repeat(maxFrameBytes + 1))).toMatch(/^closed/)
+    expect(await b.reported('transport')).toContain('oversized')
+  })
+
+  test('is reset by destroy, so that the kernel retransmits nothing stale', async () => {
+    const { b, channel } = await open()
+    channel.destroy()
+    expect(await next(b.closings)).toContain('ECONNRESET')
+  })
+})
+
+test('a channel asks its writer to wait when the buffers are full, and signals when there is room', async () => {
+  const { channel, drains } = await dial(await start('a'), await start('b'))
+  while (channel.write(Buffer.alloc(10_000)));
+  await next(drains)
+  expect(channel.write(Buffer.alloc(1))).toBe(true)
+})
+
+test('an error of the receiver closes only that channel, and its text stays off the network', async () => {
+  const [a, b] = [await start('a'), await start('b')]
+  const [first, second] = [await dial(a, b), await dial(a, b)]
+  expect(await first.ask('invalid')).toMatch(/refused the connection: a frame is invalid/)
+  expect(await b.reported('refused-message')).toContain('a secret is invalid')
+  expect(await second.ask('hello')).toBe('hello')
+})
+
+test.each<[string, Partial<GossipOptions>, Diagnostic['kind'], string]>([
+  ['no key', {}, 'other-key', 'the sender uses no key'],
+  ['another key', { encryptionKeys: [generateKey()] }, 'other-key', 'the sender uses the key'],
+  ['another cluster', { encryptionKeys, cluster: 'other' }, 'refused-message', 'different clusters'],
+  ['a name that "admit" rejects', { encryptionKeys, name: 'mallory' }, 'not-admitted', '"admit"'],
+])('a dialler with %s is refused, and both nodes report why', async (_, options, kind, why) => {
+  const [a, b] = [await start('a', options), await start('b', { encryptionKeys, admit: ({ name }) => name === 'a' })]
+  expect((await dial(a, b)).outcome).toContain(why)
+  expect(await b.reported(kind)).toContain(why)
+  expect(await a.reported('transport')).toContain(why)
+  expect(b.accepted).toEqual([])
+})
+
+test('"admit" gets the address of the dialler, and also closes an open channel', async () => {
+  let blocked = '10.0.0.1'
+  const { ask } = await dial(await start('a'), await start('b', { admit: ({ address }) => address !== blocked }))
+  expect(await ask('hello')).toBe('hello')
+  blocked = '127.0.0.1'
+  expect(await ask('hello')).toContain('refused by the option "admit"')
+})
+
+test('a node does not accept a channel that is meant for the former owner of its address', async () => {
+  const [a, c] = [await start('a'), await start('c')]
+  expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: c has that address now')
+  expect(c.accepted).toEqual([])
+})
+
+test.each([
+  [[1, 2], ['a']],
+  [[2, 3], []],
+])('a hello with the versions %j and an unknown property opens the channels %j', async (versions, accepted) => {
+  const b = await start('b')
+  const { socket, closed } = await rawClient(b.address)
+  const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', versions, later: true })
+  socket.write(binaryFrame([Buffer.alloc(17)]))
+  socket.end(binaryFrame([Buffer.of(1), Buffer.from(hello)]))
+  await closed
+  expect(b.accepted).toEqual(accepted)
+})
+
+test('a dialler may not announce a large record before its hello', async () => {
+  const b = await start('b', { encryptionKeys })
+  const { socket } = await rawClient(b.address)
+  await once(socket.end(Buffer.concat([binaryFrame([Buffer.alloc(17)]), binaryFrame([Buffer.alloc(20_000)])])), 'finish')
+  expect(await b.reported('transport')).toContain('a frame longer than 16384 bytes')
+})
+
+test('a recorded connection is refused by its receiver, by a restarted receiver and by another node', async () => {
+  const b = await start('b', { encryptionKeys })
+  const { address, recording } = await proxyTo(b.address)
+  const { ask } = await dial(await start('a', { encryptionKeys }), { name: 'b', address })
+  expect(await ask('hello')).toBe('hello')
+  b.accepted.length = 0
+  for (const target of [b, await start('b', { encryptionKeys }), await start('c', { encryptionKeys })]) {
+    const { socket, heard } = await rawClient(target.address)
+    socket.end(recording())
+    expect(await heard).toContain('changed, repeated or left out')
+    expect(target.accepted).toEqual([])
+  }
+})
+
+test('a channel stays open from plain through two keys, and is readable only while it is plain', async () => {
+  const [first, second] = [generateKey(), generateKey()]
+  const keys = new BehaviorSubject(['plain', first])
+  const { address, recording } = await proxyTo((await start('b', { encryptionKeys: keys })).address)
+  const { ask } = await dial(await start('a', { encryptionKeys: keys }), { name: 'b', address })
+  expect(await ask('public')).toBe('public')
+  for (const step of [[first, 'plain'], [first, second], [second, first], [second]]) {
+    keys.next(step)
+    expect(await ask('secret')).toBe('secret')
+  }
+  expect([recording().includes('public'), recording().includes('secret')]).toEqual([true, false])
+})
+
+test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
+  ['an expired certificate', () => authority.issue('b', -2), /expired/],
+  ['the certificate of another node', () => authority.issue('c'), /certificate is for c/],
+  ['a certificate of another authority', async () => (await makeAuthority()).issue('b'), /not accepted/],
+])('a renewal to %s closes the open channel, and none opens in either direction', async (_, issue, why) => {
+  const tls = new BehaviorSubject(await authority.issue('b'))
+  const [a, b] = [await start('a', {}, await certified('a')), await start('b', {}, nssocketTransport({ tls }))]
+  const { outcome, events } = await dial(a, b)
+  expect(outcome).toBe('opened')
+  tls.next({ ...(await issue()), ca: tls.value.ca })
+  expect(await next(events)).toMatch(/^closed/)
+  expect((await dial(a, b)).outcome).toMatch(why)
+  expect((await dial(b, a)).outcome).toMatch(why)
+})
+
+test('a node with certificates accepts no channel without TLS', async () => {
+  const b = await start('b', {}, await certified('b'))
+  expect((await dial(await start('a'), b)).outcome).toMatch(/^closed/)
+  expect(await b.reported('transport')).toContain('does that node use certificates?')
+})
+
+test('channels without keys refuse to bypass a transport that has its own encryption', async () => {
+  await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('option "encryptionKeys"')
+})
+
+test('with gossip over UDP, a TCP port in use is a BindError that says why the port is needed', async () => {
+  const port = await reservePorts()
+  await rawServer({ host: '127.0.0.1', port })
+  await expect(start('a', { port }, udpTransport())).rejects.toThrow(/messages need the TCP port.*in use/)
+})
