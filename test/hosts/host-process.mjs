@@ -9,6 +9,8 @@ export class HostProcess {
   alive = []
   hosts = []
   problems = []
+receivers = 0
+accounts = undefined
   peersWithOtherKeys = 0
   startError = undefined
 

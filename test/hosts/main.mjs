@@ -1,17 +1,22 @@
-// npm run test:hosts [-- --dns-outage SECONDS]
-// A cluster of five processes on five hosts goes through the faults of real networks, over TCP and over UDP.
+// npm run test:hosts [-- --dns-outage SECONDS] [--only tcp,sidecars] [--seed NUMBER]
+// Clusters of five processes on five hosts go through the faults of real networks, over TCP and over UDP.
 import { performance } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
+import { seededRandom } from 'grapevine-rx/testing'
 import { HostProcess } from './host-process.mjs'
+import { messageScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
 import { scenarios } from './scenarios.mjs'
 
-const { values } = parseArgs({ options: { 'dns-outage': { type: 'string', default: '15' } } })
+const suites = {
+tcp: ['tcp', scenarios], udp: ['udp', scenarios], 'tcp-messages': ['tcp', messageScenarios], 'udp-messages': ['udp', messageScenarios], sidecars: ['tcp', sidecarScenarios] }
+
+const { values } = parseArgs({ options: { 'dns-outage': { type: 'string', default: '15' }, only: { type: 'string', default: Object.keys(suites).join() }, seed: { type: 'string', default: '1' } } })
 
 /** What the scenarios work with. Everything that it creates ends with this process. */
-const clusterOver = (transport) => {
-  const network = new Network(transport, 5)
+const clusterOver = (suite, transport) => {
+  const network = new Network(suite, 5)
   const processes = []
   const nodes = []
   process.on('exit', () => {
@@ -21,11 +26,11 @@ const clusterOver = (transport) => {
   const timed = async (what, work) => {
     const startMs = performance.now()
     await work()
-    console.log(`${transport} ${((performance.now() - startMs) / 1000).toFixed(1).padStart(6)} s  ${what}`)
+    console.log(`${suite.padEnd(12)} ${((performance.now() - startMs) / 1000).toFixed(1).padStart(6)} s  ${what}`)
   }
   const waitFor = async (what, holds, withinMs = 30_000) => {
-    for (const endMs = performance.now() + withinMs; !holds(); await delay(20)) {
-      if (performance.now() > endMs) throw new Error(`${transport}: not within ${withinMs / 1000} s: ${what}`)
+    for (const endMs = performance.now() + withinMs; !(await holds()); await delay(20)) {
+      if (performance.now() > endMs) throw new Error(`${suite}: not within ${withinMs / 1000} s: ${what}`)
     }
   }
   return {
@@ -33,18 +38,19 @@ const clusterOver = (transport) => {
     hosts: network.hosts,
     nodes,
     dnsOutageMs: Number(values['dns-outage']) * 1000,
+random: seededRandom(Number(values.seed)),
     waitFor,
     spawn: (host, options) => {
       processes.push(new HostProcess(host, transport, options))
       return processes.at(-1)
     },
     until: (what, holds, withinMs) => timed(what, () => waitFor(what, holds, withinMs)),
-    survives: (what, work) =>
-      timed(`no false failure and no refusal: ${what}`, async () => {
+    withoutProblems: (what, work) =>
+      timed(`no failure, restart or refusal: ${what}`, async () => {
         for (const node of nodes) node.problems.length = 0
         await work()
         const problems = nodes.flatMap((node) => node.problems)
-        if (problems.length > 0) throw new Error(`${transport}: ${what}: ${problems.join(', ')}`)
+        if (problems.length > 0) throw new Error(`${suite}: ${what}: ${problems.join(', ')}`)
       }),
   }
 }
@@ -52,11 +58,12 @@ const clusterOver = (transport) => {
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 try {
   checkRequirements()
-  await Promise.all(
-    ['tcp', 'udp'].map(clusterOver).map(async (cluster) => {
-      for (const scenario of scenarios) await scenario(cluster)
-    }),
-  )
+const clusters = values.only.split(',').map((suite) => {
+if (!Object.hasOwn(suites, suite)) throw new Error(`--only takes ${Object.keys(suites).join(', ')}, not "${suite}"`)
+const [transport, steps] = suites[suite]
+return { cluster: clusterOver(suite, transport), steps }
+})
+await Promise.all(clusters.map(async ({ cluster, steps }) => { for (const step of steps) await step(cluster) }))
 } catch (error) {
   console.error(error.message)
   process.exitCode = 1

@@ -1,6 +1,8 @@
 // Hosts that are Linux network namespaces, connected by a bridge in a namespace of its own.
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 
 const run = (command, ...parameters) => execFileSync(command, parameters, { stdio: ['ignore', 'pipe', 'pipe'] })
 
@@ -9,12 +11,13 @@ export const checkRequirements = () => {
   if (process.platform !== 'linux') throw new Error('test:hosts needs Linux: it uses network namespaces')
   if (process.getuid() !== 0)
     throw new Error('test:hosts needs root to create network namespaces: sudo npm run test:hosts')
-  for (const [command, name] of [
+  for (const [command, name, flag = '-V'] of [
     ['ip', 'iproute2'],
     ['nft', 'nftables'],
+['haproxy', 'haproxy', '-v'],
   ]) {
     try {
-      run(command, '-V')
+      run(command, flag)
     } catch {
       throw new Error(`test:hosts needs the command "${command}": apt-get install ${name}`)
     }
@@ -24,6 +27,8 @@ export const checkRequirements = () => {
 export class Network {
   #prefix
   #hosts = []
+#sidecars = []
+#folder = mkdtempSync(join(tmpdir(), 'grapevine-hosts-'))
 
   constructor(name, count) {
     this.#prefix = `grapevine-${process.pid}-${name}`
@@ -84,11 +89,37 @@ export class Network {
     this.#rule(host, `iif eth0 numgen random mod 100 < ${percent} drop`)
   }
 
+  /** `host` answers TCP segments with a reset: those for one port, or all. */
+  reset(host, port) {
+    const match = port === undefined ? 'meta l4proto tcp' : `tcp dport ${port}`
+    this.#rule(host, `iif eth0 ${match} reject with tcp reset`)
+  }
+
+  /** Like a NAT, `host` forgets a connection that is silent for this time, and then drops its packets. */
+  forgetIdleConnections(host, seconds) {
+    this.#rule(host, 'ct state invalid drop')
+    const settings = '/proc/sys/net/netfilter/nf_conntrack_tcp'
+    run('ip', 'netns', 'exec', host.space, 'sh', '-c', `echo ${seconds} > ${settings}_timeout_established && echo 0 > ${settings}_loose`)
+  }
+
+  /** Starts haproxy on `host`, and returns its process. It forwards a public port to one on loopback, and closes idle connections. */
+  startSidecar({ space }, publicPort, innerPort) {
+    const file = join(this.#folder, `${space}.cfg`)
+    const timeouts = ['connect', 'client', 'server'].map((side) => `timeout ${side} 3s`)
+    const proxy = ['listen node', `bind :${publicPort}`, ...timeouts, 'retries 0', `server node 127.0.0.1:${innerPort}`]
+    writeFileSync(file, ['global', 'maxconn 200', 'nbthread 1', ...proxy, ''].join('\n'))
+    const sidecar = spawn('ip', ['netns', 'exec', space, 'haproxy', '-db', '-f', file], { stdio: 'inherit' })
+    this.#sidecars.push(sidecar)
+    return sidecar
+  }
+
   heal() {
     for (const { space } of this.#hosts) run('ip', 'netns', 'exec', space, 'nft', 'flush', 'ruleset')
   }
 
   remove() {
+for (const sidecar of this.#sidecars) sidecar.kill('SIGKILL')
+rmSync(this.#folder, { recursive: true })
     for (const { space } of [...this.#hosts, { space: `${this.#prefix}-hub` }]) {
       rmSync(`/etc/netns/${space}`, { recursive: true, force: true })
       run('ip', 'netns', 'delete', space)

@@ -4,16 +4,19 @@ import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
 import { createGossip, nssocketTransport, udpTransport } from 'grapevine-rx'
 import { BehaviorSubject } from 'rxjs'
+import { startAccounting } from './accounting.mjs'
 
-const { transport, ...options } = JSON.parse(process.argv[2])
-const keys = new BehaviorSubject(['plain'])
+const { transport, key = 'plain', hasMessages, ...options } = JSON.parse(process.argv[2])
+const keys = new BehaviorSubject([key])
 const gossip = createGossip(
   { ...options, encryptionKeys: keys },
   { transport: transport === 'udp' ? udpTransport() : nssocketTransport() },
 )
 const print = (line) => console.log(JSON.stringify(line))
 
-gossip.failures$.subscribe(({ peer }) => print({ problem: `${peer} failed` }))
+gossip.membership$.subscribe(({ kind, peer }) => {
+if (kind === 'failed' || kind === 'restarted') print({ problem: `${peer} ${kind}` })
+})
 gossip.diagnostics$.subscribe(({ kind, message }) => {
   if (['other-key', 'refused-message', 'refused-by-peer'].includes(kind)) print({ problem: message })
 })
@@ -23,9 +26,11 @@ gossip.peers$.subscribe((peers) => {
   print({ state: { alive: alive.map(({ name }) => name), hosts: alive.map(({ address }) => address.host) } })
 })
 let writer
+const accounting = hasMessages ? await startAccounting(gossip, print) : undefined
 createInterface(process.stdin.unref()).on('line', (line) => {
   const command = JSON.parse(line)
   if (command.keys !== undefined) keys.next(command.keys)
+else if (command.messages !== undefined) accounting[command.messages]()
   else if (command.isWriting) writer = setInterval(() => gossip.set('time', Date.now()), 100)
   else clearInterval(writer)
 })

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 
-const isWhole = (nodes) => nodes.every(({ alive }) => alive.length === nodes.length - 1)
+export const isWhole = (nodes) => nodes.every(({ alive }) => alive.length === nodes.length - 1)
 const halves = (list) => [list.slice(0, 2), list.slice(2)]
 const isSplit = (nodes) => halves(nodes).every(isWhole)
 
@@ -14,23 +14,23 @@ const splitAtStart = async ({ network, hosts, nodes, spawn, until }) => {
   await until('they merge once DNS shows all hosts', () => isWhole(nodes), 10_000)
 }
 
-const dnsOutage = async ({ network, hosts, survives, dnsOutageMs }) => {
+const dnsOutage = async ({ network, hosts, withoutProblems, dnsOutageMs }) => {
   for (const host of hosts) network.removeNames(host)
-  await survives('a silent name server', () => delay(dnsOutageMs))
+  await withoutProblems('a silent name server', () => delay(dnsOutageMs))
   for (const host of hosts) network.setNames(host, hosts)
 }
 
-const badLinks = async ({ network, hosts, survives }) => {
+const badLinks = async ({ network, hosts, withoutProblems }) => {
   for (const host of hosts) network.lose(host, 20)
-  await survives('20 % packet loss', () => delay(15_000))
+  await withoutProblems('20 % packet loss', () => delay(15_000))
   network.heal()
   network.cut(hosts[0], [hosts[1]])
-  await survives('a link that works in one direction only', () => delay(10_000))
+  await withoutProblems('a link that works in one direction only', () => delay(10_000))
   network.heal()
 }
 
-const pause = ({ nodes, survives }) =>
-  survives('a process that pauses for 2 s', async () => {
+const pause = ({ nodes, withoutProblems }) =>
+  withoutProblems('a process that pauses for 2 s', async () => {
     nodes[4].kill('SIGSTOP')
     await delay(2000)
     nodes[4].kill('SIGCONT')
@@ -44,8 +44,8 @@ const crash = async ({ hosts, nodes, spawn, until }) => {
   await until('all see its successor', () => isWhole(nodes), 15_000)
 }
 
-const duplicateName = ({ hosts, spawn, survives, waitFor }) =>
-  survives('a second process under a live name, which does not start', async () => {
+const duplicateName = ({ hosts, spawn, withoutProblems, waitFor }) =>
+  withoutProblems('a second process under a live name, which does not start', async () => {
     const copy = spawn(hosts[1], { name: 'h1', port: 7001, advertise: undefined })
     await waitFor('its start fails', () => copy.startError === 'NameConflictError' && copy.hasExited)
   })
@@ -61,12 +61,6 @@ const frozenAndReplaced = async ({ hosts, nodes, spawn, until }) => {
   await until('the frozen process resumes and stops', () => frozen.hasExited && isReplaced())
 }
 
-const newAddress = async ({ network, hosts, nodes, until }) => {
-  network.move(hosts[4], '10.77.0.55')
-  const isKnown = () => nodes.slice(0, 4).every((node) => node.hosts.includes('10.77.0.55'))
-  await until('all learn the new address of a host', () => isKnown() && isWhole(nodes))
-}
-
 const partition = async ({ network, hosts, nodes, until }) => {
   const [first, second] = halves(hosts)
   for (const host of first) network.cut(host, second)
@@ -76,8 +70,8 @@ const partition = async ({ network, hosts, nodes, until }) => {
   await until('they find each other again', () => isWhole(nodes))
 }
 
-const keyRotation = ({ nodes, survives, waitFor }) =>
-  survives('from plain to a key, to another key and back, with 50 writes a second', async () => {
+const keyRotation = ({ nodes, withoutProblems, waitFor }) =>
+  withoutProblems('from plain to a key, to another key and back, with 50 writes a second', async () => {
     const [first, second] = [randomBytes(32).toString('base64'), randomBytes(32).toString('base64')]
     const stepsOf = (from, to) => [[from, to], [to, from], [to]]
     for (const node of nodes) node.command({ isWriting: true })
@@ -109,6 +103,5 @@ export const scenarios = [
   crash,
   partition,
   frozenAndReplaced,
-  newAddress,
   leaveWithoutDns,
 ]

@@ -1,0 +1,38 @@
+// Sends numbered messages from one host's process, and keeps the numbers that it has sent to and received from each peer.
+import { clearInterval, setInterval } from 'node:timers'
+import { createMessages } from 'grapevine-rx/messages'
+
+/** Resolves to the commands that the test can give. */
+export const startAccounting = async (gossip, print) => {
+  const messages = await createMessages(gossip)
+  const accounts = { sent: {}, received: {}, losses: [] }
+  const { sent, received, losses } = accounts
+  let number = 0
+  let timer
+  messages.peers$.subscribe((peers) => {
+    for (const peer of peers) sent[peer] ??= []
+    print({ state: { receivers: peers.size } })
+  })
+  messages.of$('numbers').subscribe(({ peer, value }) => (received[peer] ??= []).push(value.number))
+  messages.lost$.subscribe((lost) => losses.push(lost))
+  messages.gaps$.subscribe((gap) => losses.push(gap))
+
+  // Some messages span many packets, so that faults also cut a frame in two.
+  const nextValue = () => ({ number: ++number, padding: 'x'.repeat(Math.random() < 0.05 ? 50_000 : 10) })
+  const broadcast = () => {
+    messages.broadcast('numbers', nextValue())
+    for (const numbers of Object.values(sent)) numbers.push(number)
+  }
+  const send = () => {
+    const peers = Object.keys(sent)
+    const peer = peers[Math.floor(Math.random() * peers.length)]
+    messages.send(peer, 'numbers', nextValue())
+    sent[peer].push(number)
+  }
+  return {
+    broadcast,
+    start: () => (timer = setInterval(() => (Math.random() < 0.5 ? broadcast() : send()), 50)),
+    stop: () => clearInterval(timer),
+    report: () => print({ state: { accounts } }),
+  }
+}

@@ -1,0 +1,131 @@
+// Encrypted messages through the faults of real networks. Each scenario continues with the cluster of the one before it.
+import { randomBytes } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { isWhole } from './scenarios.mjs'
+
+const key = randomBytes(32).toString('base64')
+
+const tellAll = (nodes, messages) => nodes.forEach((node) => node.command({ messages }))
+
+const start = async ({ network, hosts, nodes, spawn, until }, options) => {
+  for (const host of hosts) network.setNames(host, hosts)
+  nodes.push(...hosts.map((host) => spawn(host, { key, hasMessages: true, ...options })))
+  await until('all nodes take messages', () => nodes.every(({ receivers }) => receivers === nodes.length - 1))
+}
+
+/** Waits until each node has received exactly the numbers that each other node has sent to it, in their order. */
+const allArrive = ({ nodes, until, waitFor }, when, withinMs) => {
+  const isBalanced = async () => {
+    for (const node of nodes) node.accounts = undefined
+    tellAll(nodes, 'report')
+    await waitFor('all report their accounts', () => nodes.every(({ accounts }) => accounts !== undefined))
+    const [loss] = nodes.flatMap(({ accounts }) => accounts.losses)
+    if (loss !== undefined) throw new Error(`a message was lost ${when}: ${JSON.stringify(loss)}`)
+    return nodes.every((from) => nodes.every((to) => isDeepStrictEqual(from.accounts.sent[to.name], to.accounts.received[from.name])))
+  }
+  return until(`each message arrives once and in order ${when}`, isBalanced, withinMs)
+}
+
+const sendingThrough = async (cluster, what, fault) => {
+  const { nodes, waitFor } = cluster
+  tellAll(nodes, 'start')
+  await fault()
+  await waitFor(`all are alive after ${what}`, () => isWhole(nodes))
+  tellAll(nodes, 'stop')
+  await allArrive(cluster, `through ${what}`)
+}
+
+/** A false failure would be reported within this time after a fault. */
+const detectionMs = 6000
+
+/** Like `sendingThrough`, and no node may report a peer as failed or restarted. */
+const unnoticed = (cluster, what, fault) =>
+  sendingThrough(cluster, what, () =>
+    cluster.withoutProblems(what, async () => {
+      await fault()
+      await delay(detectionMs)
+    }),
+  )
+
+const quietTime = async (cluster, ms, what) => {
+  tellAll(cluster.nodes, 'broadcast')
+  await allArrive(cluster, 'on new connections')
+  await cluster.withoutProblems(what, () => delay(ms))
+  tellAll(cluster.nodes, 'broadcast')
+  // A sender would need longer to give up a dead connection.
+  await allArrive(cluster, `after ${what}`, 3000)
+}
+
+const natTimeout = async (cluster) => {
+  cluster.network.forgetIdleConnections(cluster.hosts[0], 20)
+  await start(cluster, { advertise: undefined })
+  await quietTime(cluster, 22_000, 'a quiet time above the timeout of a NAT')
+  cluster.network.heal()
+}
+
+const lasting = async ({ network }, ms, begin) => {
+  begin()
+  await delay(ms)
+  network.heal()
+}
+
+const resetPort = (cluster) =>
+  unnoticed(cluster, 'a port that resets all connections for 1 s', () => lasting(cluster, 1000, () => cluster.network.reset(cluster.hosts[1], 7000)))
+
+const newAddresses = (count, firstNumber) => (cluster) =>
+  unnoticed(cluster, `a new address for ${count} of 5 hosts`, async () => {
+    const { network, hosts, nodes, waitFor } = cluster
+    for (const [i, host] of hosts.slice(0, count).entries()) network.move(host, `10.77.0.${firstNumber + i}`)
+    for (const host of hosts) network.setNames(host, hosts)
+    const knowsAll = (node) => hosts.every(({ name, ip }) => name === node.name || node.hosts.includes(ip))
+    await waitFor('all learn the new addresses', () => nodes.every(knowsAll))
+  })
+
+/** Each kind of fault occurs once. The order, the host and the duration are random. */
+const randomFaults = (cluster) =>
+  sendingThrough(cluster, 'random resets, partitions, pauses and packet loss', async () => {
+    const { network, hosts, nodes, random } = cluster
+    const below = (limit) => Math.floor(random() * limit)
+    const longMs = () => 5000 + below(7000)
+    const faults = [
+      (i) => lasting(cluster, 1000, () => network.reset(hosts[i])),
+      (i) => lasting(cluster, 3000, () => network.lose(hosts[i], 30)),
+      (i) => lasting(cluster, longMs(), () => hosts.forEach((host) => network.cut(host, host === hosts[i] ? hosts : [hosts[i]]))),
+      async (i) => {
+        nodes[i].kill('SIGSTOP')
+        await delay(longMs())
+        nodes[i].kill('SIGCONT')
+      },
+    ]
+    while (faults.length > 0) {
+      const [fault] = faults.splice(below(faults.length), 1)
+      await delay(below(1000))
+      await fault(below(hosts.length))
+    }
+  })
+
+export const messageScenarios = [natTimeout, resetPort, newAddresses(1, 50), newAddresses(5, 60), randomFaults]
+
+/** Each node listens on loopback and on another port than it advertises, so all its peers seem to have one address. */
+const behindSidecars = async (cluster) => {
+  const { network, hosts } = cluster
+  const startSidecar = (host) => network.startSidecar(host, 7000, 7100)
+  const sidecars = hosts.map(startSidecar)
+  await start(cluster, { host: '127.0.0.1', port: 7100 })
+  await quietTime(cluster, 5000, 'a quiet time above the timeout of the sidecars')
+  await sendingThrough(cluster, 'a restart of each sidecar', async () => {
+    for (const [i, sidecar] of sidecars.entries()) {
+      sidecar.kill('SIGKILL')
+      await delay(1000)
+      startSidecar(hosts[i])
+    }
+  })
+}
+
+const crashBehindSidecar = async ({ nodes, until }) => {
+  nodes.pop().kill('SIGKILL')
+  await until('all see a killed process, although its sidecar accepts connections', () => isWhole(nodes))
+}
+
+export const sidecarScenarios = [behindSidecars, randomFaults, crashBehindSidecar]
