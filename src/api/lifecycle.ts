@@ -1,5 +1,5 @@
 import {
-  defer,
+  auditTime, defer,
   filter,
   firstValueFrom,
   interval,
@@ -20,6 +20,7 @@ import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import type { NodeNetwork } from './channels.js'
+import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
 import { codecOf } from './security/codec-of.js'
 import type { GossipEnvironment } from './environment.js'
 import { advertisedAddress, isDiscovered, movedHost } from './local-address.js'
@@ -41,6 +42,7 @@ const nameCheckMs = 1000
 
 /** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
 const addressCheckMs = 5000
+const promptCheckMs = 100
 
 const isSettled = ({ kind }: NodeStatus): boolean => kind === 'joined' || kind === 'stopped'
 
@@ -208,13 +210,16 @@ export class Lifecycle<V extends object> {
       try {
         const host = movedHost(running.node.own.address, bound)
         if (host === undefined) return
+sharedByTransport.get(bound)?.port?.resetConnections()
         running.moveTo(Object.freeze({ host, port: bound.port }))
         this.streams.changeSelf()
       } catch (cause) {
         running.report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
       }
     }
-    interval(addressCheckMs, this.environment.scheduler)
+const { scheduler } = this.environment
+// Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
+merge(interval(addressCheckMs, scheduler), running.evaluations$.pipe(auditTime(promptCheckMs, scheduler)))
       .pipe(takeUntil(this.#stopped$))
       .subscribe({ next: check, error: (cause: unknown) => this.#abort(cause) })
   }

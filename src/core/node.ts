@@ -139,7 +139,7 @@ export class GossipNode implements StateMachine {
   }
 
   #handle(input: Input): void {
-    const { context, claim, identity, reachability, detector } = this.#parts
+    const { context, claim, addressChanges, reachability, detector } = this.#parts
     switch (input.kind) {
       case 'round':
         return startRound(this.#parts)
@@ -147,13 +147,14 @@ export class GossipNode implements StateMachine {
         this.stats.heartbeat()
         return beat(this.#parts)
       case 'evaluation':
+return addressChanges.search()
       case 'wake':
       case 'sample':
         return
       case 'command':
         return this.#command(input.command)
       case 'moved':
-        identity.moveTo(input.address)
+        addressChanges.moveTo(input.address)
         return startRound(this.#parts)
       case 'seeds':
         this.#parts.seeds.replace(input.seeds)

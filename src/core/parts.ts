@@ -17,6 +17,7 @@ import { IndirectProbes } from './failure-detection/indirect-probes.js'
 import { NameClaim } from './membership/name-claim.js'
 import { StateMerger } from './membership/state-merger.js'
 import { ActiveView } from './membership/active-view.js'
+import { AddressChanges } from './membership/address-changes.js'
 import { PeerTable } from './membership/peer-table.js'
 import { RecoveryProbes, SilentPeers } from './failure-detection/probe-targets.js'
 import { Seeds } from './membership/seeds.js'
@@ -67,10 +68,11 @@ export const makeParts = (
   const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
-  const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
+  const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions, (replica, former) => addressChanges.peerMoved(replica, former))
   const claim = new NameClaim(context, (rival) => exchange.initiator.probeRival(rival))
   const identity = new Identity(context, claim)
   const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, firstExchange)
+const addressChanges = new AddressChanges(context, peers, exchange, seeds, dissemination)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
@@ -88,6 +90,7 @@ export const makeParts = (
     merger,
     identity,
     claim,
+addressChanges,
     exchange,
     localHealth,
     activeView,

@@ -24,7 +24,7 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
   }
   if (sender.name !== own.name) claim.vacant(formatAddress(sender.address))
   advertisedAddress.heard(message)
-  if (merger.updateAddress(sender)) context.emit({ kind: 'peers' })
+  merger.updateAddress(sender)
   dispatch(parts, localHealth.trusted(message), channel)
 }
 

@@ -67,19 +67,6 @@ export class Identity {
     else this.#observe(state)
   }
 
-  /**
-   * This node has a new address. It continues as a later run, because peers accept the address of a known run only from the
-   * node itself.
-   */
-  moveTo(address: Address): void {
-    const { own, now, random, report } = this.context
-    const [former, current] = [own.address, address].map(formatAddress)
-    own.address = address
-    own.reissue(generationAfter(own.generation, now.wallMs, random), now.monotonicMs)
-    const message = `the address of this machine changed from ${former} to ${current}: the peers are told`
-    report({ kind: 'address-changed', message, address: current ?? '' })
-  }
-
   /** This node was paused for `byMs`. That time does not count against the watched run. */
   shift(byMs: number, nowMs: number): void {
     if (this.#watch === undefined) return

@@ -1,3 +1,4 @@
+import type { Address } from '../lib/address.js'
 import type { Delta, DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
 import { isBacklog } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
@@ -36,17 +37,19 @@ export class StateMerger {
     private readonly deadlines: Deadlines,
     private readonly rumors: RumorSink,
     private readonly suspicions: RefutationSink,
+private readonly moved: (replica: Replica, former: Address) => void,
   ) {
     this.#admission = new Admission(context, peers)
   }
 
-  /** A message arrived from a peer itself, which knows its address best. Returns whether the address changed. */
-  updateAddress({ name, generation, address }: Sender): boolean {
+  /** Takes the address from a message of the peer itself, or from a newer copy of its state. */
+  updateAddress({ name, generation, address }: Sender): void {
     const { peers } = this
     const replica = peers.get(name)
-    if (replica?.generation !== generation || peers.store.isAt(replica.slot, address)) return false
-    peers.store.setAddress(replica.slot, address)
-    return true
+    if (replica?.generation !== generation || peers.store.isAt(replica.slot, address)) return
+const former = replica.address
+peers.store.setAddress(replica.slot, address)
+this.moved(replica, former)
   }
 
   /** Merges heartbeat, status and age of a row. Returns the peer, if this node knows it. */
@@ -101,6 +104,7 @@ export class StateMerger {
     if (!this.#admission.acceptDelta(delta, held, sender)) return false
     const current = held?.generation === delta.generation ? held : undefined
     const known = { version: current?.maxVersion ?? 0, status: current?.status }
+if (current !== undefined && delta.senderMaxVersion > known.version) this.updateAddress(delta)
     const isCut = delta.toVersion < delta.senderMaxVersion
     const isOld = isCut || (current !== undefined && this.#isCatchingUp(current))
     const replica = current ?? this.#introduce(delta, held, sender)

@@ -146,6 +146,13 @@ export class OwnPeer implements PeerState {
     this.checkpoints = new Checkpoints(this.maxVersion, nowMs)
   }
 
+  /** A move takes a version that has no entry, so that gossip spreads the address. */
+  moveTo(address: Address, nowMs: number): void {
+    this.address = address
+    this.maxVersion += 1
+    this.changedMs = nowMs
+  }
+
   /** This node leaves. The status is final for this generation. */
   leave(nowMs: number): void {
     this.heartbeat += 1

@@ -17,7 +17,7 @@ export class LabNode {
 
   constructor(
     readonly name: string,
-    readonly address: string,
+    public address: string,
     readonly node: GossipNode,
     /** How far this machine's wall clock is off; a test may step it. */
     public wallOffsetMs: number,

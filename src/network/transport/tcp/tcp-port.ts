@@ -99,6 +99,12 @@ export class TcpPort {
     return () => attempt.abort()
   }
 
+  /** The machine has lost the address of its connections. Without a reset, each would swallow frames until its timeout. */
+  resetConnections(): void {
+    for (const attempt of this.#dials) attempt.abort()
+    for (const connection of this.#connections) connection.reset()
+  }
+
   /** Frees the port and closes all connections gracefully. Destroys those that are still open after `flushMs`. */
   async close(flushMs: number): Promise<void> {
     this.#stage = 'closing'
