@@ -32,7 +32,7 @@ const advice: Readonly<Record<Exclude<TransportProblem['kind'], 'unreachable' | 
     'slow-reader': 'that process or its network link is too slow',
     oversized: 'keep "maxMessageBytes" of every node within what the transport carries',
     stalled: 'check the network, and which programs connect to this port',
-    'too-many-connections': 'raise the limit of the transport, or find out who connects to this port',
+    'too-many-connections': 'find out who connects to this port, or raise the limits of the transport',
     credentials: 'correct what the option "tls" emits',
     'socket-error': 'check the network',
   }

@@ -87,6 +87,21 @@ test('a node notices that its machine has moved, and tells its peers', async () 
   await cluster.stop()
 })
 
+test('a node checks its address every 5 s while its peers answer, and within 1.5 s once they stop', async () => {
+machineHas('10.0.0.7')
+const cluster = new VirtualCluster()
+await cluster.start('a')
+const mover = await cluster.start('mover', { host: '0.0.0.0', port: 9001, seeds: ['a:9000'] })
+const checks = jest.mocked(os.networkInterfaces).mockClear()
+cluster.run(10_500)
+expect(checks).toHaveBeenCalledTimes(2)
+machineHas('10.0.0.8')
+cluster.network.partition(['a'])
+cluster.run(1500)
+expect(mover.address.host).toBe('10.0.0.8')
+await cluster.stop()
+})
+
 describe('while the process has no file descriptor to list its interfaces', () => {
   const exhaustDescriptors = (): void =>
     void jest.mocked(os.networkInterfaces).mockImplementation(() => {

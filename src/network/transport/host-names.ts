@@ -1,7 +1,8 @@
 import { isIP } from 'node:net'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
+import { messageOf } from '../../lib/show.js'
 import type { Lookup } from './lookup.js'
-import { setIoTimeout } from './io-timeout.js'
+import { setIoTimeout } from './timeouts.js'
 
 /** As many as a node has peers at most, by default. */
 const maxNames = 16_384
@@ -109,7 +110,7 @@ export class HostNames {
       name.addresses = addresses
       name.isFailing = false
     } catch (error) {
-      name.error = error instanceof Error ? error : new Error(String(error))
+      name.error = error instanceof Error ? error : new Error(messageOf(error))
       name.isFailing = true
     }
     name.lookup = undefined
@@ -123,7 +124,9 @@ export class HostNames {
       if (signal.aborted) return abort()
       signal.addEventListener('abort', abort)
       const done = (): void => signal.removeEventListener('abort', abort)
-      this.#options.lookup(host, signal).finally(done).then(resolve, reject)
+      // The application's function may also throw, or return no promise.
+const found = new Promise<readonly string[]>((settle) => settle(this.#options.lookup(host, signal)))
+found.finally(done).then(resolve, reject)
     })
   }
 }

@@ -36,7 +36,7 @@ export interface TransportProblem {
     | 'slow-reader' // the other side does not read, so the connection was closed
     | 'oversized' // more bytes than a message may have
     | 'stalled' // the other side connected or sent part of a message, and did not continue
-    | 'too-many-connections' // an inbound connection was refused because of a limit
+    | 'too-many-connections' // an inbound connection was closed because of a limit
     | 'socket-error'
     | 'credentials' // this node's certificate is not valid now, or a new one cannot be used
   /** The address dialled, or for an inbound connection the remote end, as `host:port`. */
@@ -56,7 +56,10 @@ export interface TransportProblem {
 export interface Transport {
   /** Whether the transport encrypts its traffic or keeps it inside the process. */
   readonly isProtected?: boolean
-  /** Binds. Rejects with a `BindError` when it cannot. Resolves to the address bound (port 0 becomes a real one). */
+  /**
+   * Binds. Rejects with a `BindError` when it cannot. Resolves to the bound address, in which port 0 has become a real one.
+   * A wrapper around a built-in transport resolves to the same object, so that messages find the transport's TCP port.
+   */
   readonly listen: (codec: Codec, bind: Address) => Promise<Address>
   /**
    * Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. Pass the message to the

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { request, Server } from 'node:http'
+import { connect } from 'node:net'
 import { register, Registry } from 'prom-client'
 import { filter, firstValueFrom } from 'rxjs'
 import {
@@ -41,6 +42,18 @@ const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> 
   const lines = (await (await fetch(`${url}metrics`)).text()).split('\n').filter((line) => /^\w/.test(line))
   return new Map(lines.map((line) => [line.replace(/ \S+$/, ''), Number(line.replace(/^.* /, ''))]))
 }
+
+it('closes the oldest of more than 64 silent connections, and still serves its users', async () => {
+const { gossip, inspector } = await inspected({ token })
+const events = (await fetch(`${inspector.url}events`, { headers: bearer })).body!.pipeThrough(new TextDecoderStream()).getReader()
+const silent = Array.from({ length: 65 }, () => connect(Number(new URL(inspector.url).port), '127.0.0.1'))
+await Promise.race(silent.map((socket) => once(socket.resume(), 'close')))
+expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
+expect(silent.filter(({ destroyed }) => destroyed).length).toBeLessThanOrEqual(2)
+gossip.set('still', 'streaming')
+while (!(await events.read()).value!.includes('streaming'));
+for (const socket of silent) socket.destroy()
+})
 
 describe('/metrics', () => {
   it('counts members, events, keys and messages', async () => {

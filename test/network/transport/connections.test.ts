@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { lineOf, message } from './messages.js'
 import { jsonCodec } from './json-codec.js'
-import { closeAll, listening, next, type Node, problem, type RawServer, rawClient, rawServer } from './sockets.js'
+import { cleanUp, closeAll, listening, next, type Node, problem, type RawServer, rawClient, rawServer, unusedAddress } from './sockets.js'
 
 afterEach(closeAll)
 
@@ -15,7 +15,7 @@ const exchange = async (node: Node, server: RawServer, number: number): Promise<
   await answered
 }
 
-describe('reuse', () => {
+describe('connection reuse', () => {
   test('one connection serves many exchanges', async () => {
     const server = await rawServer()
     const node = await listening()
@@ -54,7 +54,7 @@ describe('reuse', () => {
 
   test('a new route is a new lookup and a new connection, which takes no other messages', async () => {
     const hosts = ['127.0.0.1', '127.0.0.2']
-    const one = await rawServer({ host: '127.0.0.1', port: 0 })
+    const one = await rawServer(await unusedAddress())
     const service = { host: 'service.test', port: one.address.port }
     const two = await rawServer({ host: '127.0.0.2', port: service.port })
     const node = await listening({ lookup: async () => [hosts.shift() ?? '127.0.0.1'] })
@@ -81,17 +81,19 @@ describe('reuse', () => {
 })
 
 describe('idle connections', () => {
-  test('stay open where nothing was left unanswered: the last eight of them', async () => {
-    const node = await listening({ idleTimeoutMs: 100 })
-    const servers = await Promise.all(Array.from({ length: 9 }, () => rawServer()))
-    for (const server of servers) await exchange(node, server, 1)
-    await servers[0]!.accepted[0]!.closed
-    await new Promise((later) => setTimeout(later, 200))
+test('stay open if they are among the last eight used and no message is unanswered', async () => {
+const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
+cleanUp(() => clock.mockRestore())
+const node = await listening({ idleTimeoutMs: 100 })
+const servers = await Promise.all(Array.from({ length: 9 }, () => rawServer()))
+for (const server of servers) await exchange(node, server, 1)
+clock.mockReturnValue(100)
+await servers[0]!.accepted[0]!.closed
     for (const server of servers.slice(1)) await exchange(node, server, 2)
     expect(servers.map(({ accepted }) => accepted.length)).toEqual(Array.from({ length: 9 }, () => 1))
   })
 
-  test('that we dialled are closed, and dialled again when needed', async () => {
+test('that the node dialled close, and the next message dials again', async () => {
     const server = await rawServer()
     const node = await listening({ idleTimeoutMs: 20 })
     node.transport.send(server.address, message(1))
@@ -116,7 +118,7 @@ describe('idle connections', () => {
     const server = await rawServer()
     server.server.on('connection', (socket) => {
       socket.allowHalfOpen = true
-      // The last words, after ours.
+// The answer follows the node's FIN.
       socket.on('end', () => socket.end(lineOf(message(2))))
     })
     const node = await listening({ idleTimeoutMs: 20 })
@@ -125,7 +127,7 @@ describe('idle connections', () => {
     expect((await answered).content).toMatchObject({ right: message(2) })
   })
 
-  test('that were dialled to us are closed', async () => {
+test('that a peer opened close after inboundIdleTimeoutMs', async () => {
     const node = await listening({ inboundIdleTimeoutMs: 20 })
     const raw = await rawClient(node.address)
     raw.socket.write(lineOf(message(1)))
@@ -133,8 +135,8 @@ describe('idle connections', () => {
   })
 })
 
-describe('stalled connections', () => {
-  test('connected and silent', async () => {
+describe('a connection is reported as stalled and closed', () => {
+test('if its client sends nothing', async () => {
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -142,7 +144,7 @@ describe('stalled connections', () => {
     await raw.closed
   })
 
-  test('half a message, and then nothing', async () => {
+test('if its client stops within a message', async () => {
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -151,7 +153,7 @@ describe('stalled connections', () => {
     await raw.closed
   })
 
-  test('a byte now and then does not hold the socket', async () => {
+test('if its client sends only a byte now and then', async () => {
     const node = await listening({ stallTimeoutMs: 100 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -165,7 +167,7 @@ describe('stalled connections', () => {
     }
   })
 
-  test('half an answer, and then nothing', async () => {
+test('if the dialled peer stops within its answer', async () => {
     const server = await rawServer()
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
@@ -177,10 +179,10 @@ describe('stalled connections', () => {
   })
 })
 
-describe('slow readers', () => {
+describe('send queues', () => {
   const padding = 'x'.repeat(100_000)
 
-  test('of answers are dropped, and memory stays bounded', async () => {
+test('a client that does not read its answers is dropped', async () => {
     const node = await listening({ maxQueuedBytes: 200_000 })
     const raw = await rawClient(node.address)
     raw.socket.pause()
@@ -197,7 +199,7 @@ describe('slow readers', () => {
     await raw.closed
   })
 
-  test('that we dialled are dropped, and dialled again', async () => {
+test('a dialled peer that does not read is dropped, and dialled again', async () => {
     const server = await rawServer()
     server.server.on('connection', (socket) => socket.pause())
     const node = await listening({ maxQueuedBytes: 200_000 })
@@ -215,7 +217,7 @@ describe('slow readers', () => {
     }
   })
 
-  test('what waits for a connection is bounded', async () => {
+test('at most 1024 messages wait for a connection', async () => {
     const node = await listening({ lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'slow-reader')
     for (let i = 0; i <= 1024; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i))
@@ -226,8 +228,8 @@ describe('slow readers', () => {
   })
 })
 
-describe('limits of connections', () => {
-  /** Goes on after the other's end: who still listens takes it, and who is gone answers with a reset. */
+describe('at maxOutboundConnections', () => {
+/** Keeps writing after the node's FIN, so the socket closes only if the node destroys its end. */
   const talksToTheEnd = (socket: Socket): void => {
     socket.allowHalfOpen = true
     socket.on('end', () => {
@@ -236,7 +238,7 @@ describe('limits of connections', () => {
     })
   }
 
-  test('those that end still count: where there is no room they are cut', async () => {
+test('an evicted connection is destroyed without lingering', async () => {
     const [first, second] = [await rawServer(), await rawServer()]
     first.server.on('connection', talksToTheEnd)
     const node = await listening({ maxOutboundConnections: 1, lingerMs: 1_000_000 })
@@ -246,7 +248,7 @@ describe('limits of connections', () => {
     await first.accepted[0]!.closed
   })
 
-  test('one that ended of its own, and lingers, counts as well', async () => {
+test('a lingering connection counts, and is destroyed to make room', async () => {
     const [first, second] = [await rawServer(), await rawServer()]
     const node = await listening({ maxOutboundConnections: 1, idleTimeoutMs: 20, lingerMs: 1_000_000 })
     const ended = once(first.server, 'connection').then(([socket]) => once(socket as Socket, 'end'))
@@ -258,7 +260,7 @@ describe('limits of connections', () => {
     await first.accepted[0]!.closed
   })
 
-  test('the longest unused outbound one makes room', async () => {
+test('the least recently used connection makes room', async () => {
     const [first, second, third] = [await rawServer(), await rawServer(), await rawServer()]
     const node = await listening({ maxOutboundConnections: 2 })
     await exchange(node, first, 1)
@@ -283,12 +285,11 @@ describe('limits of connections', () => {
   })
 
   test('a failed dial frees its slot', async () => {
-    const gone = await listening()
-    await gone.transport.close()
+    const unused = await unusedAddress()
     const server = await rawServer()
     const node = await listening({ maxOutboundConnections: 1 })
     const told = problem(node, 'unreachable')
-    node.transport.send(gone.address, message(1))
+    node.transport.send(unused, message(1))
     await told
     node.transport.send(server.address, message(2))
     await server.connections(1)

@@ -6,7 +6,7 @@ import { isOutOfResources } from '../../../src/network/transport/transport-strea
 
 afterEach(() => jest.restoreAllMocks())
 
-/** What is told of a name with so many addresses, of which each fails as the system would say. */
+/** Dials a name that has one address for each error code. */
 const failure = async (codes: readonly string[]): Promise<DialFailure> => {
   const left = [...codes]
   jest.spyOn(net, 'connect').mockImplementation(() => {
@@ -29,21 +29,21 @@ test.each([
   [['EMFILE', 'EMFILE'], { refused: false, kind: 'not-sent' }],
   [['EMFILE', 'ETIMEDOUT'], { refused: false, kind: 'unreachable' }],
   [['EMFILE', 'ECONNREFUSED'], { refused: false, kind: 'unreachable' }],
-])('of several addresses, which say %j, all have to agree', async (codes, told) => {
+])('addresses that fail with %j make the dial fail as %j', async (codes, told) => {
   expect(await failure(codes)).toEqual({ ...told, detail: codes.join('; ') })
 })
 
-test('of many addresses three are tried', async () => {
+test('a dial tries at most three addresses of a name', async () => {
   const { detail } = await failure(['E1', 'E2', 'E3', 'E4', 'E5'])
   expect(detail).toBe('E1; E2; E3')
 })
 
-test('that three of many refuse says nothing of the others', async () => {
+test('a name counts as refusing only if all its addresses were tried', async () => {
   expect(await failure(Array.from({ length: 3 }, () => 'ECONNREFUSED'))).toMatchObject({ refused: true })
   expect(await failure(Array.from({ length: 4 }, () => 'ECONNREFUSED'))).toMatchObject({ refused: false })
 })
 
-test('of what a connection or a datagram fails for, only want of something here is our own fault', () => {
+test('only a lack of descriptors, buffers, memory or ports counts as a local failure', () => {
   const codes = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL', 'ECONNREFUSED', 'ETIMEDOUT', 'ENETUNREACH']
   const own = codes.filter((code) => isOutOfResources(Object.assign(new Error(code), { code })))
   expect(own).toEqual(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])

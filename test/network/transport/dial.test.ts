@@ -3,13 +3,16 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { lineOf, message } from './messages.js'
-import { cleanUp, closeAll, listening, next, problem, rawClient, rawServer } from './sockets.js'
+import { cleanUp, closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'
 
 afterEach(closeAll)
 
 const acceptNothing = `
   const server = require('node:net').createServer()
-  server.listen({ host: '0.0.0.0', port: 0, backlog: 1 }, () => console.log(server.address().port))`
+  server.listen({ host: '0.0.0.0', port: 0, backlog: 1 }, () => {
+    require('node:fs').writeSync(1, String(server.address().port))
+    process.kill(process.pid, 'SIGSTOP')
+  })`
 
 /** A port on which every handshake is swallowed, at any address of loopback. */
 const silentPort = async (): Promise<number> => {
@@ -17,15 +20,14 @@ const silentPort = async (): Promise<number> => {
   cleanUp(() => stopped.kill('SIGKILL'))
   const [printed] = (await once(stopped.stdout, 'data')) as [Buffer]
   const address = { host: '127.0.0.1', port: Number(printed.toString()) }
-  stopped.kill('SIGSTOP')
   await rawClient(address)
   for (let i = 0; i < 8; i++) rawClient(address).catch(() => undefined)
   return address.port
 }
 
-describe('names', () => {
-  test('are resolved again for each new connection', async () => {
-    const one = await rawServer({ host: '127.0.0.1', port: 0 })
+describe('dialling a host', () => {
+test('resolves its name again for each new connection', async () => {
+    const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
     let current = '127.0.0.1'
@@ -47,15 +49,15 @@ describe('names', () => {
     expect(asked).toEqual(['peer.test', 'peer.test'])
   })
 
-  test('addresses are used as they are', async () => {
+test('makes no lookup for an IP address', async () => {
     const server = await rawServer()
     const node = await listening({ lookup: () => Promise.reject(new Error('not asked')) })
     node.transport.send(server.address, message(1))
     await server.connections(1)
   })
 
-  test('one of several addresses is picked by chance', async () => {
-    const one = await rawServer({ host: '127.0.0.1', port: 0 })
+test('picks one of several addresses at random', async () => {
+    const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2']
@@ -66,8 +68,8 @@ describe('names', () => {
     await Promise.all([one.connections(1), two.connections(1)])
   })
 
-  test('when one address refuses the next is tried', async () => {
-    const server = await rawServer({ host: '127.0.0.2', port: 0 })
+test('tries the next address if one refuses', async () => {
+    const server = await rawServer(await unusedAddress('127.0.0.2'))
     const node = await listening({ lookup: async () => ['127.0.0.3', '127.0.0.2'], random: () => 0 })
     node.transport.send({ host: 'peer.test', port: server.address.port }, message(1))
     await server.connections(1)
@@ -75,7 +77,7 @@ describe('names', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
   })
 
-  test('what a resolver says is not trusted', async () => {
+test('ignores results of the resolver that are not IP addresses', async () => {
     const node = await listening({ lookup: async () => ['', '999.1.1.1', '/var/run/socket'] })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'peer.test', port: 9000 }, message(1))
@@ -83,45 +85,44 @@ describe('names', () => {
   })
 })
 
-describe('who cannot be reached', () => {
-  test('nobody listens: refused', async () => {
-    const gone = await listening()
-    await gone.transport.close()
+describe('an unreachable peer', () => {
+test('is reported as refusing if its port is closed', async () => {
+    const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')
-    node.transport.send(gone.address, message(1))
+    node.transport.send(unused, message(1))
     expect(await told).toMatchObject({
-      address: `127.0.0.1:${gone.address.port}`,
+      address: `127.0.0.1:${unused.port}`,
       outbound: true,
       refused: true,
       detail: expect.stringContaining('ECONNREFUSED') as string,
     })
   })
 
-  test('the name is unknown', async () => {
+test('is reported if its name is unknown', async () => {
     const node = await listening({ lookup: () => Promise.reject(new Error('ENOTFOUND')) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'nowhere.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: 'nowhere.test:9000', refused: false, detail: 'ENOTFOUND' })
   })
 
-  test('the resolver does not answer in time', async () => {
+test('is reported if the resolver does not answer in time', async () => {
     const node = await listening({ connectTimeoutMs: 20, lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'slow.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'slow.test did not resolve in 20 ms' })
   })
 
-  // Linux drops the handshake of whoever comes when the queue of a process that accepts nothing is full.
+// Linux drops a new handshake if the accept queue of the process is full.
   const onLinux = process.platform === 'linux' ? test : test.skip
-  onLinux('the other end swallows what is sent to it', async () => {
+onLinux('is reported if the TCP handshake times out', async () => {
     const node = await listening({ connectTimeoutMs: 50 })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: await silentPort() }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'no answer in 50 ms' })
   })
 
-  onLinux('the addresses of a name share the time', async () => {
+onLinux('gets one connect timeout for all its addresses', async () => {
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const node = await listening({ connectTimeoutMs: 60, lookup })
     const told = problem(node, 'unreachable')
@@ -134,23 +135,22 @@ describe('who cannot be reached', () => {
     ['a port beyond the last', { host: '127.0.0.1', port: 99_999 }],
     ['a host that is none', { host: 'no host', port: 9000 }],
     ['an empty host', { host: '', port: 9000 }],
-  ])('%s is reported, not thrown', async (_what, address) => {
+])('with %s is reported, and send does not throw', async (_what, address) => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send(address, message(1))
     expect(await told).toMatchObject({ outbound: true, refused: false })
   })
 
-  test('a failed dial does not stand in the way of the next', async () => {
-    const gone = await listening()
-    await gone.transport.close()
+test('gets the next message once it listens', async () => {
+    const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')
-    node.transport.send(gone.address, message(1))
+    node.transport.send(unused, message(1))
     await told
-    const back = await listening({}, undefined, gone.address)
+    const back = await listening({}, undefined, unused)
     const received = next(back.transport.received$)
-    node.transport.send(gone.address, message(2))
+    node.transport.send(unused, message(2))
     expect((await received).content).toMatchObject({ right: message(2) })
   })
 })

@@ -51,9 +51,7 @@ describe('the addresses of a host', () => {
     asked[0]!.answer(['127.0.0.1'])
     await first
     expect(await names.resolve('peer.test')).toEqual(['127.0.0.1'])
-    const startedAt = performance.now()
-    for (let i = 0; i < 1000; i++) await names.resolve('peer.test')
-    expect(performance.now() - startedAt).toBeLessThan(1000)
+expect(await Promise.race([names.resolve('peer.test'), turn()])).toEqual(['127.0.0.1'])
     expect(asked).toHaveLength(2)
     asked[1]!.answer(['127.0.0.2'])
     await turn()

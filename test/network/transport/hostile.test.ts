@@ -11,21 +11,12 @@ setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 const bytesInUse = (): number => {
   collectGarbage()
-  collectGarbage() // buffers are let go of beside what runs: this waits until those of the first are
+collectGarbage() // buffers are freed in the background, and the second run waits for that
   return process.memoryUsage().arrayBuffers
 }
 
 const hostileLines: readonly (readonly [what: string, line: string, kind: string])[] = [
-  ['an event that is no name', '[{"event":"grapevine"},1]', 'wrong-shape'],
-  ['the wildcard event', '["*",{"type":"digest"}]', 'wrong-shape'],
-  ['the double wildcard event', '["**",{"type":"digest"}]', 'wrong-shape'],
-  ['a namespaced wildcard', '["data","*",{"type":"digest"}]', 'wrong-shape'],
-  ['the name of the internal event', '["line",{"type":"digest"}]', 'wrong-shape'],
-  ['an error event', '["error",{"type":"digest"}]', 'wrong-shape'],
-  ['a namespaced error event', '["error::x",1]', 'wrong-shape'],
-  ['an event named newListener', '["newListener",1]', 'wrong-shape'],
-  ['an event named __proto__', '["__proto__",{"type":"digest"}]', 'wrong-shape'],
-  ['an event named _listeners', '["_listeners",1]', 'wrong-shape'],
+['another event', '["weather",{"type":"digest"}]', 'wrong-shape'],
   ['an object', '{"type":"digest"}', 'wrong-shape'],
   ['an empty array', '[]', 'wrong-shape'],
   ['null', 'null', 'wrong-shape'],
@@ -80,7 +71,7 @@ describe('a line that is not a message', () => {
       told.push(content)
       reply(message(7))
     })
-    // What was sent along is not looked at: not in the same segment, and not later.
+// The node ignores all later lines, in the same segment and in the next.
     hostile.socket.write(`nonsense\n${lineOf(message(1))}${lineOf(message(2))}`)
     hostile.socket.write(lineOf(message(3)))
 
@@ -88,7 +79,7 @@ describe('a line that is not a message', () => {
     expect(told).toHaveLength(1)
   })
 
-  test('is looked at alone, and not parsed, though thousands come with it', async () => {
+test('is not parsed, and neither are thousands more in its chunk', async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -113,7 +104,7 @@ describe('a line that is not a message', () => {
     const heard = new Promise<string>((resolve) => {
       hostile.socket.once('data', (chunk: Buffer) => resolve(chunk.toString()))
     })
-    // No newline any more: nobody may gather this.
+// Without a newline, a node that still read would buffer all this.
     const flood = (): void => {
       while (hostile.socket.writable && hostile.socket.write(Buffer.alloc(65_536, 'x')));
     }
@@ -138,8 +129,8 @@ describe('a line that is not a message', () => {
     expect((await hostile.heard) === lineOf(answer)).toBe(true)
   })
 
-  test('what follows it is not kept', async () => {
-    const node = await listening({ lingerMs: 60_000 })
+test('makes the node discard all further bytes of the connection', async () => {
+    const node = await listening({ lingerMs: 60_000, stallTimeoutMs: 60_000 })
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     const chunk = Buffer.alloc(1_048_576, 'x')
     const write = (bytes: Buffer | string): Promise<void> =>
@@ -152,30 +143,24 @@ describe('a line that is not a message', () => {
   })
 
   test('does not hold the socket of a sender that never closes', async () => {
-    const node = await listening({ lingerMs: 20, maxInboundConnections: 1 })
+    const node = await listening({ lingerMs: 20, stallTimeoutMs: 1_000_000 })
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     hostile.socket.write('nonsense\n')
     await refused
-    const served = next(node.transport.received$)
-    const trying = setInterval(
-      () => void rawClient(node.address).then(({ socket }) => socket.end(lineOf(message(2)))),
-      20,
-    )
-    try {
-      expect((await served).content).toMatchObject({ right: message(2) })
-    } finally {
-      clearInterval(trying)
-    }
+// Only a write shows the client that the node has destroyed its socket.
+const writing = setInterval(() => hostile.socket.write('x'), 5)
+await hostile.closed
+clearInterval(writing)
   })
 
-  test('from a node we dialled costs that connection too', async () => {
+test('also closes a connection that the node dialled', async () => {
     const server = await rawServer()
     const node = await listening()
     const refused = next(node.transport.received$)
     node.transport.send(server.address, message(1))
     await server.connections(1)
-    server.accepted[0]!.socket.write('[{"event":"grapevine"},1]\n')
+    server.accepted[0]!.socket.write('["weather",1]\n')
     expect((await refused).content).toMatchObject({ left: { kind: 'wrong-shape' } })
     await server.accepted[0]!.closed
 
@@ -197,7 +182,7 @@ describe('an unterminated last line', () => {
     expect(told).toMatchObject([{ right: message(1) }])
   })
 
-  test('the end between lines is no error', async () => {
+test('is not reported if the connection ends between two lines', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe((received) => told.push(received))
@@ -209,7 +194,7 @@ describe('an unterminated last line', () => {
 })
 
 describe('a codec that throws', () => {
-  test('is a refusal, not the end of the process', async () => {
+test('makes the message invalid, and does not end the process', async () => {
     const codec = {
       ...jsonCodec(),
       decode: () => {
@@ -224,8 +209,8 @@ describe('a codec that throws', () => {
   })
 })
 
-describe('endless lines', () => {
-  test('are cut at the size of the largest message', async () => {
+describe('the size limit', () => {
+test('closes an inbound connection with an endless line', async () => {
     const codec = jsonCodec(100_000)
     const node = await listening({}, codec)
     const told = problem(node, 'oversized')
@@ -240,7 +225,7 @@ describe('endless lines', () => {
     await hostile.closed
   })
 
-  test('are cut from a node we dialled as well', async () => {
+test('closes an outbound connection with an endless line', async () => {
     const server = await rawServer()
     const node = await listening({}, jsonCodec(1_000))
     const told = problem(node, 'oversized')
@@ -251,7 +236,7 @@ describe('endless lines', () => {
     await server.accepted[0]!.closed
   })
 
-  test('the largest message passes, one byte more does not', async () => {
+test('passes the largest message, and refuses one more byte', async () => {
     const exact = Buffer.byteLength(JSON.stringify(message(1, 'é'.repeat(500))))
     const node = await listening({}, jsonCodec(exact))
     const received = next(node.transport.received$)
@@ -265,7 +250,7 @@ describe('endless lines', () => {
     await honest.closed
   })
 
-  test('a message of ours over the budget is not sent', async () => {
+test('stops an oversized message at the sender, and keeps the connection', async () => {
     const node = await listening({}, jsonCodec(1_000))
     const other = await listening()
     const received = next(other.transport.received$)

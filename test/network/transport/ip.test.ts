@@ -17,6 +17,6 @@ test.each([
   ['::FFFF:7f00:1', '127.0.0.1'],
   ['::ffff:127.0.0.1', '127.0.0.1'],
   ['127.0.0.1', '127.0.0.1'],
-])('%s is %s', (ip, canonical) => {
+])('the canonical form of %s is %s', (ip, canonical) => {
   expect(canonicalIp(ip)).toBe(canonical)
 })

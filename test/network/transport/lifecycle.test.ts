@@ -6,37 +6,37 @@ import { bindError } from '../../../src/lib/ports.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
 import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
-import { closeAll, listening, next, problem, rawClient, rawServer } from './sockets.js'
+import { closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'
 
 afterEach(closeAll)
 
-describe('binding', () => {
-  test('a port in use', async () => {
+describe('listening on TCP', () => {
+test('rejects with advice if the port is in use', async () => {
     const { address } = await listening()
     const second = nssocketTransport().listen(jsonCodec(), address)
     await expect(second).rejects.toThrow(BindError)
     await expect(second).rejects.toThrow(`cannot listen on 127.0.0.1:${address.port}: the port is in use; stop`)
   })
 
-  test('an address of another machine', async () => {
+test('rejects for an address of another machine', async () => {
     const elsewhere = nssocketTransport().listen(jsonCodec(), { host: '192.0.2.1', port: 0 })
     await expect(elsewhere).rejects.toThrow(BindError)
     await expect(elsewhere).rejects.toThrow('not an address of this machine')
   })
 
-  test('a name that does not resolve', async () => {
+test('rejects for a name that does not resolve', async () => {
     const unknown = nssocketTransport().listen(jsonCodec(), { host: 'nowhere.invalid', port: 0 })
     await expect(unknown).rejects.toThrow(BindError)
   })
 
-  test('what is no address', async () => {
+test('rejects for an invalid host or port', async () => {
     await expect(nssocketTransport().listen(jsonCodec(), { host: '127.0.0.1', port: 99_999 })).rejects.toThrow(
       BindError,
     )
     await expect(nssocketTransport().listen(jsonCodec(), { host: '', port: 0 })).rejects.toThrow(BindError)
   })
 
-  test('lack of permission says what to do', () => {
+test('gives advice if permission is denied', () => {
     const error = bindError({ host: '::', port: 80 }, Object.assign(new Error('listen EACCES'), { code: 'EACCES' }))
     expect(error.message).toBe(
       'cannot listen on [::]:80: permission denied; choose a port above 1023 or run with the privilege to use this one',
@@ -44,7 +44,7 @@ describe('binding', () => {
     expect(error.cause).toMatchObject({ code: 'EACCES' })
   })
 
-  test('after a refusal it may be tried again', async () => {
+test('can be tried again after a BindError', async () => {
     const { address } = await listening()
     const transport = nssocketTransport()
     await expect(transport.listen(jsonCodec(), address)).rejects.toThrow(BindError)
@@ -64,8 +64,8 @@ describe('options', () => {
   })
 })
 
-describe('closing', () => {
-  test('hands over what was sent, even over a connection that is still being made', async () => {
+describe('closing the TCP transport', () => {
+test('delivers the queued messages, also over a connection that is still being made', async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1, 'x'.repeat(200_000)))
@@ -89,7 +89,7 @@ describe('closing', () => {
   })
 
   test('frees the port and cuts inbound connections', async () => {
-    const node = await listening()
+    const node = await listening({}, jsonCodec(), await unusedAddress())
     const raw = await rawClient(node.address)
     await node.transport.close()
     await raw.closed
@@ -98,8 +98,7 @@ describe('closing', () => {
 
   test('while binding: rejects the bind, and leaves nothing listening', async () => {
     const transport = nssocketTransport()
-    const { address } = await listening()
-    await closeAll()
+    const address = await unusedAddress()
     const bound = transport.listen(jsonCodec(), address)
     let settled = false
     bound.catch(() => (settled = true))
@@ -109,7 +108,7 @@ describe('closing', () => {
     await listening({}, jsonCodec(), address)
   })
 
-  test('inside a subscriber', async () => {
+test('works inside a subscriber of received$', async () => {
     const node = await listening()
     const closed = new Promise<void>((done) => {
       node.transport.received$.subscribe({ next: () => void node.transport.close(), complete: done })

@@ -24,7 +24,7 @@ test('messages arrive after the latency, in virtual time', async () => {
   expect(arrivals).toEqual([5, 10])
 })
 
-test('the object that was sent arrives, unless it is encoded', async () => {
+test('the memory network delivers the same object, unless it encodes messages', async () => {
   for (const encode of [false, true]) {
     const scheduler = new VirtualTimeScheduler()
     const network = memoryNetwork({ scheduler, encode })
@@ -41,7 +41,7 @@ test('the object that was sent arrives, unless it is encoded', async () => {
   }
 })
 
-test('networks are apart, and whoever listens on all addresses is reached by any', async () => {
+test('two memory networks are separate, and a wildcard listener is reached at any host', async () => {
   const scheduler = new VirtualTimeScheduler()
   const one = memoryNetwork({ scheduler })
   const [a, b] = [one.transport(), one.transport()]

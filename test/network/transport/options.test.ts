@@ -6,12 +6,12 @@ import { completeUdpOptions, udpDefaults } from '../../../src/network/transport/
 
 const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))
 
-test('what is undefined counts as left out', () => {
+test('a transport option that is undefined gets its default', () => {
   expect(completeNssocketOptions(absent(nssocketDefaults))).toEqual(nssocketDefaults)
   expect(completeUdpOptions(absent(udpDefaults))).toEqual(udpDefaults)
 })
 
-test('what is given wins', () => {
+test('a given transport option replaces its default', () => {
   const random = () => 0
   expect(completeNssocketOptions({ flushMs: 0, random })).toEqual({ ...nssocketDefaults, flushMs: 0, random })
 })

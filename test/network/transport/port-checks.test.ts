@@ -19,7 +19,7 @@ const check = async (waitMs: number): Promise<{ socket: dgram.Socket; closed: Pr
   return { socket, closed: new Promise((resolve) => socket.once('close', resolve)), refused }
 }
 
-test('a quick reply needs no check', async () => {
+test('a quick reply prevents the port check', async () => {
   const [quick, silent] = [await rawUdp(), await rawUdp()]
   const created = jest.spyOn(dgram, 'createSocket')
   const checks = new PortChecks(1000, () => undefined)
@@ -30,7 +30,7 @@ test('a quick reply needs no check', async () => {
   expect(created).toHaveBeenCalledTimes(1)
 })
 
-test('a check that nobody refuses ends with the time to wait', async () => {
+test('a port check without a refusal ends after refusalWaitMs', async () => {
   const { closed, refused } = await check(200)
   await closed
   expect(refused).toEqual([])
@@ -39,7 +39,7 @@ test('a check that nobody refuses ends with the time to wait', async () => {
 test.each([
   ['ECONNREFUSED', ['peer.test:9000']],
   ['EHOSTUNREACH', []],
-])('a check that fails with %s ends, and tells of %j', async (code, told) => {
+])('a port check that fails with %s ends, and reports %j', async (code, told) => {
   const { socket, closed, refused } = await check(1_000_000)
   socket.emit('error', Object.assign(new Error(code), { code }))
   await closed

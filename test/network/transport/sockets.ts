@@ -5,9 +5,10 @@ import type { Address } from '../../../src/core/lib/address.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
 import type { NssocketTransportOptions } from '../../../src/network/transport/tcp/options.js'
 import type { Codec, Transport, TransportProblem } from '../../../src/network/transport/transport.js'
+import { reservePorts } from '../../support/ports.js'
 import { jsonCodec } from './json-codec.js'
 
-// Generous: nothing waits for it to pass.
+// Only a failing test waits this long.
 const patienceMs = 10_000
 
 const cleanups: (() => unknown)[] = []
@@ -24,6 +25,9 @@ export interface Node {
   readonly transport: Transport
   readonly address: Address
 }
+
+/** An address at which nobody listens, and which no other test will take. */
+export const unusedAddress = async (host = '127.0.0.1'): Promise<Address> => ({ host, port: await reservePorts() })
 
 /** A transport that listens on loopback. */
 export const listening = async (

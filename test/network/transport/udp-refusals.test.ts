@@ -5,27 +5,25 @@ import type { DigestMessage, Message } from '../../../src/core/protocol/message.
 import { answer, heardBy, portCheckAt, portChecksAt, listeningUdp, rawUdp } from './datagrams.js'
 import { jsonCodec } from './json-codec.js'
 import { message } from './messages.js'
-import { closeAll, next, problem, several } from './sockets.js'
+import { closeAll, next, problem, several, unusedAddress } from './sockets.js'
 
 afterEach(closeAll)
 
-describe('refusals', () => {
-  test('a question to a port where nobody listens is refused', async () => {
+describe('port checks over UDP', () => {
+test('a digest to a closed port is reported as refused', async () => {
     const node = await listeningUdp()
-    const { socket, address } = await rawUdp()
-    await new Promise<void>((resolve) => socket.close(() => resolve()))
+    const address = await unusedAddress()
     const told = problem(node, 'unreachable')
     node.transport.send(address, message(1))
     expect(await told).toMatchObject({ address: `127.0.0.1:${address.port}`, refused: true, outbound: true })
   })
 
-  test('by the name that was dialled, and over IPv6', async () => {
+test('a refusal over IPv6 is reported under the dialled name', async () => {
     const node = await listeningUdp({ lookup: async () => ['::1'] }, jsonCodec(), { host: '::1', port: 0 })
-    const gone = await listeningUdp({}, jsonCodec(), { host: '::1', port: 0 })
-    await gone.transport.close()
+    const unused = await unusedAddress('::1')
     const told = problem(node, 'unreachable')
-    node.transport.send({ host: 'peer.test', port: gone.address.port }, message(1))
-    expect(await told).toMatchObject({ address: `peer.test:${gone.address.port}`, refused: true })
+    node.transport.send({ host: 'peer.test', port: unused.port }, message(1))
+    expect(await told).toMatchObject({ address: `peer.test:${unused.port}`, refused: true })
   })
 
   test.each([
@@ -74,7 +72,7 @@ describe('refusals', () => {
     expect(checks.map((count) => count())).toEqual([0, 0])
   })
 
-  test('one of the addresses of a name is not checked: its refusal would be taken for that of all', async () => {
+test('a name with several addresses is not checked, because one refusal would count for all', async () => {
     const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
     const node = await listeningUdp({ lookup, random: () => 0.99 }, jsonCodec(), { host: '::', port: 0 })
     const { socket, address } = await rawUdp()
@@ -89,14 +87,14 @@ describe('refusals', () => {
     expect(checks()).toBe(0)
   })
 
-  test('of many that are asked at once 64 are checked', async () => {
+test('at most 64 checks run at once', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const asked = await Promise.all(Array.from({ length: 80 }, () => rawUdp()))
     const checks = asked.map(({ socket }) => portChecksAt(socket))
     const checked = Promise.all(asked.slice(0, 64).map(({ socket }) => portCheckAt(socket)))
     for (const { address } of asked) node.transport.send(address, message(1))
     await checked
-    // what was sent before this has arrived before this
+// A check would arrive before the mark.
     const others = asked.slice(64).map(({ socket, address }) => {
       const mark = next(heardBy(socket), (text) => text === 'mark')
       socket.send('mark', address.port, address.host)
@@ -106,7 +104,7 @@ describe('refusals', () => {
     expect(checks.map((count) => count())).toEqual(asked.map((_, i) => (i < 64 ? 1 : 0)))
   })
 
-  test('nothing is left of them after closing', async () => {
+test('closing the transport closes the socket of a check', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const { socket, address } = await rawUdp()
     const checked = next(

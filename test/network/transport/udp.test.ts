@@ -16,7 +16,7 @@ import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 
 afterEach(closeAll)
 
-describe('sizes', () => {
+describe('sizes over UDP', () => {
   test('an oversized message is reported and not sent', async () => {
     const a = await listeningUdp()
     const b = await listeningUdp()
@@ -44,7 +44,7 @@ describe('sizes', () => {
     expect(await told).toMatchObject({ address: `127.0.0.1:${a.address.port}` })
   })
 
-  test('the largest datagram there is', async () => {
+test('a datagram of the maximum size arrives', async () => {
     const a = await listeningUdp()
     const b = await listeningUdp({ receiveBufferBytes: 4_194_304 })
     const bare = Buffer.byteLength(JSON.stringify(message(1)))
@@ -65,7 +65,7 @@ describe('hostile datagrams', () => {
     for (const { content } of await told) expect(content).toMatchObject({ left: { kind: 'not-json' } })
   })
 
-  test('a codec that throws', async () => {
+test('a codec that throws makes the datagram invalid', async () => {
     const throws = () => {
       throw new Error('broken')
     }
@@ -89,7 +89,7 @@ describe('hostile datagrams', () => {
   })
 })
 
-describe('names', () => {
+describe('host names over UDP', () => {
   test('are looked up once for a burst, and again after a while', async () => {
     let lookups = 0
     const lookup = async (): Promise<string[]> => {
@@ -103,7 +103,8 @@ describe('names', () => {
     for (let i = 0; i < 5; i++) a.transport.send({ host: 'peer.test', port }, message(i))
     await burst
     expect(lookups).toBe(1)
-    await new Promise((later) => setTimeout(later, 40))
+    const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 40)
+cleanUp(() => clock.mockRestore())
     const again = next(b.transport.received$)
     a.transport.send({ host: 'peer.test', port }, message(6))
     await again
@@ -126,7 +127,7 @@ describe('names', () => {
     await arrived
   })
 
-  test('one that does not resolve in time, or to no address of the right kind', async () => {
+test('a name is unreachable if it resolves too late or to the wrong IP version', async () => {
     const slow = await listeningUdp({ lookup: () => new Promise(() => undefined), lookupTimeoutMs: 10 })
     const late = problem(slow, 'unreachable')
     slow.transport.send({ host: 'peer.test', port: 9000 }, message(1))
@@ -138,22 +139,22 @@ describe('names', () => {
   })
 })
 
-describe('what cannot be sent', () => {
-  test('an address of the other family', async () => {
+describe('UDP reports and drops a message', () => {
+test('to an address of the other IP version', async () => {
     const node = await listeningUdp()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '::1', port: 9000 }, message(1))
     expect((await told).detail).toBe('a socket bound to 127.0.0.1 does not reach ::1')
   })
 
-  test('an address that no datagram may go to', async () => {
+test('to an address that the system refuses', async () => {
     const node = await listeningUdp()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '255.255.255.255', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: '255.255.255.255:9000', refused: false })
   })
 
-  test('more than may be under way', async () => {
+test('beyond maxPendingSends', async () => {
     const node = await listeningUdp({ lookup: () => new Promise(() => undefined), maxPendingSends: 2 })
     const told = problem(node, 'not-sent')
     for (let i = 0; i < 3; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i))
@@ -161,7 +162,7 @@ describe('what cannot be sent', () => {
     await node.transport.close(10)
   })
 
-  test('anything before listening', async () => {
+test('that is sent before listen', async () => {
     const transport = udpTransport()
     const told = next(transport.problems$)
     transport.send({ host: '127.0.0.1', port: 9000 }, message(1))
@@ -169,8 +170,8 @@ describe('what cannot be sent', () => {
   })
 })
 
-describe('binding', () => {
-  test('reaches IPv4 from a socket bound to all of IPv6, and says so in the way people write it', async () => {
+describe('binding over UDP', () => {
+test('to :: reaches IPv4 peers, and reports their addresses without the mapping', async () => {
     const wide = await listeningUdp({}, jsonCodec(), { host: '::', port: 0 })
     const narrow = await listeningUdp()
     narrow.transport.received$.subscribe(({ reply }) => reply(message(2)))
@@ -179,7 +180,7 @@ describe('binding', () => {
     expect((await answer).from).toBe(`127.0.0.1:${narrow.address.port}`)
   })
 
-  test('to a name of both families is to its first address, where those meet who bind to that name', async () => {
+test('to a name with both IP versions takes its first address', async () => {
     const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
     for (const chance of [0, 0.99]) {
       const options = { lookup, random: () => chance }
@@ -198,7 +199,7 @@ describe('binding', () => {
     expect((await told).detail).toBe('a socket bound to ::1 does not reach 127.0.0.1')
   })
 
-  test('what is no address, or none of this machine, or does not resolve', async () => {
+test('rejects for an invalid, foreign or unresolvable address', async () => {
     for (const bind of [
       { host: '127.0.0.1', port: 99_999 },
       { host: '', port: 0 },
@@ -230,7 +231,7 @@ describe('binding', () => {
   })
 })
 
-test('the receive buffer is as large as wished', async () => {
+test('sets the receive buffer to receiveBufferBytes', async () => {
   const sizeOf = async (bytes: number): Promise<number> => {
     const socket = await bindSocket(loopback, new HostNames(udpDefaults), bytes)
     cleanUp(() => socket.close())
@@ -239,8 +240,8 @@ test('the receive buffer is as large as wished', async () => {
   expect(await sizeOf(16_384)).toBeLessThan(await sizeOf(65_536))
 })
 
-describe('closing', () => {
-  test('waits for what is under way', async () => {
+describe('closing the UDP transport', () => {
+test('waits for pending messages', async () => {
     let resolveName = (_: string[]): void => undefined
     const a = await listeningUdp({ lookup: () => new Promise((resolve) => (resolveName = resolve)) })
     const b = await listeningUdp()
@@ -262,7 +263,7 @@ describe('closing', () => {
     socket.send(JSON.stringify(message(1)), node.address.port, node.address.host)
     const { reply } = await received
     const closed = node.transport.close()
-    // The socket is told to close, and has not said yet that it did.
+// The socket is closing, and has not emitted its event yet.
     await new Promise((resolve) => process.nextTick(resolve))
     reply(message(2))
     await closed
@@ -270,7 +271,7 @@ describe('closing', () => {
   })
 })
 
-test('invalid options', () => {
+test('udpTransport throws a ConfigError for an invalid option', () => {
   expect(() => udpTransport({ maxDatagramBytes: 65_508 })).toThrow(ConfigError)
   expect(() => udpTransport({ maxDatagramBytes: 0 })).toThrow(ConfigError)
   expect(() => udpTransport({ lookupTimeoutMs: 1.5 })).toThrow(

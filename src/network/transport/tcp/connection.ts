@@ -5,7 +5,7 @@ import { FrameReader } from './frame.js'
 import type { InboundLimits } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
 import type { PeerCertificate } from './tls/certificate.js'
-import type { Watchdog, Watched } from './watchdog.js'
+import type { Watchdog, Watched } from '../timeouts.js'
 
 /** A connected socket, after its TLS handshake if there is one. */
 export interface Established {

@@ -1,8 +1,9 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { BindError } from '../../../lib/errors.js'
+import { messageOf } from '../../../lib/show.js'
 import type { HostNames } from '../host-names.js'
-import { setIoTimeout } from '../io-timeout.js'
+import { setIoTimeout, Watchdog } from '../timeouts.js'
 import type { TransportProblem } from '../transport.js'
 import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
 import { dial, type DialFailure } from './dial.js'
@@ -11,8 +12,6 @@ import { InboundLimits } from './inbound-limits.js'
 import { Listener } from './listener.js'
 import type { NssocketTransportOptions } from './options.js'
 import type { Tls } from './tls/tls.js'
-import { Watchdog } from './watchdog.js'
-import { messageOf } from '../../../lib/show.js'
 
 /** A protocol that shares the port with others. */
 export interface Protocol {

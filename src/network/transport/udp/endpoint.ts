@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { type Address, formatAddress, isDialable } from '../../../core/lib/address.js'
 import { pickOne } from '../../../core/lib/random.js'
 import type { Message } from '../../../core/protocol/message.js'
+import { messageOf } from '../../../lib/show.js'
 import type { HostNames } from '../host-names.js'
 import { asReached, canonicalIp, type Reach, reachOf, withoutMapping } from '../ip.js'
 import { decodeReceived, isOutOfResources, type TransportStreams } from '../transport-streams.js'
@@ -76,10 +77,8 @@ export class Endpoint {
     this.#pendingSends.begin()
     if (isIP(to.host) !== 0 && route === 'any') return sendTo(canonicalIp(to.host), true)
     const extra = route === 'new' ? this.#extraSockets.take().catch(() => this.socket) : this.socket
-    Promise.all([this.#resolve(to.host), extra]).then(
-      ([ips, socket]) => sendTo(pickOne(this.options.random, ips) as string, ips.length === 1, socket),
-      (error: unknown) => this.#sent(address, error as Error),
-    )
+    Promise.all([this.#resolve(to.host), extra]).then(([ips, socket]) => sendTo(pickOne(this.options.random, ips) as string, ips.length === 1, socket))
+.catch((cause: unknown) => this.#sent(address, cause instanceof Error ? cause : new Error(messageOf(cause))))
   }
 
   /** Waits until everything is sent, for at most `flushMs`. Then closes, and the port is free. */
@@ -138,13 +137,17 @@ export class Endpoint {
     this.#report(address, 'not-sent', detail)
   }
 
-  /** Returns the message as a datagram, or `undefined` if it is too long. */
+  /** Returns the message as a datagram, or `undefined` if it cannot be sent. */
   #encode(address: string, message: Message): Uint8Array | undefined {
+try {
     const encoded = this.codec.encode(message)
     const datagram = typeof encoded === 'string' ? Buffer.from(encoded) : encoded
     const allowed = Math.min(this.options.maxDatagramBytes, this.codec.maxMessageBytes)
     if (datagram.length <= allowed) return datagram
     this.#report(address, 'oversized', `a message of ${datagram.length} bytes is not sent; ${allowed} are allowed`)
+} catch (cause) {
+this.#report(address, 'not-sent', messageOf(cause))
+}
     return undefined
   }
 

@@ -1,4 +1,4 @@
-import { setIoTimeout } from '../io-timeout.js'
+import { setIoTimeout } from '../timeouts.js'
 
 /** Counts the messages that are not sent yet, so that `close` can wait for them. */
 export class PendingSends {

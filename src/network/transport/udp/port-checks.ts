@@ -1,7 +1,7 @@
 import { createSocket, type Socket } from 'node:dgram'
 import { isIPv6 } from 'node:net'
 import { formatAddress } from '../../../core/lib/address.js'
-import { setIoTimeout } from '../io-timeout.js'
+import { setIoTimeout } from '../timeouts.js'
 
 /** The datagram of a port check. It is meant for the machine; a node ignores it. */
 const emptyLine = Buffer.from('\n')

@@ -10,7 +10,7 @@ import {
 } from 'node:tls'
 import { isObservable, type Observable, of, Subscription } from 'rxjs'
 import { BindError, ConfigError } from '../../../../lib/errors.js'
-import { setIoTimeout } from '../../io-timeout.js'
+import { setIoTimeout } from '../../timeouts.js'
 import { remoteOf } from '../inbound-limits.js'
 import { dateCheckOf, type PeerCertificate, readCertificate } from './certificate.js'
 import { secureOptions, type TlsCredentials } from './credentials.js'

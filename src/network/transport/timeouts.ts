@@ -1,5 +1,20 @@
-import { toSlot } from '../../../lib/process-scheduler.js'
-import { setIoTimeout } from '../io-timeout.js'
+import { toSlot } from '../../lib/process-scheduler.js'
+
+/**
+ * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.
+ *
+ * After a pause Node runs expired timers before it reads sockets. A plain timeout would then fire although the answer
+ * arrived in time.
+ */
+export const setIoTimeout = (ms: number, onTimeout: () => void, { keepsAlive = true } = {}): (() => void) => {
+  let soon: NodeJS.Immediate | undefined
+  const timer = setTimeout(() => (soon = setImmediate(onTimeout)), ms)
+  if (!keepsAlive) timer.unref()
+  return () => {
+    clearTimeout(timer)
+    clearImmediate(soon)
+  }
+}
 
 /** A connection with a deadline. */
 export interface Watched {

@@ -11,7 +11,7 @@ const standStill = (ms: number): void => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }
 
-/** What was begun is handed to the system, and nothing that comes of it is seen yet. */
+/** Lets pending work reach the system, without a turn of the event loop. */
 const handedOver = async (): Promise<void> => {
   for (let i = 0; i < 32; i++) await new Promise<void>((resolve) => process.nextTick(resolve))
 }
