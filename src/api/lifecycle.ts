@@ -1,5 +1,6 @@
 import {
-  auditTime, defer,
+  auditTime,
+  defer,
   filter,
   firstValueFrom,
   interval,
@@ -210,16 +211,16 @@ export class Lifecycle<V extends object> {
       try {
         const host = movedHost(running.node.own.address, bound)
         if (host === undefined) return
-sharedByTransport.get(bound)?.port?.resetConnections()
+        sharedByTransport.get(bound)?.port?.resetConnections()
         running.moveTo(Object.freeze({ host, port: bound.port }))
         this.streams.changeSelf()
       } catch (cause) {
         running.report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
       }
     }
-const { scheduler } = this.environment
-// Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
-merge(interval(addressCheckMs, scheduler), running.evaluations$.pipe(auditTime(promptCheckMs, scheduler)))
+    const { scheduler } = this.environment
+    // Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
+    merge(interval(addressCheckMs, scheduler), running.evaluations$.pipe(auditTime(promptCheckMs, scheduler)))
       .pipe(takeUntil(this.#stopped$))
       .subscribe({ next: check, error: (cause: unknown) => this.#abort(cause) })
   }

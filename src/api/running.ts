@@ -38,9 +38,9 @@ export class Running implements Stepper {
   readonly #commands = new Subject<Command>()
   readonly #localInputs = new Subject<LocalInput>()
   readonly #problems = new Subject<TransportProblem>()
-readonly #evaluations = new Subject<void>()
-/** Emits each time that the failure detector runs, which it does only while a probe is overdue or a peer is in doubt. */
-readonly evaluations$ = this.#evaluations.asObservable()
+  readonly #evaluations = new Subject<void>()
+  /** Emits each time that the failure detector runs, which it does only while a probe is overdue or a peer is in doubt. */
+  readonly evaluations$ = this.#evaluations.asObservable()
   readonly #stop = new Subject<void>()
   /** Only a node with keys has one. */
   readonly #handshake: Handshake | undefined
@@ -131,7 +131,7 @@ readonly evaluations$ = this.#evaluations.asObservable()
     const { node, environment, queued } = this
     const effects = node.step(input, now)
     if (input.kind === 'command' && input.command.kind !== 'leave') queued.taken()
-if (input.kind === 'evaluation') this.#evaluations.next()
+    if (input.kind === 'evaluation') this.#evaluations.next()
     environment.watch(node, input, effects)
     return effects
   }

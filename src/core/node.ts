@@ -147,7 +147,7 @@ export class GossipNode implements StateMachine {
         this.stats.heartbeat()
         return beat(this.#parts)
       case 'evaluation':
-return addressChanges.search()
+        return addressChanges.search()
       case 'wake':
       case 'sample':
         return

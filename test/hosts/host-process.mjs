@@ -9,8 +9,8 @@ export class HostProcess {
   alive = []
   hosts = []
   problems = []
-receivers = 0
-accounts = undefined
+  receivers = 0
+  accounts = undefined
   peersWithOtherKeys = 0
   startError = undefined
 

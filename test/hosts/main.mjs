@@ -10,9 +10,20 @@ import { checkRequirements, Network } from './network.mjs'
 import { scenarios } from './scenarios.mjs'
 
 const suites = {
-tcp: ['tcp', scenarios], udp: ['udp', scenarios], 'tcp-messages': ['tcp', messageScenarios], 'udp-messages': ['udp', messageScenarios], sidecars: ['tcp', sidecarScenarios] }
+  tcp: ['tcp', scenarios],
+  udp: ['udp', scenarios],
+  'tcp-messages': ['tcp', messageScenarios],
+  'udp-messages': ['udp', messageScenarios],
+  sidecars: ['tcp', sidecarScenarios],
+}
 
-const { values } = parseArgs({ options: { 'dns-outage': { type: 'string', default: '15' }, only: { type: 'string', default: Object.keys(suites).join() }, seed: { type: 'string', default: '1' } } })
+const { values } = parseArgs({
+  options: {
+    'dns-outage': { type: 'string', default: '15' },
+    only: { type: 'string', default: Object.keys(suites).join() },
+    seed: { type: 'string', default: '1' },
+  },
+})
 
 /** What the scenarios work with. Everything that it creates ends with this process. */
 const clusterOver = (suite, transport) => {
@@ -38,7 +49,7 @@ const clusterOver = (suite, transport) => {
     hosts: network.hosts,
     nodes,
     dnsOutageMs: Number(values['dns-outage']) * 1000,
-random: seededRandom(Number(values.seed)),
+    random: seededRandom(Number(values.seed)),
     waitFor,
     spawn: (host, options) => {
       processes.push(new HostProcess(host, transport, options))
@@ -58,12 +69,16 @@ random: seededRandom(Number(values.seed)),
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
 try {
   checkRequirements()
-const clusters = values.only.split(',').map((suite) => {
-if (!Object.hasOwn(suites, suite)) throw new Error(`--only takes ${Object.keys(suites).join(', ')}, not "${suite}"`)
-const [transport, steps] = suites[suite]
-return { cluster: clusterOver(suite, transport), steps }
-})
-await Promise.all(clusters.map(async ({ cluster, steps }) => { for (const step of steps) await step(cluster) }))
+  const clusters = values.only.split(',').map((suite) => {
+    if (!Object.hasOwn(suites, suite)) throw new Error(`--only takes ${Object.keys(suites).join(', ')}, not "${suite}"`)
+    const [transport, steps] = suites[suite]
+    return { cluster: clusterOver(suite, transport), steps }
+  })
+  await Promise.all(
+    clusters.map(async ({ cluster, steps }) => {
+      for (const step of steps) await step(cluster)
+    }),
+  )
 } catch (error) {
   console.error(error.message)
   process.exitCode = 1

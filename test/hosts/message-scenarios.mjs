@@ -22,7 +22,9 @@ const allArrive = ({ nodes, until, waitFor }, when, withinMs) => {
     await waitFor('all report their accounts', () => nodes.every(({ accounts }) => accounts !== undefined))
     const [loss] = nodes.flatMap(({ accounts }) => accounts.losses)
     if (loss !== undefined) throw new Error(`a message was lost ${when}: ${JSON.stringify(loss)}`)
-    return nodes.every((from) => nodes.every((to) => isDeepStrictEqual(from.accounts.sent[to.name], to.accounts.received[from.name])))
+    return nodes.every((from) =>
+      nodes.every((to) => isDeepStrictEqual(from.accounts.sent[to.name], to.accounts.received[from.name])),
+    )
   }
   return until(`each message arrives once and in order ${when}`, isBalanced, withinMs)
 }
@@ -71,7 +73,9 @@ const lasting = async ({ network }, ms, begin) => {
 }
 
 const resetPort = (cluster) =>
-  unnoticed(cluster, 'a port that resets all connections for 1 s', () => lasting(cluster, 1000, () => cluster.network.reset(cluster.hosts[1], 7000)))
+  unnoticed(cluster, 'a port that resets all connections for 1 s', () =>
+    lasting(cluster, 1000, () => cluster.network.reset(cluster.hosts[1], 7000)),
+  )
 
 const newAddresses = (count, firstNumber) => (cluster) =>
   unnoticed(cluster, `a new address for ${count} of 5 hosts`, async () => {
@@ -91,7 +95,10 @@ const randomFaults = (cluster) =>
     const faults = [
       (i) => lasting(cluster, 1000, () => network.reset(hosts[i])),
       (i) => lasting(cluster, 3000, () => network.lose(hosts[i], 30)),
-      (i) => lasting(cluster, longMs(), () => hosts.forEach((host) => network.cut(host, host === hosts[i] ? hosts : [hosts[i]]))),
+      (i) =>
+        lasting(cluster, longMs(), () =>
+          hosts.forEach((host) => network.cut(host, host === hosts[i] ? hosts : [hosts[i]])),
+        ),
       async (i) => {
         nodes[i].kill('SIGSTOP')
         await delay(longMs())

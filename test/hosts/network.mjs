@@ -14,7 +14,7 @@ export const checkRequirements = () => {
   for (const [command, name, flag = '-V'] of [
     ['ip', 'iproute2'],
     ['nft', 'nftables'],
-['haproxy', 'haproxy', '-v'],
+    ['haproxy', 'haproxy', '-v'],
   ]) {
     try {
       run(command, flag)
@@ -27,8 +27,8 @@ export const checkRequirements = () => {
 export class Network {
   #prefix
   #hosts = []
-#sidecars = []
-#folder = mkdtempSync(join(tmpdir(), 'grapevine-hosts-'))
+  #sidecars = []
+  #folder = mkdtempSync(join(tmpdir(), 'grapevine-hosts-'))
 
   constructor(name, count) {
     this.#prefix = `grapevine-${process.pid}-${name}`
@@ -99,7 +99,15 @@ export class Network {
   forgetIdleConnections(host, seconds) {
     this.#rule(host, 'ct state invalid drop')
     const settings = '/proc/sys/net/netfilter/nf_conntrack_tcp'
-    run('ip', 'netns', 'exec', host.space, 'sh', '-c', `echo ${seconds} > ${settings}_timeout_established && echo 0 > ${settings}_loose`)
+    run(
+      'ip',
+      'netns',
+      'exec',
+      host.space,
+      'sh',
+      '-c',
+      `echo ${seconds} > ${settings}_timeout_established && echo 0 > ${settings}_loose`,
+    )
   }
 
   /** Starts haproxy on `host`, and returns its process. It forwards a public port to one on loopback, and closes idle connections. */
@@ -118,8 +126,8 @@ export class Network {
   }
 
   remove() {
-for (const sidecar of this.#sidecars) sidecar.kill('SIGKILL')
-rmSync(this.#folder, { recursive: true })
+    for (const sidecar of this.#sidecars) sidecar.kill('SIGKILL')
+    rmSync(this.#folder, { recursive: true })
     for (const { space } of [...this.#hosts, { space: `${this.#prefix}-hub` }]) {
       rmSync(`/etc/netns/${space}`, { recursive: true, force: true })
       run('ip', 'netns', 'delete', space)

@@ -15,7 +15,7 @@ const gossip = createGossip(
 const print = (line) => console.log(JSON.stringify(line))
 
 gossip.membership$.subscribe(({ kind, peer }) => {
-if (kind === 'failed' || kind === 'restarted') print({ problem: `${peer} ${kind}` })
+  if (kind === 'failed' || kind === 'restarted') print({ problem: `${peer} ${kind}` })
 })
 gossip.diagnostics$.subscribe(({ kind, message }) => {
   if (['other-key', 'refused-message', 'refused-by-peer'].includes(kind)) print({ problem: message })
@@ -30,7 +30,7 @@ const accounting = hasMessages ? await startAccounting(gossip, print) : undefine
 createInterface(process.stdin.unref()).on('line', (line) => {
   const command = JSON.parse(line)
   if (command.keys !== undefined) keys.next(command.keys)
-else if (command.messages !== undefined) accounting[command.messages]()
+  else if (command.messages !== undefined) accounting[command.messages]()
   else if (command.isWriting) writer = setInterval(() => gossip.set('time', Date.now()), 100)
   else clearInterval(writer)
 })

@@ -37,7 +37,7 @@ export class StateMerger {
     private readonly deadlines: Deadlines,
     private readonly rumors: RumorSink,
     private readonly suspicions: RefutationSink,
-private readonly moved: (replica: Replica, former: Address) => void,
+    private readonly moved: (replica: Replica, former: Address) => void,
   ) {
     this.#admission = new Admission(context, peers)
   }
@@ -47,9 +47,9 @@ private readonly moved: (replica: Replica, former: Address) => void,
     const { peers } = this
     const replica = peers.get(name)
     if (replica?.generation !== generation || peers.store.isAt(replica.slot, address)) return
-const former = replica.address
-peers.store.setAddress(replica.slot, address)
-this.moved(replica, former)
+    const former = replica.address
+    peers.store.setAddress(replica.slot, address)
+    this.moved(replica, former)
   }
 
   /** Merges heartbeat, status and age of a row. Returns the peer, if this node knows it. */
@@ -104,7 +104,7 @@ this.moved(replica, former)
     if (!this.#admission.acceptDelta(delta, held, sender)) return false
     const current = held?.generation === delta.generation ? held : undefined
     const known = { version: current?.maxVersion ?? 0, status: current?.status }
-if (current !== undefined && delta.senderMaxVersion > known.version) this.updateAddress(delta)
+    if (current !== undefined && delta.senderMaxVersion > known.version) this.updateAddress(delta)
     const isCut = delta.toVersion < delta.senderMaxVersion
     const isOld = isCut || (current !== undefined && this.#isCatchingUp(current))
     const replica = current ?? this.#introduce(delta, held, sender)

@@ -28,13 +28,13 @@ export const tcpConnections = (bound: Address, report: (problem: TransportProble
       const accept = (connection: Connection): Handler => handlerOf(connection, attach)
       const stopServing = port.serve({ maxFirstFrameBytes: maxHandshakeBytes, matches: isBinary, accept })
       if (ownsPort) await port.listen(at).catch(explain)
-sharedByTransport.set(bound, { names, port })
+      sharedByTransport.set(bound, { names, port })
       return async () => {
         stopServing()
         if (ownsPort) await port.close(nssocketDefaults.flushMs)
         if (shared !== undefined) return void sharedByTransport.set(bound, shared)
-sharedByTransport.delete(bound)
-names.close()
+        sharedByTransport.delete(bound)
+        names.close()
       }
     },
     dial: (to, attach, failed) =>

@@ -125,8 +125,8 @@ export class HostNames {
       signal.addEventListener('abort', abort)
       const done = (): void => signal.removeEventListener('abort', abort)
       // The application's function may also throw, or return no promise.
-const found = new Promise<readonly string[]>((settle) => settle(this.#options.lookup(host, signal)))
-found.finally(done).then(resolve, reject)
+      const found = new Promise<readonly string[]>((settle) => settle(this.#options.lookup(host, signal)))
+      found.finally(done).then(resolve, reject)
     })
   }
 }

@@ -28,18 +28,22 @@ const move = (lab: Lab, movers: readonly LabNode[], noticedAfterMs: number): voi
 
 const expectAddressesKnown = ({ nodes }: Lab): void => {
   const current = nodes.map(({ address }) => address)
-  for (const { node } of nodes) expect(names.map((name) => formatAddress(node.peers.stateOf(name)!.address))).toEqual(current)
+  for (const { node } of nodes)
+    expect(names.map((name) => formatAddress(node.peers.stateOf(name)!.address))).toEqual(current)
 }
 
-test.each([1, 5, 8])('if %i of 8 nodes move at once, all learn the addresses without a membership event or an update', (count) => {
-  for (const seed of [1, 100, 200]) {
-    const lab = settled({}, seed)
-    move(lab, lab.nodes.slice(0, count), 1300)
-    lab.run(10_000)
-    expectAddressesKnown(lab)
-    expect(lab.nodes.flatMap(({ events, updates }) => [...events, ...updates])).toEqual([])
-  }
-})
+test.each([1, 5, 8])(
+  'if %i of 8 nodes move at once, all learn the addresses without a membership event or an update',
+  (count) => {
+    for (const seed of [1, 100, 200]) {
+      const lab = settled({}, seed)
+      move(lab, lab.nodes.slice(0, count), 1300)
+      lab.run(10_000)
+      expectAddressesKnown(lab)
+      expect(lab.nodes.flatMap(({ events, updates }) => [...events, ...updates])).toEqual([])
+    }
+  },
+)
 
 test('a node that gets no rumor and never hears from the mover learns its address from the exchanges with others', () => {
   const lab = settled({ rumorFanout: 0 })

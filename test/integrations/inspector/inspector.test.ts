@@ -44,15 +44,17 @@ const scrape = async ({ url }: Inspector): Promise<ReadonlyMap<string, number>> 
 }
 
 it('closes the oldest of more than 64 silent connections, and still serves its users', async () => {
-const { gossip, inspector } = await inspected({ token })
-const events = (await fetch(`${inspector.url}events`, { headers: bearer })).body!.pipeThrough(new TextDecoderStream()).getReader()
-const silent = Array.from({ length: 65 }, () => connect(Number(new URL(inspector.url).port), '127.0.0.1'))
-await Promise.race(silent.map((socket) => once(socket.resume(), 'close')))
-expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
-expect(silent.filter(({ destroyed }) => destroyed).length).toBeLessThanOrEqual(2)
-gossip.set('still', 'streaming')
-while (!(await events.read()).value!.includes('streaming'));
-for (const socket of silent) socket.destroy()
+  const { gossip, inspector } = await inspected({ token })
+  const events = (await fetch(`${inspector.url}events`, { headers: bearer }))
+    .body!.pipeThrough(new TextDecoderStream())
+    .getReader()
+  const silent = Array.from({ length: 65 }, () => connect(Number(new URL(inspector.url).port), '127.0.0.1'))
+  await Promise.race(silent.map((socket) => once(socket.resume(), 'close')))
+  expect((await fetch(`${inspector.url}health/live`)).status).toBe(200)
+  expect(silent.filter(({ destroyed }) => destroyed).length).toBeLessThanOrEqual(2)
+  gossip.set('still', 'streaming')
+  while (!(await events.read()).value!.includes('streaming'));
+  for (const socket of silent) socket.destroy()
 })
 
 describe('/metrics', () => {

@@ -4,7 +4,16 @@ import { pipeline } from 'node:stream'
 import { BehaviorSubject, ReplaySubject, Subject } from 'rxjs'
 import { openChannels } from '../../../src/api/channels.js'
 import type { GossipInstance } from '../../../src/api/gossip.js'
-import { type Address, createGossip, type Diagnostic, type GossipOptions, nssocketTransport, type TlsCredentials, type Transport, udpTransport } from '../../../src/index.js'
+import {
+  type Address,
+  createGossip,
+  type Diagnostic,
+  type GossipOptions,
+  nssocketTransport,
+  type TlsCredentials,
+  type Transport,
+  udpTransport,
+} from '../../../src/index.js'
 import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
@@ -40,7 +49,8 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
   }
   const channels = await openChannels(gossip as unknown as GossipInstance<object>, { maxFrameBytes, accept })
   cleanUp(channels.close)
-  const reported = async (kind: Diagnostic['kind']): Promise<string> => (await next(diagnostics, (one) => one.kind === kind)).message
+  const reported = async (kind: Diagnostic['kind']): Promise<string> =>
+    (await next(diagnostics, (one) => one.kind === kind)).message
   return { name, address: gossip.address, gossip, channels, accepted, closings, reported }
 }
 
@@ -72,7 +82,13 @@ const proxyTo = async (target: Address) => {
   return { address, recording: () => Buffer.concat(chunks) }
 }
 
-const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({ listen, send, close, received$, problems$ })
+const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({
+  listen,
+  send,
+  close,
+  received$,
+  problems$,
+})
 
 describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
   ['TCP', () => nssocketTransport()],
@@ -161,7 +177,10 @@ test.each([
 test('a dialler may not announce a large record before its hello', async () => {
   const b = await start('b', { encryptionKeys })
   const { socket } = await rawClient(b.address)
-  await once(socket.end(Buffer.concat([binaryFrame([Buffer.alloc(17)]), binaryFrame([Buffer.alloc(20_000)])])), 'finish')
+  await once(
+    socket.end(Buffer.concat([binaryFrame([Buffer.alloc(17)]), binaryFrame([Buffer.alloc(20_000)])])),
+    'finish',
+  )
   expect(await b.reported('transport')).toContain('a frame longer than 16384 bytes')
 })
 

@@ -38,7 +38,10 @@ test('the record after an omitted one is refused', () => {
 })
 
 test('a record with any one byte changed, or cut at any length, is refused', () => {
-  const changes = [(record: Buffer, i: number) => record.fill(record[i]! ^ 3, i, i + 1), (record: Buffer, i: number) => record.subarray(0, i)]
+  const changes = [
+    (record: Buffer, i: number) => record.fill(record[i]! ^ 3, i, i + 1),
+    (record: Buffer, i: number) => record.subarray(0, i),
+  ]
   for (const i of nextRecord(connected().dialler).keys()) {
     for (const change of changes) {
       const { dialler, acceptor } = connected()
@@ -53,7 +56,10 @@ test('a dialler refuses its own records if an attacker reflects the connection',
   expect(() => dialler.unwrap(nextRecord(dialler))).toThrow(forged)
 })
 
-test.each([['dialler', 'acceptor'], ['acceptor', 'dialler']] as const)('a recording of the %s is refused by any later %s', (from, to) => {
+test.each([
+  ['dialler', 'acceptor'],
+  ['acceptor', 'dialler'],
+] as const)('a recording of the %s is refused by any later %s', (from, to) => {
   const [recorded, later] = [connected()[from], end(to)]
   later.readSalt(saltOf(recorded))
   expect(() => later.unwrap(nextRecord(recorded))).toThrow(forged)

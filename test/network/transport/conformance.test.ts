@@ -5,7 +5,7 @@ import { nssocketTransport } from '../../../src/network/transport/tcp/transport.
 import { udpTransport } from '../../../src/network/transport/udp/transport.js'
 
 const common: Omit<TransportHarness, 'create'> = {
-// Some checks use a port again after closing it. No other test binds this address, which only Linux has.
+  // Some checks use a port again after closing it. No other test binds this address, which only Linux has.
   bind: { host: process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1', port: 0 },
   bindIpv6: { host: '::1', port: 0 },
   bindName: { host: 'localhost', port: 0 },

@@ -2,7 +2,18 @@ import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { lineOf, message } from './messages.js'
 import { jsonCodec } from './json-codec.js'
-import { cleanUp, closeAll, listening, next, type Node, problem, type RawServer, rawClient, rawServer, unusedAddress } from './sockets.js'
+import {
+  cleanUp,
+  closeAll,
+  listening,
+  next,
+  type Node,
+  problem,
+  type RawServer,
+  rawClient,
+  rawServer,
+  unusedAddress,
+} from './sockets.js'
 
 afterEach(closeAll)
 
@@ -81,19 +92,19 @@ describe('connection reuse', () => {
 })
 
 describe('idle connections', () => {
-test('stay open if they are among the last eight used and no message is unanswered', async () => {
-const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
-cleanUp(() => clock.mockRestore())
-const node = await listening({ idleTimeoutMs: 100 })
-const servers = await Promise.all(Array.from({ length: 9 }, () => rawServer()))
-for (const server of servers) await exchange(node, server, 1)
-clock.mockReturnValue(100)
-await servers[0]!.accepted[0]!.closed
+  test('stay open if they are among the last eight used and no message is unanswered', async () => {
+    const clock = jest.spyOn(performance, 'now').mockReturnValue(0)
+    cleanUp(() => clock.mockRestore())
+    const node = await listening({ idleTimeoutMs: 100 })
+    const servers = await Promise.all(Array.from({ length: 9 }, () => rawServer()))
+    for (const server of servers) await exchange(node, server, 1)
+    clock.mockReturnValue(100)
+    await servers[0]!.accepted[0]!.closed
     for (const server of servers.slice(1)) await exchange(node, server, 2)
     expect(servers.map(({ accepted }) => accepted.length)).toEqual(Array.from({ length: 9 }, () => 1))
   })
 
-test('that the node dialled close, and the next message dials again', async () => {
+  test('that the node dialled close, and the next message dials again', async () => {
     const server = await rawServer()
     const node = await listening({ idleTimeoutMs: 20 })
     node.transport.send(server.address, message(1))
@@ -118,7 +129,7 @@ test('that the node dialled close, and the next message dials again', async () =
     const server = await rawServer()
     server.server.on('connection', (socket) => {
       socket.allowHalfOpen = true
-// The answer follows the node's FIN.
+      // The answer follows the node's FIN.
       socket.on('end', () => socket.end(lineOf(message(2))))
     })
     const node = await listening({ idleTimeoutMs: 20 })
@@ -127,7 +138,7 @@ test('that the node dialled close, and the next message dials again', async () =
     expect((await answered).content).toMatchObject({ right: message(2) })
   })
 
-test('that a peer opened close after inboundIdleTimeoutMs', async () => {
+  test('that a peer opened close after inboundIdleTimeoutMs', async () => {
     const node = await listening({ inboundIdleTimeoutMs: 20 })
     const raw = await rawClient(node.address)
     raw.socket.write(lineOf(message(1)))
@@ -136,7 +147,7 @@ test('that a peer opened close after inboundIdleTimeoutMs', async () => {
 })
 
 describe('a connection is reported as stalled and closed', () => {
-test('if its client sends nothing', async () => {
+  test('if its client sends nothing', async () => {
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -144,7 +155,7 @@ test('if its client sends nothing', async () => {
     await raw.closed
   })
 
-test('if its client stops within a message', async () => {
+  test('if its client stops within a message', async () => {
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -153,7 +164,7 @@ test('if its client stops within a message', async () => {
     await raw.closed
   })
 
-test('if its client sends only a byte now and then', async () => {
+  test('if its client sends only a byte now and then', async () => {
     const node = await listening({ stallTimeoutMs: 100 })
     const told = problem(node, 'stalled')
     const raw = await rawClient(node.address)
@@ -167,7 +178,7 @@ test('if its client sends only a byte now and then', async () => {
     }
   })
 
-test('if the dialled peer stops within its answer', async () => {
+  test('if the dialled peer stops within its answer', async () => {
     const server = await rawServer()
     const node = await listening({ stallTimeoutMs: 20 })
     const told = problem(node, 'stalled')
@@ -182,7 +193,7 @@ test('if the dialled peer stops within its answer', async () => {
 describe('send queues', () => {
   const padding = 'x'.repeat(100_000)
 
-test('a client that does not read its answers is dropped', async () => {
+  test('a client that does not read its answers is dropped', async () => {
     const node = await listening({ maxQueuedBytes: 200_000 })
     const raw = await rawClient(node.address)
     raw.socket.pause()
@@ -199,7 +210,7 @@ test('a client that does not read its answers is dropped', async () => {
     await raw.closed
   })
 
-test('a dialled peer that does not read is dropped, and dialled again', async () => {
+  test('a dialled peer that does not read is dropped, and dialled again', async () => {
     const server = await rawServer()
     server.server.on('connection', (socket) => socket.pause())
     const node = await listening({ maxQueuedBytes: 200_000 })
@@ -217,7 +228,7 @@ test('a dialled peer that does not read is dropped, and dialled again', async ()
     }
   })
 
-test('at most 1024 messages wait for a connection', async () => {
+  test('at most 1024 messages wait for a connection', async () => {
     const node = await listening({ lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'slow-reader')
     for (let i = 0; i <= 1024; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i))
@@ -229,7 +240,7 @@ test('at most 1024 messages wait for a connection', async () => {
 })
 
 describe('at maxOutboundConnections', () => {
-/** Keeps writing after the node's FIN, so the socket closes only if the node destroys its end. */
+  /** Keeps writing after the node's FIN, so the socket closes only if the node destroys its end. */
   const talksToTheEnd = (socket: Socket): void => {
     socket.allowHalfOpen = true
     socket.on('end', () => {
@@ -238,7 +249,7 @@ describe('at maxOutboundConnections', () => {
     })
   }
 
-test('an evicted connection is destroyed without lingering', async () => {
+  test('an evicted connection is destroyed without lingering', async () => {
     const [first, second] = [await rawServer(), await rawServer()]
     first.server.on('connection', talksToTheEnd)
     const node = await listening({ maxOutboundConnections: 1, lingerMs: 1_000_000 })
@@ -248,7 +259,7 @@ test('an evicted connection is destroyed without lingering', async () => {
     await first.accepted[0]!.closed
   })
 
-test('a lingering connection counts, and is destroyed to make room', async () => {
+  test('a lingering connection counts, and is destroyed to make room', async () => {
     const [first, second] = [await rawServer(), await rawServer()]
     const node = await listening({ maxOutboundConnections: 1, idleTimeoutMs: 20, lingerMs: 1_000_000 })
     const ended = once(first.server, 'connection').then(([socket]) => once(socket as Socket, 'end'))
@@ -260,7 +271,7 @@ test('a lingering connection counts, and is destroyed to make room', async () =>
     await first.accepted[0]!.closed
   })
 
-test('the least recently used connection makes room', async () => {
+  test('the least recently used connection makes room', async () => {
     const [first, second, third] = [await rawServer(), await rawServer(), await rawServer()]
     const node = await listening({ maxOutboundConnections: 2 })
     await exchange(node, first, 1)

@@ -26,7 +26,7 @@ const silentPort = async (): Promise<number> => {
 }
 
 describe('dialling a host', () => {
-test('resolves its name again for each new connection', async () => {
+  test('resolves its name again for each new connection', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
@@ -49,14 +49,14 @@ test('resolves its name again for each new connection', async () => {
     expect(asked).toEqual(['peer.test', 'peer.test'])
   })
 
-test('makes no lookup for an IP address', async () => {
+  test('makes no lookup for an IP address', async () => {
     const server = await rawServer()
     const node = await listening({ lookup: () => Promise.reject(new Error('not asked')) })
     node.transport.send(server.address, message(1))
     await server.connections(1)
   })
 
-test('picks one of several addresses at random', async () => {
+  test('picks one of several addresses at random', async () => {
     const one = await rawServer(await unusedAddress())
     const port = one.address.port
     const two = await rawServer({ host: '127.0.0.2', port })
@@ -68,7 +68,7 @@ test('picks one of several addresses at random', async () => {
     await Promise.all([one.connections(1), two.connections(1)])
   })
 
-test('tries the next address if one refuses', async () => {
+  test('tries the next address if one refuses', async () => {
     const server = await rawServer(await unusedAddress('127.0.0.2'))
     const node = await listening({ lookup: async () => ['127.0.0.3', '127.0.0.2'], random: () => 0 })
     node.transport.send({ host: 'peer.test', port: server.address.port }, message(1))
@@ -77,7 +77,7 @@ test('tries the next address if one refuses', async () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
   })
 
-test('ignores results of the resolver that are not IP addresses', async () => {
+  test('ignores results of the resolver that are not IP addresses', async () => {
     const node = await listening({ lookup: async () => ['', '999.1.1.1', '/var/run/socket'] })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'peer.test', port: 9000 }, message(1))
@@ -86,7 +86,7 @@ test('ignores results of the resolver that are not IP addresses', async () => {
 })
 
 describe('an unreachable peer', () => {
-test('is reported as refusing if its port is closed', async () => {
+  test('is reported as refusing if its port is closed', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')
@@ -99,30 +99,30 @@ test('is reported as refusing if its port is closed', async () => {
     })
   })
 
-test('is reported if its name is unknown', async () => {
+  test('is reported if its name is unknown', async () => {
     const node = await listening({ lookup: () => Promise.reject(new Error('ENOTFOUND')) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'nowhere.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: 'nowhere.test:9000', refused: false, detail: 'ENOTFOUND' })
   })
 
-test('is reported if the resolver does not answer in time', async () => {
+  test('is reported if the resolver does not answer in time', async () => {
     const node = await listening({ connectTimeoutMs: 20, lookup: () => new Promise(() => undefined) })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: 'slow.test', port: 9000 }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'slow.test did not resolve in 20 ms' })
   })
 
-// Linux drops a new handshake if the accept queue of the process is full.
+  // Linux drops a new handshake if the accept queue of the process is full.
   const onLinux = process.platform === 'linux' ? test : test.skip
-onLinux('is reported if the TCP handshake times out', async () => {
+  onLinux('is reported if the TCP handshake times out', async () => {
     const node = await listening({ connectTimeoutMs: 50 })
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '127.0.0.1', port: await silentPort() }, message(1))
     expect(await told).toMatchObject({ refused: false, detail: 'no answer in 50 ms' })
   })
 
-onLinux('gets one connect timeout for all its addresses', async () => {
+  onLinux('gets one connect timeout for all its addresses', async () => {
     const lookup = async (): Promise<string[]> => ['127.0.0.1', '127.0.0.2', '127.0.0.3']
     const node = await listening({ connectTimeoutMs: 60, lookup })
     const told = problem(node, 'unreachable')
@@ -135,14 +135,14 @@ onLinux('gets one connect timeout for all its addresses', async () => {
     ['a port beyond the last', { host: '127.0.0.1', port: 99_999 }],
     ['a host that is none', { host: 'no host', port: 9000 }],
     ['an empty host', { host: '', port: 9000 }],
-])('with %s is reported, and send does not throw', async (_what, address) => {
+  ])('with %s is reported, and send does not throw', async (_what, address) => {
     const node = await listening()
     const told = problem(node, 'unreachable')
     node.transport.send(address, message(1))
     expect(await told).toMatchObject({ outbound: true, refused: false })
   })
 
-test('gets the next message once it listens', async () => {
+  test('gets the next message once it listens', async () => {
     const unused = await unusedAddress()
     const node = await listening()
     const told = problem(node, 'unreachable')

@@ -12,7 +12,10 @@ const fail = (): never => {
 }
 const lookup = async (): Promise<string[]> => ['127.0.0.1', '::ffff:127.0.0.1']
 
-describe.each([['TCP', listening], ['UDP', listeningUdp]])('the %s transport', (_, listen) => {
+describe.each([
+  ['TCP', listening],
+  ['UDP', listeningUdp],
+])('the %s transport', (_, listen) => {
   test.each([
     ['lookup', { lookup: fail }, jsonCodec()],
     ['random', { lookup, random: fail }, jsonCodec()],

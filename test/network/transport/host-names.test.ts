@@ -51,7 +51,7 @@ describe('the addresses of a host', () => {
     asked[0]!.answer(['127.0.0.1'])
     await first
     expect(await names.resolve('peer.test')).toEqual(['127.0.0.1'])
-expect(await Promise.race([names.resolve('peer.test'), turn()])).toEqual(['127.0.0.1'])
+    expect(await Promise.race([names.resolve('peer.test'), turn()])).toEqual(['127.0.0.1'])
     expect(asked).toHaveLength(2)
     asked[1]!.answer(['127.0.0.2'])
     await turn()

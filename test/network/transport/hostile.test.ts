@@ -11,12 +11,12 @@ setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 const bytesInUse = (): number => {
   collectGarbage()
-collectGarbage() // buffers are freed in the background, and the second run waits for that
+  collectGarbage() // buffers are freed in the background, and the second run waits for that
   return process.memoryUsage().arrayBuffers
 }
 
 const hostileLines: readonly (readonly [what: string, line: string, kind: string])[] = [
-['another event', '["weather",{"type":"digest"}]', 'wrong-shape'],
+  ['another event', '["weather",{"type":"digest"}]', 'wrong-shape'],
   ['an object', '{"type":"digest"}', 'wrong-shape'],
   ['an empty array', '[]', 'wrong-shape'],
   ['null', 'null', 'wrong-shape'],
@@ -71,7 +71,7 @@ describe('a line that is not a message', () => {
       told.push(content)
       reply(message(7))
     })
-// The node ignores all later lines, in the same segment and in the next.
+    // The node ignores all later lines, in the same segment and in the next.
     hostile.socket.write(`nonsense\n${lineOf(message(1))}${lineOf(message(2))}`)
     hostile.socket.write(lineOf(message(3)))
 
@@ -79,7 +79,7 @@ describe('a line that is not a message', () => {
     expect(told).toHaveLength(1)
   })
 
-test('is not parsed, and neither are thousands more in its chunk', async () => {
+  test('is not parsed, and neither are thousands more in its chunk', async () => {
     const node = await listening()
     const refused = next(node.transport.received$)
     const hostile = await rawClient(node.address)
@@ -104,7 +104,7 @@ test('is not parsed, and neither are thousands more in its chunk', async () => {
     const heard = new Promise<string>((resolve) => {
       hostile.socket.once('data', (chunk: Buffer) => resolve(chunk.toString()))
     })
-// Without a newline, a node that still read would buffer all this.
+    // Without a newline, a node that still read would buffer all this.
     const flood = (): void => {
       while (hostile.socket.writable && hostile.socket.write(Buffer.alloc(65_536, 'x')));
     }
@@ -129,7 +129,7 @@ test('is not parsed, and neither are thousands more in its chunk', async () => {
     expect((await hostile.heard) === lineOf(answer)).toBe(true)
   })
 
-test('makes the node discard all further bytes of the connection', async () => {
+  test('makes the node discard all further bytes of the connection', async () => {
     const node = await listening({ lingerMs: 60_000, stallTimeoutMs: 60_000 })
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     const chunk = Buffer.alloc(1_048_576, 'x')
@@ -148,13 +148,13 @@ test('makes the node discard all further bytes of the connection', async () => {
     const hostile = await rawClient(node.address, { allowHalfOpen: true })
     hostile.socket.write('nonsense\n')
     await refused
-// Only a write shows the client that the node has destroyed its socket.
-const writing = setInterval(() => hostile.socket.write('x'), 5)
-await hostile.closed
-clearInterval(writing)
+    // Only a write shows the client that the node has destroyed its socket.
+    const writing = setInterval(() => hostile.socket.write('x'), 5)
+    await hostile.closed
+    clearInterval(writing)
   })
 
-test('also closes a connection that the node dialled', async () => {
+  test('also closes a connection that the node dialled', async () => {
     const server = await rawServer()
     const node = await listening()
     const refused = next(node.transport.received$)
@@ -182,7 +182,7 @@ describe('an unterminated last line', () => {
     expect(told).toMatchObject([{ right: message(1) }])
   })
 
-test('is not reported if the connection ends between two lines', async () => {
+  test('is not reported if the connection ends between two lines', async () => {
     const node = await listening()
     const told: unknown[] = []
     node.transport.received$.subscribe((received) => told.push(received))
@@ -194,7 +194,7 @@ test('is not reported if the connection ends between two lines', async () => {
 })
 
 describe('a codec that throws', () => {
-test('makes the message invalid, and does not end the process', async () => {
+  test('makes the message invalid, and does not end the process', async () => {
     const codec = {
       ...jsonCodec(),
       decode: () => {
@@ -210,7 +210,7 @@ test('makes the message invalid, and does not end the process', async () => {
 })
 
 describe('the size limit', () => {
-test('closes an inbound connection with an endless line', async () => {
+  test('closes an inbound connection with an endless line', async () => {
     const codec = jsonCodec(100_000)
     const node = await listening({}, codec)
     const told = problem(node, 'oversized')
@@ -225,7 +225,7 @@ test('closes an inbound connection with an endless line', async () => {
     await hostile.closed
   })
 
-test('closes an outbound connection with an endless line', async () => {
+  test('closes an outbound connection with an endless line', async () => {
     const server = await rawServer()
     const node = await listening({}, jsonCodec(1_000))
     const told = problem(node, 'oversized')
@@ -236,7 +236,7 @@ test('closes an outbound connection with an endless line', async () => {
     await server.accepted[0]!.closed
   })
 
-test('passes the largest message, and refuses one more byte', async () => {
+  test('passes the largest message, and refuses one more byte', async () => {
     const exact = Buffer.byteLength(JSON.stringify(message(1, 'é'.repeat(500))))
     const node = await listening({}, jsonCodec(exact))
     const received = next(node.transport.received$)
@@ -250,7 +250,7 @@ test('passes the largest message, and refuses one more byte', async () => {
     await honest.closed
   })
 
-test('stops an oversized message at the sender, and keeps the connection', async () => {
+  test('stops an oversized message at the sender, and keeps the connection', async () => {
     const node = await listening({}, jsonCodec(1_000))
     const other = await listening()
     const received = next(other.transport.received$)

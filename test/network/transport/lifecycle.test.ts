@@ -11,32 +11,32 @@ import { closeAll, listening, next, problem, rawClient, rawServer, unusedAddress
 afterEach(closeAll)
 
 describe('listening on TCP', () => {
-test('rejects with advice if the port is in use', async () => {
+  test('rejects with advice if the port is in use', async () => {
     const { address } = await listening()
     const second = nssocketTransport().listen(jsonCodec(), address)
     await expect(second).rejects.toThrow(BindError)
     await expect(second).rejects.toThrow(`cannot listen on 127.0.0.1:${address.port}: the port is in use; stop`)
   })
 
-test('rejects for an address of another machine', async () => {
+  test('rejects for an address of another machine', async () => {
     const elsewhere = nssocketTransport().listen(jsonCodec(), { host: '192.0.2.1', port: 0 })
     await expect(elsewhere).rejects.toThrow(BindError)
     await expect(elsewhere).rejects.toThrow('not an address of this machine')
   })
 
-test('rejects for a name that does not resolve', async () => {
+  test('rejects for a name that does not resolve', async () => {
     const unknown = nssocketTransport().listen(jsonCodec(), { host: 'nowhere.invalid', port: 0 })
     await expect(unknown).rejects.toThrow(BindError)
   })
 
-test('rejects for an invalid host or port', async () => {
+  test('rejects for an invalid host or port', async () => {
     await expect(nssocketTransport().listen(jsonCodec(), { host: '127.0.0.1', port: 99_999 })).rejects.toThrow(
       BindError,
     )
     await expect(nssocketTransport().listen(jsonCodec(), { host: '', port: 0 })).rejects.toThrow(BindError)
   })
 
-test('gives advice if permission is denied', () => {
+  test('gives advice if permission is denied', () => {
     const error = bindError({ host: '::', port: 80 }, Object.assign(new Error('listen EACCES'), { code: 'EACCES' }))
     expect(error.message).toBe(
       'cannot listen on [::]:80: permission denied; choose a port above 1023 or run with the privilege to use this one',
@@ -44,7 +44,7 @@ test('gives advice if permission is denied', () => {
     expect(error.cause).toMatchObject({ code: 'EACCES' })
   })
 
-test('can be tried again after a BindError', async () => {
+  test('can be tried again after a BindError', async () => {
     const { address } = await listening()
     const transport = nssocketTransport()
     await expect(transport.listen(jsonCodec(), address)).rejects.toThrow(BindError)
@@ -65,7 +65,7 @@ describe('options', () => {
 })
 
 describe('closing the TCP transport', () => {
-test('delivers the queued messages, also over a connection that is still being made', async () => {
+  test('delivers the queued messages, also over a connection that is still being made', async () => {
     const server = await rawServer()
     const node = await listening()
     node.transport.send(server.address, message(1, 'x'.repeat(200_000)))
@@ -108,7 +108,7 @@ test('delivers the queued messages, also over a connection that is still being m
     await listening({}, jsonCodec(), address)
   })
 
-test('works inside a subscriber of received$', async () => {
+  test('works inside a subscriber of received$', async () => {
     const node = await listening()
     const closed = new Promise<void>((done) => {
       node.transport.received$.subscribe({ next: () => void node.transport.close(), complete: done })

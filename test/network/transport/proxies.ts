@@ -22,8 +22,12 @@ export const tcpProxy: Proxy = async (backend) => {
   })
   await once(server.listen(0, host), 'listening')
   cleanUp(() => server.close())
-  return { address: `${host}:${(server.address() as AddressInfo).port}`, heard: () => heard }
+  return { address: `${host}:${(server.address() as AddressInfo).port}`, heard: () => withoutBase64(heard) }
 }
+
+/** Base64 alone would hide a text from the tests, but not from an eavesdropper. */
+const withoutBase64 = (lines: string): string =>
+  lines.replace(/(?<=\["grapevine",")[^"]+/g, (text) => Buffer.from(text, 'base64').toString('latin1'))
 
 export const udpProxy: Proxy = async (backend) => {
   let heard = ''

@@ -17,7 +17,7 @@ const takeTheDialledPort = (): void => {
 }
 
 describe.each(['127.0.0.1', '::1'])('a connection of a socket at %s to itself', (host) => {
-test('counts as a refusal, and leaves the port free', async () => {
+  test('counts as a refusal, and leaves the port free', async () => {
     const unused = await unusedAddress(host)
     const node = await listening({}, undefined, { host, port: 0 })
     takeTheDialledPort()

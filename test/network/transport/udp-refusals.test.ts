@@ -10,7 +10,7 @@ import { closeAll, next, problem, several, unusedAddress } from './sockets.js'
 afterEach(closeAll)
 
 describe('port checks over UDP', () => {
-test('a digest to a closed port is reported as refused', async () => {
+  test('a digest to a closed port is reported as refused', async () => {
     const node = await listeningUdp()
     const address = await unusedAddress()
     const told = problem(node, 'unreachable')
@@ -18,7 +18,7 @@ test('a digest to a closed port is reported as refused', async () => {
     expect(await told).toMatchObject({ address: `127.0.0.1:${address.port}`, refused: true, outbound: true })
   })
 
-test('a refusal over IPv6 is reported under the dialled name', async () => {
+  test('a refusal over IPv6 is reported under the dialled name', async () => {
     const node = await listeningUdp({ lookup: async () => ['::1'] }, jsonCodec(), { host: '::1', port: 0 })
     const unused = await unusedAddress('::1')
     const told = problem(node, 'unreachable')
@@ -72,7 +72,7 @@ test('a refusal over IPv6 is reported under the dialled name', async () => {
     expect(checks.map((count) => count())).toEqual([0, 0])
   })
 
-test('a name with several addresses is not checked, because one refusal would count for all', async () => {
+  test('a name with several addresses is not checked, because one refusal would count for all', async () => {
     const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
     const node = await listeningUdp({ lookup, random: () => 0.99 }, jsonCodec(), { host: '::', port: 0 })
     const { socket, address } = await rawUdp()
@@ -87,14 +87,14 @@ test('a name with several addresses is not checked, because one refusal would co
     expect(checks()).toBe(0)
   })
 
-test('at most 64 checks run at once', async () => {
+  test('at most 64 checks run at once', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const asked = await Promise.all(Array.from({ length: 80 }, () => rawUdp()))
     const checks = asked.map(({ socket }) => portChecksAt(socket))
     const checked = Promise.all(asked.slice(0, 64).map(({ socket }) => portCheckAt(socket)))
     for (const { address } of asked) node.transport.send(address, message(1))
     await checked
-// A check would arrive before the mark.
+    // A check would arrive before the mark.
     const others = asked.slice(64).map(({ socket, address }) => {
       const mark = next(heardBy(socket), (text) => text === 'mark')
       socket.send('mark', address.port, address.host)
@@ -104,7 +104,7 @@ test('at most 64 checks run at once', async () => {
     expect(checks.map((count) => count())).toEqual(asked.map((_, i) => (i < 64 ? 1 : 0)))
   })
 
-test('closing the transport closes the socket of a check', async () => {
+  test('closing the transport closes the socket of a check', async () => {
     const node = await listeningUdp({ refusalWaitMs: 60_000 })
     const { socket, address } = await rawUdp()
     const checked = next(

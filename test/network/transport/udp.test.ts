@@ -44,7 +44,7 @@ describe('sizes over UDP', () => {
     expect(await told).toMatchObject({ address: `127.0.0.1:${a.address.port}` })
   })
 
-test('a datagram of the maximum size arrives', async () => {
+  test('a datagram of the maximum size arrives', async () => {
     const a = await listeningUdp()
     const b = await listeningUdp({ receiveBufferBytes: 4_194_304 })
     const bare = Buffer.byteLength(JSON.stringify(message(1)))
@@ -65,7 +65,7 @@ describe('hostile datagrams', () => {
     for (const { content } of await told) expect(content).toMatchObject({ left: { kind: 'not-json' } })
   })
 
-test('a codec that throws makes the datagram invalid', async () => {
+  test('a codec that throws makes the datagram invalid', async () => {
     const throws = () => {
       throw new Error('broken')
     }
@@ -104,7 +104,7 @@ describe('host names over UDP', () => {
     await burst
     expect(lookups).toBe(1)
     const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now() + 40)
-cleanUp(() => clock.mockRestore())
+    cleanUp(() => clock.mockRestore())
     const again = next(b.transport.received$)
     a.transport.send({ host: 'peer.test', port }, message(6))
     await again
@@ -127,7 +127,7 @@ cleanUp(() => clock.mockRestore())
     await arrived
   })
 
-test('a name is unreachable if it resolves too late or to the wrong IP version', async () => {
+  test('a name is unreachable if it resolves too late or to the wrong IP version', async () => {
     const slow = await listeningUdp({ lookup: () => new Promise(() => undefined), lookupTimeoutMs: 10 })
     const late = problem(slow, 'unreachable')
     slow.transport.send({ host: 'peer.test', port: 9000 }, message(1))
@@ -140,21 +140,21 @@ test('a name is unreachable if it resolves too late or to the wrong IP version',
 })
 
 describe('UDP reports and drops a message', () => {
-test('to an address of the other IP version', async () => {
+  test('to an address of the other IP version', async () => {
     const node = await listeningUdp()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '::1', port: 9000 }, message(1))
     expect((await told).detail).toBe('a socket bound to 127.0.0.1 does not reach ::1')
   })
 
-test('to an address that the system refuses', async () => {
+  test('to an address that the system refuses', async () => {
     const node = await listeningUdp()
     const told = problem(node, 'unreachable')
     node.transport.send({ host: '255.255.255.255', port: 9000 }, message(1))
     expect(await told).toMatchObject({ address: '255.255.255.255:9000', refused: false })
   })
 
-test('beyond maxPendingSends', async () => {
+  test('beyond maxPendingSends', async () => {
     const node = await listeningUdp({ lookup: () => new Promise(() => undefined), maxPendingSends: 2 })
     const told = problem(node, 'not-sent')
     for (let i = 0; i < 3; i++) node.transport.send({ host: 'peer.test', port: 9000 }, message(i))
@@ -162,7 +162,7 @@ test('beyond maxPendingSends', async () => {
     await node.transport.close(10)
   })
 
-test('that is sent before listen', async () => {
+  test('that is sent before listen', async () => {
     const transport = udpTransport()
     const told = next(transport.problems$)
     transport.send({ host: '127.0.0.1', port: 9000 }, message(1))
@@ -171,7 +171,7 @@ test('that is sent before listen', async () => {
 })
 
 describe('binding over UDP', () => {
-test('to :: reaches IPv4 peers, and reports their addresses without the mapping', async () => {
+  test('to :: reaches IPv4 peers, and reports their addresses without the mapping', async () => {
     const wide = await listeningUdp({}, jsonCodec(), { host: '::', port: 0 })
     const narrow = await listeningUdp()
     narrow.transport.received$.subscribe(({ reply }) => reply(message(2)))
@@ -180,7 +180,7 @@ test('to :: reaches IPv4 peers, and reports their addresses without the mapping'
     expect((await answer).from).toBe(`127.0.0.1:${narrow.address.port}`)
   })
 
-test('to a name with both IP versions takes its first address', async () => {
+  test('to a name with both IP versions takes its first address', async () => {
     const lookup = async (): Promise<string[]> => ['::1', '127.0.0.1']
     for (const chance of [0, 0.99]) {
       const options = { lookup, random: () => chance }
@@ -199,7 +199,7 @@ test('to a name with both IP versions takes its first address', async () => {
     expect((await told).detail).toBe('a socket bound to ::1 does not reach 127.0.0.1')
   })
 
-test('rejects for an invalid, foreign or unresolvable address', async () => {
+  test('rejects for an invalid, foreign or unresolvable address', async () => {
     for (const bind of [
       { host: '127.0.0.1', port: 99_999 },
       { host: '', port: 0 },
@@ -241,7 +241,7 @@ test('sets the receive buffer to receiveBufferBytes', async () => {
 })
 
 describe('closing the UDP transport', () => {
-test('waits for pending messages', async () => {
+  test('waits for pending messages', async () => {
     let resolveName = (_: string[]): void => undefined
     const a = await listeningUdp({ lookup: () => new Promise((resolve) => (resolveName = resolve)) })
     const b = await listeningUdp()
@@ -263,7 +263,7 @@ test('waits for pending messages', async () => {
     socket.send(JSON.stringify(message(1)), node.address.port, node.address.host)
     const { reply } = await received
     const closed = node.transport.close()
-// The socket is closing, and has not emitted its event yet.
+    // The socket is closing, and has not emitted its event yet.
     await new Promise((resolve) => process.nextTick(resolve))
     reply(message(2))
     await closed

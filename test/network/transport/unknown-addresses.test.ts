@@ -21,9 +21,9 @@ test.each(transports)('a node does not flood a host at which somebody invents pe
     const lost$ = node.transport.problems$.pipe(filter(({ kind }) => kind === 'not-sent'))
     lost$.pipe(take(900), toArray()).subscribe(resolve)
   })
-const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // no refill during the burst
+  const clock = jest.spyOn(performance, 'now').mockReturnValue(performance.now()) // no refill during the burst
   for (let port = 10_000; port < 11_000; port++) node.transport.send({ host: '127.0.0.9', port }, message(1))
-clock.mockRestore()
+  clock.mockRestore()
   expect(await notSent).toHaveLength(900)
 
   const again = next(peer.transport.received$)

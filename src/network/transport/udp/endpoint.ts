@@ -77,8 +77,9 @@ export class Endpoint {
     this.#pendingSends.begin()
     if (isIP(to.host) !== 0 && route === 'any') return sendTo(canonicalIp(to.host), true)
     const extra = route === 'new' ? this.#extraSockets.take().catch(() => this.socket) : this.socket
-    Promise.all([this.#resolve(to.host), extra]).then(([ips, socket]) => sendTo(pickOne(this.options.random, ips) as string, ips.length === 1, socket))
-.catch((cause: unknown) => this.#sent(address, cause instanceof Error ? cause : new Error(messageOf(cause))))
+    Promise.all([this.#resolve(to.host), extra])
+      .then(([ips, socket]) => sendTo(pickOne(this.options.random, ips) as string, ips.length === 1, socket))
+      .catch((cause: unknown) => this.#sent(address, cause instanceof Error ? cause : new Error(messageOf(cause))))
   }
 
   /** Waits until everything is sent, for at most `flushMs`. Then closes, and the port is free. */
@@ -139,15 +140,15 @@ export class Endpoint {
 
   /** Returns the message as a datagram, or `undefined` if it cannot be sent. */
   #encode(address: string, message: Message): Uint8Array | undefined {
-try {
-    const encoded = this.codec.encode(message)
-    const datagram = typeof encoded === 'string' ? Buffer.from(encoded) : encoded
-    const allowed = Math.min(this.options.maxDatagramBytes, this.codec.maxMessageBytes)
-    if (datagram.length <= allowed) return datagram
-    this.#report(address, 'oversized', `a message of ${datagram.length} bytes is not sent; ${allowed} are allowed`)
-} catch (cause) {
-this.#report(address, 'not-sent', messageOf(cause))
-}
+    try {
+      const encoded = this.codec.encode(message)
+      const datagram = typeof encoded === 'string' ? Buffer.from(encoded) : encoded
+      const allowed = Math.min(this.options.maxDatagramBytes, this.codec.maxMessageBytes)
+      if (datagram.length <= allowed) return datagram
+      this.#report(address, 'oversized', `a message of ${datagram.length} bytes is not sent; ${allowed} are allowed`)
+    } catch (cause) {
+      this.#report(address, 'not-sent', messageOf(cause))
+    }
     return undefined
   }
 
