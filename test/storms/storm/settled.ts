@@ -4,7 +4,7 @@ import type { Replica } from '../../../src/core/state/replica.js'
 import type { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { mapDifferences } from '../../../src/testing/views.js'
 import type { LastWritten } from './apply.js'
-import { defaultBoundMs } from './bound.js'
+import { mustForget } from './bound.js'
 
 /** The settings that decide which state a node must hold. */
 type Caps = Pick<Settings, 'failedGraceMs' | 'maxPeers' | 'maxKeysPerPeer' | 'maxStateBytes'>
@@ -67,7 +67,7 @@ const notKnown = (
     const { name, status } = replica
     const host = hostOf.get(name)
     if (host === undefined) {
-      const mayRemain = status !== 'alive' && caps.failedGraceMs > defaultBoundMs
+      const mayRemain = status !== 'alive' && !mustForget(caps)
       if (!mayRemain) found.push(`${observer}: ${name} is ${status} and does not run`)
     } else if (status !== 'alive') found.push(`${observer}: ${name} is ${status} and runs`)
     else found.push(...notCopied(cluster, observer, host, replica, caps))
