@@ -12,6 +12,7 @@ import { recentRounds } from './tuning.js'
 export const startRound = (parts: Parts): void => {
   const { context, peers, seeds, activeView, exchange } = parts
   context.writeRates.round(context.now.monotonicMs)
+  context.roundTrips.round()
   const contacts = selectContacts(context, peers, seeds, activeView)
   const digest = exchange.digest()
   for (const { address, peer, reason } of contacts) {

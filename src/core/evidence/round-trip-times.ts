@@ -1,5 +1,7 @@
 /** Round-trip times that are remembered: those of the last half minute, at one exchange per round. */
 const remembered = 24
+/** A time is dropped after this many rounds. Otherwise a node whose last peer crashed on a slow network would stay slow. */
+const maxAgeRounds = 30
 /** An ack is overdue after twice the longest remembered time. The three longest times are ignored as outliers. */
 const [timeoutFactor, outliers] = [2, 3] as const
 /** The ack timeout is at most this multiple of `exchangeTimeoutMs`. */
@@ -16,7 +18,8 @@ export class RoundTripTimes {
   count = 0
   sumMs = 0
   /** The newest times, in the order in which they were measured. */
-  readonly #times: number[] = []
+  readonly #times: { readonly ms: number; readonly round: number }[] = []
+  #round = 0
   #timeoutMs: number
   #medianMs = 0
 
@@ -39,11 +42,24 @@ export class RoundTripTimes {
   measured(ms: number): void {
     this.count += 1
     this.sumMs += ms
-    this.#times.push(ms)
+    this.#times.push({ ms, round: this.#round })
     if (this.#times.length > remembered) this.#times.shift()
-    const sorted = [...this.#times].sort((a, b) => a - b)
-    this.#medianMs = sorted[Math.floor(sorted.length / 2)] as number
-    const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] as number
+    this.#update()
+  }
+
+  /** Drops old times. Call it with each round, so that a pause of this node ages none of them. */
+  round(): void {
+    this.#round += 1
+    while (this.#round - (this.#times[0]?.round ?? Infinity) > maxAgeRounds) {
+      this.#times.shift()
+      this.#update()
+    }
+  }
+
+  #update(): void {
+    const sorted = this.#times.map(({ ms }) => ms).sort((a, b) => a - b)
+    this.#medianMs = sorted[Math.floor(sorted.length / 2)] ?? 0
+    const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] ?? 0
     this.#timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
   }
 
@@ -52,7 +68,7 @@ export class RoundTripTimes {
     return this.#timeoutMs
   }
 
-  /** A typical round trip; 0 before the first. */
+  /** A typical round trip; 0 without a recent one. */
   get medianMs(): number {
     return this.#medianMs
   }

@@ -8,9 +8,9 @@ import { sharedAddressMessage } from '../events.js'
 
 /** If the node must raise its generation more often, another process with its name is doing the same. */
 const maxRaisesPerMinute = 3
-/** For this many heartbeats the node watches a later run at another address. Then it yields to that run, or replaces it. */
+/** For this many heartbeats the node watches a later process at another address. Then it yields to that process, or replaces it. */
 const watchedBeats = 12
-/** A run that never answers counts as alive if its heartbeat rises during this many watches. */
+/** A process that never answers counts as alive if its heartbeat rises during this many watches. */
 const maxWatches = 5
 
 interface Watch {
@@ -18,9 +18,9 @@ interface Watch {
   sinceMs: number
   heartbeat: number
   lastRiseMs: number
-  /** `undefined` while the run is known from digest rows only. */
+  /** `undefined` while the process is known from digest rows only. */
   address: Address | undefined
-  /** When the run last answered a probe of this node. */
+  /** When the process last answered a probe of this node. */
   answeredMs: number
   /** The number of earlier watches in which its heartbeat rose. */
   readonly risen: number
@@ -33,7 +33,7 @@ interface Watch {
  * live process with the same name. The node replaces an earlier process by raising its generation. It yields to a live
  * one.
  *
- * A probe distinguishes the two. A rising heartbeat is no proof, because the last heartbeats of an ended run may arrive
+ * A probe distinguishes the two. A rising heartbeat is no proof, because the last heartbeats of an ended process may arrive
  * late.
  */
 export class Identity {
@@ -53,21 +53,21 @@ export class Identity {
     return this.#yielded
   }
 
-  /** Takes a row or delta that carries this node's name. Rows have no address, so a later run in one waits for its delta. */
+  /** Takes a row or delta that carries this node's name. Rows have no address, so a later process in one waits for its delta. */
   heard(state: DigestRow | Delta): void {
     const { own, now } = this.context
     if (own.status === 'left' || isFromFarFuture(state.generation, now.wallMs)) return
     if (state.generation < own.generation) {
-      if ('address' in state) this.claim.earlierRun(state)
+      if ('address' in state) this.claim.earlierProcess(state)
       return
     }
     if (state.generation === own.generation) {
-      if (this.#exceedsOwnRun(state)) this.#raiseAbove(state.generation)
-    } else if ('address' in state) this.#laterRun(state)
+      if (this.#exceedsOwnState(state)) this.#raiseAbove(state.generation)
+    } else if ('address' in state) this.#laterProcess(state)
     else this.#observe(state)
   }
 
-  /** This node was paused for `byMs`. That time does not count against the watched run. */
+  /** This node was paused for `byMs`. That time does not count against the watched process. */
   shift(byMs: number, nowMs: number): void {
     if (this.#watch === undefined) return
     for (const when of ['sinceMs', 'lastRiseMs', 'answeredMs'] as const) {
@@ -86,7 +86,7 @@ export class Identity {
   }
 
   /**
-   * Call it with each heartbeat. It decides about the watched run when its time is over, and returns the address to probe
+   * Call it with each heartbeat. It decides about the watched process when its time is over, and returns the address to probe
    * until then.
    */
   tick(): Address | undefined {
@@ -105,16 +105,16 @@ export class Identity {
   }
 
   /**
-   * Whether a peer claims more for this run than the run has published. The gc version may equal the max version: a peer
+   * Whether a peer claims more for this process than the process has published. The gc version may equal the max version: a peer
    * shows the goal of a resync there.
    */
-  #exceedsOwnRun(state: DigestRow | Delta): boolean {
+  #exceedsOwnState(state: DigestRow | Delta): boolean {
     const { own } = this.context
     const claims = Math.max(claimedMax(state), state.gcVersion)
     return state.heartbeat > own.heartbeat || claims > own.maxVersion || state.status === 'left'
   }
 
-  #laterRun(state: Delta): void {
+  #laterProcess(state: Delta): void {
     if (isSameAddress(state.address, this.context.own.address)) this.#raiseAbove(state.generation)
     else this.#observe(state)
   }
@@ -139,7 +139,7 @@ export class Identity {
     if (this.#raisedAt === now) return
     this.#raisesMs = this.#raisesMs.filter((at) => now.monotonicMs - at < 60_000)
     if (this.#raisesMs.length >= maxRaisesPerMinute) {
-      // a false claim about this run is a peer's mistake: no other process has this generation
+      // a false claim about this process is a peer's mistake: no other process has this generation
       if (generation > own.generation) this.#yield(own.address)
       return
     }
@@ -147,7 +147,7 @@ export class Identity {
     this.#raisesMs.push(now.monotonicMs)
     own.reissue(generationAfter(generation, now.wallMs, random), now.monotonicMs)
     const message =
-      `another run of ${own.name} looks newer than this one, which takes a later generation: an earlier run whose clock was ahead, ` +
+      `another process named ${own.name} looks newer than this one, which takes a later generation: an earlier process whose clock was ahead, ` +
       'or another node that advertises the same address; if it is frequent, look at the clock and at the option "advertise"'
     report({ kind: 'generation-raised', message, peer: own.name, address: formatAddress(own.address) })
   }

@@ -12,7 +12,7 @@ const probesBeforeTakeover = 4
  * process lives under its name, it asks that process, and sends nobody its own values until the question is settled. If nobody
  * answers, it takes the name over.
  *
- * The claim is established once other nodes hold this run. A node with an established claim refuses every process that asks it under
+ * The claim is established once other nodes know this process. A node with an established claim refuses every process that asks it under
  * its own name.
  */
 export class NameClaim {
@@ -26,7 +26,7 @@ export class NameClaim {
     private readonly ask: (rival: Sender) => void,
   ) {}
 
-  /** Whether other nodes hold this run. */
+  /** Whether other nodes know this process. */
   get isEstablished(): boolean {
     return this.#isEstablished
   }
@@ -41,13 +41,13 @@ export class NameClaim {
     return this.#nextMs
   }
 
-  /** Other nodes now hold this run. */
+  /** Other nodes now know this process. */
   establish(): void {
     this.#isEstablished = true
   }
 
-  /** A peer holds an earlier run of this node's name. */
-  earlierRun({ name, address, generation, status }: Delta): void {
+  /** A peer knows an earlier process with this node's name. */
+  earlierProcess({ name, address, generation, status }: Delta): void {
     const isElsewhere = !isSameAddress(address, this.context.own.address)
     if (this.#isEstablished || this.isContested || status !== 'alive' || !isElsewhere) return
     this.#holder = { name, address, generation }
@@ -70,7 +70,7 @@ export class NameClaim {
     this.#nextMs = -Infinity
   }
 
-  /** Whether this node refuses a process that asks it under its own name. Of two that nobody knows yet, the earlier run refuses. */
+  /** Whether this node refuses a process that asks it under its own name. Of two that nobody knows yet, the earlier process refuses. */
   refuses({ name, generation }: Sender): boolean {
     const { own } = this.context
     if (name !== own.name || generation === own.generation || own.status === 'left') return false
@@ -82,7 +82,7 @@ export class NameClaim {
     if (!this.#isEstablished) this.ask(rival)
   }
 
-  /** Whether this node gives way to a process that refuses it. Of two that others know, the earlier run gives way to its replacement. */
+  /** Whether this node gives way to a process that refuses it. Of two that others know, the earlier process gives way to its replacement. */
   yieldsTo({ generation }: Sender): boolean {
     return !this.#isEstablished || generation > this.context.own.generation
   }

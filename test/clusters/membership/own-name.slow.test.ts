@@ -23,11 +23,11 @@ test('a node keeps its generation when its own state returns late, duplicated or
 
 describe('a node whose clock went back', () => {
   it.each([
-    ['while the others hold it alive', 0],
-    ['after they called it failed', 15_000],
-    ['after they ceased to speak of it', 30_000],
-    ['after they forgot it', 60_000],
-  ])('is back under a later generation: %s', (_, awayMs) => {
+    ['while peers see it as alive', 0],
+    ['after peers declared it failed', 15_000],
+    ['after peers stopped gossiping it', 30_000],
+    ['after peers forgot it', 60_000],
+  ])('rejoins with a higher generation %s', (_, awayMs) => {
     const { cluster, of, violations, settlesWithin } = observed({ failedGraceMs: 40_000 })
     cluster.startMany(hosts(5))
     cluster.gossip('n3').set('k', 'former')
@@ -54,7 +54,7 @@ describe('a node whose clock went back', () => {
     expect(violations).toEqual([])
   })
 
-  it('to the exact start time of its earlier run still gets another generation', () => {
+  it('to the exact start time of its earlier process still gets another generation', () => {
     const { cluster, violations, settlesWithin } = observed()
     cluster.startMany(hosts(4))
     for (let i = 1; i <= 6; i++) {

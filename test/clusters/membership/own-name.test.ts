@@ -126,7 +126,7 @@ describe('a process that starts with the generation of an earlier one', () => {
 })
 
 describe('a name that peers know at another address', () => {
-  it('is taken over from a dead run with a later clock', () => {
+  it('is taken over from a dead process with a later clock', () => {
     const { lab, a, b, c } = cluster()
     c.stop()
     const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c'), wallOffsetMs: -hour })
@@ -137,7 +137,7 @@ describe('a name that peers know at another address', () => {
     expect(a.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
   })
 
-  it('is taken over from a dead run whose last heartbeats arrive late', () => {
+  it('is taken over from a dead process whose last heartbeats arrive late', () => {
     const { lab, a, b, c } = cluster({ suspectPhi: 100, evaluationIntervalMs: 500 }) // b is slow to declare failures
     lab.reaches = (from, to) => from !== a && to !== a
     lab.run(6000) // only b hears of the last of it

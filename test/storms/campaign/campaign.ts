@@ -1,6 +1,6 @@
 import type { Violation } from '../checkers/index.js'
 import { add, type Census, wanted } from '../storm/census.js'
-import { defaultStormConfig, drawStorm, runStorm, type Storm, type StormConfig } from '../storm/index.js'
+import { defaultStormConfig, drawStorm, hasDefaultOptions, runStorm, type Storm, type StormConfig } from '../storm/index.js'
 
 /** Fixed, so that a seed always gives the same storm. */
 const keys = [Buffer.from('a key for storms, and no secret.').toString('base64')]
@@ -19,7 +19,8 @@ export interface CampaignResult {
   readonly census: Census
   /** Kinds of faults and of their effects that never happened: the campaign has not proved anything about them. */
   readonly missing: readonly string[]
-  readonly slowestConvergenceMs: number
+  /** The longest time to converge, among the storms with default options and among the others. */
+  readonly slowestMs: { readonly defaults: number; readonly others: number }
 }
 
 /** Which seeds a campaign runs. */
@@ -40,7 +41,7 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
   const { from, seeds, config = defaultStormConfig, mostFailures = 5, progress } = options
   const census: Census = {}
   const failed: Failed[] = []
-  let slowestConvergenceMs = 0
+  const slowestMs = { defaults: 0, others: 0 }
   let runs = 0
   for (let seed = from; seed < from + seeds && failed.length < mostFailures; seed++) {
     const drawn = drawStorm(seed, config)
@@ -48,10 +49,11 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
     const outcome = runStorm(storm)
     runs += 1
     add(census, outcome.census)
-    slowestConvergenceMs = Math.max(slowestConvergenceMs, outcome.convergedMs ?? 0)
+    const group = hasDefaultOptions(seed) ? 'defaults' : 'others'
+slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
     if (outcome.violations.length > 0) failed.push({ seed, storm, violations: outcome.violations })
     progress?.(runs, failed.length)
   }
   const missing = wanted.filter((what) => (census[what] ?? 0) === 0)
-  return { runs, failed, census, missing, slowestConvergenceMs }
+  return { runs, failed, census, missing, slowestMs }
 }

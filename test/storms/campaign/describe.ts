@@ -38,10 +38,10 @@ export const describeStorm = ({
 ]
 
 /** What a campaign has seen. */
-export const describeResult = ({ runs, failed, census, missing, slowestConvergenceMs }: CampaignResult): string => {
+export const describeResult = ({ runs, failed, census, missing, slowestMs }: CampaignResult): string => {
   const seen = Object.entries(census).sort(([a], [b]) => (a < b ? -1 : 1))
   return [
-    `${runs} runs, ${failed.length} failed; slowest convergence ${(slowestConvergenceMs / 1000).toFixed(1)} s of calm`,
+    `${runs} runs, ${failed.length} failed; slowest convergence ${slowestMs.defaults / 1000} s with default options, ${slowestMs.others / 1000} s with others`,
     ...seen.map(([what, count]) => `  ${what.padEnd(20)} ${count}`),
     missing.length === 0 ? 'every kind of fault happened' : `never happened: ${missing.join(', ')}`,
   ].join('\n')

@@ -48,8 +48,8 @@ test('an honest exchange breaks no rule', () => {
   expect(check(stepOf(a, news(delta([entry(1, 'k')]))))).toEqual([])
 })
 
-describe('counters never decrease', () => {
-  test('a max version', () => {
+describe('the checker of counters', () => {
+  test('reports a max version that decreases', () => {
     const check = neverGoesBack()
     const { node, first, replica } = held('a', entry(2, 'k'))
     expect(check(first)).toBeUndefined()
@@ -57,7 +57,7 @@ describe('counters never decrease', () => {
     expect(check(forged(node))).toMatch(/b went back from \(\d+, 2, 2\) to \(\d+, 1, 1\)/)
   })
 
-  test('the gc version', () => {
+  test('reports a gc version that decreases', () => {
     const check = neverGoesBack()
     const { node, first, replica } = held('a', entry(2, 'k'))
     replica.gcVersion = 1
@@ -66,7 +66,7 @@ describe('counters never decrease', () => {
     expect(check(forged(node))).toMatch(/max, gc or heartbeat of b went back/)
   })
 
-  test('the own generation', () => {
+  test('reports a node that lowers its own generation', () => {
     const check = neverGoesBack()
     const node = nodeNamed('a')
     check(forged(node))
@@ -84,7 +84,7 @@ describe('counters never decrease', () => {
   })
 })
 
-describe('only what was written', () => {
+describe('the checker of written values reports', () => {
   test.each([
     ['a value nobody wrote', delta([entry(1, 'k', 'other')]), /v1 k as set "other": written was set "k1"/],
     ['a key nobody wrote', delta([entry(1, 'q', 'k1')]), /that version wrote k/],
@@ -104,7 +104,7 @@ describe('only what was written', () => {
   })
 })
 
-describe('nothing comes back', () => {
+describe('the checker of resurrections reports the return of', () => {
   test('a deleted key', () => {
     const check = nothingComesBack()
     const { node, first, replica } = held('a', entry(1, 'k'))
@@ -194,8 +194,8 @@ describe('updates in order', () => {
   })
 })
 
-describe('events in order', () => {
-  test('nobody joins twice', () => {
+describe('the checker of membership events reports', () => {
+  test('a peer that joins twice', () => {
     const check = eventsInOrder()
     const { first } = held()
     expect(check(first)).toBeUndefined()
@@ -219,7 +219,7 @@ describe('events in order', () => {
   })
 })
 
-describe('peers are real', () => {
+describe('the checker of invented peers reports', () => {
   const known = () => {
     const ledger = new Ledger()
     ledger.record(nodeNamed('b'))
@@ -242,7 +242,7 @@ describe('peers are real', () => {
   })
 })
 
-describe('indexes match', () => {
+describe('the checker of indexes reports', () => {
   const tampered = (tamper: (known: ReturnType<typeof held>) => void): string | undefined => {
     const known = held()
     const check = indexesMatch()
@@ -295,19 +295,19 @@ describe('indexes match', () => {
   })
 })
 
-describe('memory is bounded', () => {
+describe('the checker of memory limits reports', () => {
   const { node } = held('a', entry(1, 'k'), entry(2, 'q'))
 
   test.each([
     [{ ...settings, maxPeers: 0 }, /holds 1 peers, more than 0/],
     [{ ...settings, maxStateBytes: 39 }, /holds 40 bytes, more than 39/],
     [{ ...settings, maxKeysPerPeer: 1 }, /holds 2 keys of b, more than 1/],
-  ])('%#', (limits, words) => {
+  ])('exceeded limit %#', (limits, words) => {
     expect(memoryIsBounded(settings)(forged(node))).toBeUndefined()
     expect(memoryIsBounded(limits)(forged(node))).toMatch(words)
   })
 
-  test('keys of a peer that are being resynced', () => {
+  test('too many keys of a peer that are being resynced', () => {
     const cooked = held('a', entry(1, 'k'))
     const anew = { fromVersion: 0, gcVersion: 5, senderMaxVersion: 9, heartbeat: 1 }
     stepOf(cooked.node, news(delta([entry(6, 'q'), entry(7, 'r')], { ...anew, toVersion: 7 })))
@@ -316,7 +316,7 @@ describe('memory is bounded', () => {
     expect(memoryIsBounded({ ...settings, maxKeysPerPeer: 1 })(forged(cooked.node))).toMatch(/holds 2 keys of b/)
   })
 
-  test('own keys', () => {
+  test('too many own keys', () => {
     const owner = nodeNamed('b')
     for (const key of ['k', 'q']) stepOf(owner, set(key, 'v'))
     expect(memoryIsBounded(settings)(forged(owner))).toBeUndefined()
@@ -332,13 +332,13 @@ describe('memory is bounded', () => {
   })
 })
 
-describe('messages fit', () => {
+describe('the checker of messages reports', () => {
   const sends = (bytes: number): Effect => {
     const message = rumorMessage(delta([entry(1, 'k', 'x'.repeat(bytes))]))
     return { kind: 'send', to: { host: 'b', port: 1 }, message }
   }
 
-  test('one that is too long', () => {
+  test('a message that is too long', () => {
     expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(100)]))).toBeUndefined()
     expect(messagesFit(codec)(forged(nodeNamed('a'), [sends(70_000)]))).toMatch(
       /a rumor takes 7\d{4} bytes, more than 65536/,
@@ -355,7 +355,7 @@ describe('messages fit', () => {
     expect(messagesFit(codec)(forged(nodeNamed('a'), [effect]))).toMatch(/a digest takes \d+ bytes, more than half/)
   })
 
-  test('one that cannot be decoded', () => {
+  test('a message that cannot be decoded', () => {
     const input = { kind: 'undecodable', error: { kind: 'not-json', detail: 'oops' } } as const
     const channel = { from: 'b', reply: () => undefined }
     expect(messagesFit(codec)({ ...forged(nodeNamed('a')), input: { ...input, channel } })).toMatch(

@@ -21,7 +21,7 @@ test('all families are generated, each with its own faults', () => {
 })
 
 test('some storms mix options, except for message limits and the peer limit of seeds', () => {
-  const storms = Array.from({ length: 200 }, (_, i) => drawStorm(i + 1))
+  const storms = Array.from({ length: 200 }, (_, i) => drawStorm(2 * (i + 1)))
   const mixed = storms.filter(({ own }) => Object.keys(own ?? {}).length > 0)
   expect(mixed.length).toBeGreaterThan(40)
   expect(mixed.length).toBeLessThan(100)
