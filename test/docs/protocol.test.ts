@@ -68,7 +68,7 @@ describe('the wire format in docs/protocol.md', () => {
     const [a = 0, b = 0] = numbers
     expect(runs).toContain(`has the hash ${a}, and`)
     expect(runs).toContain(
-      `has ${b}. So the second run comes first, and the fingerprint of the two is ${addHash(a, b)}.`,
+      `has ${b}. So the second generation comes first, and the fingerprint of the two is ${addHash(a, b)}.`,
     )
     expect(b).toBeLessThan(a)
     const { truncatedHeartbeats, checksum } = truncateHeartbeats([12, 0, 2 ** 32 + 1])

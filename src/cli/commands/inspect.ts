@@ -95,7 +95,7 @@ export const membersOf = (gossip: Gossip, nowMs: number) =>
     address: formatAddress(address),
     status,
     /** Until now, or until the member failed or left. */
-    uptimeMs: (status === 'alive' ? nowMs : since) - generationStartMs(generation),
+    uptimeMs: Math.max(0, (status === 'alive' ? nowMs : since) - generationStartMs(generation)),
     values: Object.fromEntries(gossip.entries(name)),
   }))
 

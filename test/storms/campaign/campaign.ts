@@ -1,6 +1,13 @@
 import type { Violation } from '../checkers/index.js'
 import { add, type Census, wanted } from '../storm/census.js'
-import { defaultStormConfig, drawStorm, hasDefaultOptions, runStorm, type Storm, type StormConfig } from '../storm/index.js'
+import {
+  defaultStormConfig,
+  drawStorm,
+  hasDefaultOptions,
+  runStorm,
+  type Storm,
+  type StormConfig,
+} from '../storm/index.js'
 
 /** Fixed, so that a seed always gives the same storm. */
 const keys = [Buffer.from('a key for storms, and no secret.').toString('base64')]
@@ -50,7 +57,7 @@ export const runCampaign = (options: CampaignOptions): CampaignResult => {
     runs += 1
     add(census, outcome.census)
     const group = hasDefaultOptions(seed) ? 'defaults' : 'others'
-slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
+    slowestMs[group] = Math.max(slowestMs[group], outcome.convergedMs ?? 0)
     if (outcome.violations.length > 0) failed.push({ seed, storm, violations: outcome.violations })
     progress?.(runs, failed.length)
   }

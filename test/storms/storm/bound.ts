@@ -4,7 +4,8 @@ import type { Settings } from '../../../src/core/settings.js'
 export const defaultBoundMs = 60_000
 
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */
-export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean => failedGraceMs <= defaultBoundMs
+export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): boolean =>
+  failedGraceMs <= defaultBoundMs
 
 /**
  * The time in which nodes with these settings must converge. Only options that tell a node to wait extend the default:
@@ -17,7 +18,9 @@ export const mustForget = ({ failedGraceMs }: Pick<Settings, 'failedGraceMs'>): 
  */
 export const convergenceBoundMs = (nodes: readonly Settings[]): number => {
   const max = (of: (settings: Settings) => number): number => Math.max(...nodes.map(of))
-  const slowdown = max(({ roundIntervalMs, heartbeatIntervalMs }) => Math.max(1000, roundIntervalMs, heartbeatIntervalMs) / 1000)
+  const slowdown = max(
+    ({ roundIntervalMs, heartbeatIntervalMs }) => Math.max(1000, roundIntervalMs, heartbeatIntervalMs) / 1000,
+  )
   const forgettingMs = max((settings) => (mustForget(settings) ? settings.failedGraceMs : 0))
   const silenceMs = max(({ phi, suspectPhi, maxIntervalMs }) =>
     phi.distribution === 'exponential' ? Math.round(suspectPhi * Math.LN10 * maxIntervalMs) : 0,
