@@ -154,13 +154,14 @@ export class Answers {
     const { outbox } = this
     const hasRoom = (): boolean => !outbox.isBusy(run.peer)
     run.release = () => iterator.return?.()
-    if (run.isOver) this.#end(run)
-    while (!run.isOver) {
+    // The call may be over already. The iterator still takes one step, because a generator cleans up only after it has started.
+    do {
       const step = await iterator.next()
       if (step.done === true) return this.#complete(run)
       this.#emit(run, step.value, true)
       if (!hasRoom()) await new Promise<void>((resolve) => outbox.when(hasRoom, resolve))
-    }
+    } while (!run.isOver)
+    this.#end(run)
   }
 
   #emit(run: Run, value: unknown, isPaced = false): void {

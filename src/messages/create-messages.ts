@@ -1,4 +1,4 @@
-import type { Observable } from 'rxjs'
+import { lastValueFrom, type Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
@@ -96,14 +96,14 @@ const open = async (
   const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
   const channels = await openChannels(gossip, { maxFrameBytes, accept }, connections)
 
-  let closing: Promise<void> | undefined
-  const close = (): Promise<void> =>
-    (closing ??= new Promise((resolve) => {
-      node.close(() => resolve(channels.close().finally(() => inUse.delete(gossip))))
-    }))
+  const closed = lastValueFrom(node.closed$, { defaultValue: undefined }).then(() => channels.close()).finally(() => inUse.delete(gossip))
+  const close = (): Promise<void> => {
+    node.close()
+    return closed
+  }
   try {
-    directory.start(() => void close())
-    if (closing !== undefined) throw new LifecycleError('the node stopped while its messages were starting')
+    directory.start(() => node.close())
+    if (!node.isOpen) throw new LifecycleError('the node stopped while its messages were starting')
   } catch (cause) {
     await close()
     throw cause

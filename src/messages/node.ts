@@ -24,7 +24,11 @@ export class MessageNode {
   readonly answers: Answers
   readonly #outbox: Outbox
   readonly #subscribed = new Map<string, Subject<Received<unknown>>>()
-  #isClosed = false
+  readonly #closed = new Subject<never>()
+  #state: 'open' | 'closing' | 'closed' = 'open'
+
+  /** Completes when the node has released everything. */
+  readonly closed$ = this.#closed.asObservable()
 
   constructor(private readonly context: Context) {
     const interrupted = (peer: PeerName, detail: string): void => {
@@ -48,10 +52,14 @@ export class MessageNode {
     this.answers = new Answers(context, this.#outbox)
   }
 
+  get isOpen(): boolean {
+    return this.#state === 'open'
+  }
+
   of$(topic: string): Observable<Received<unknown>> {
     this.context.topics.check(topic)
     return new Observable((subscriber) => {
-      if (this.#isClosed) return subscriber.complete()
+      if (this.#state === 'closed') return subscriber.complete()
       const messages = this.#subscribed.get(topic) ?? new Subject()
       this.#subscribed.set(topic, messages)
       messages.subscribe(subscriber).add(() => {
@@ -71,25 +79,27 @@ export class MessageNode {
       this.send(target, topic, value, true)
       const peers = [...this.#peersOf(target)]
       // Without a live receiver no queue may ever fill, and a loop of paced messages would block the event loop.
-      const mustYield = this.#isClosed || peers.every((peer) => directory.isDown(peer))
+      const mustYield = !this.isOpen || peers.every((peer) => directory.isDown(peer))
       const proceed = mustYield ? () => void scheduler.schedule(() => resolve()) : resolve
       this.#outbox.when(() => !peers.some((peer) => this.#outbox.isBusy(peer)), proceed)
     })
   }
 
-  /** Delivers what is queued, releases everything, and then calls `closed`. */
-  close(closed: () => void): void {
+  /** Delivers what is queued, and then releases everything. */
+  close(): void {
+    if (!this.isOpen) return
+    this.#state = 'closing'
     const { scheduler, directory, losses } = this.context
     const finish = (): void => {
-      if (this.#isClosed) return
-      this.#isClosed = true
+      if (this.#state === 'closed') return
+      this.#state = 'closed'
       timeout.unsubscribe()
       this.#outbox.close()
       this.inbox.close()
       directory.close()
       losses.close()
       for (const messages of this.#subscribed.values()) messages.complete()
-      closed()
+      this.#closed.complete()
     }
     const timeout = scheduler.schedule(finish, closeTimeoutMs)
     this.requests.close()

@@ -138,7 +138,8 @@ export class Outbox {
         if (before?.isAlive !== false && !endpoint.isAlive) this.events.interrupted(peer, failed.detail)
       }
     }
-    if (endpoint !== undefined && this.#former.has(endpoint.endpointId)) this.open(peer)
+    // A failed peer needs a queue, too: if it is forgotten, the end of its queue records the gap.
+    if (endpoint !== undefined && (!endpoint.isAlive || this.#former.has(endpoint.endpointId))) this.open(peer)
   }
 
   #direct(sender: Outgoing, endpoint: Endpoint): void {

@@ -91,8 +91,10 @@ export class Outgoing {
     this.#tickTimer ??= this.context.scheduler.schedule(this.#tick, tickMs)
     const connection = this.#connection
     if (connection === undefined) return this.#connect()
-    while (connection.state === 'ready' && this.queue.hasUnwritten) {
-      const frame = toFrame(this.queue.nextFrame())
+    while (connection.state === 'ready') {
+      const envelopes = this.queue.nextFrame()
+ if (envelopes.length === 0) return
+ const frame = toFrame(envelopes)
       connection.longestFrameBytes = Math.max(connection.longestFrameBytes, frame.length)
       if (!connection.channel.write(frame)) connection.state = 'congested'
     }
@@ -143,8 +145,8 @@ export class Outgoing {
     if (connection.state === 'opening') {
       connection.state = 'ready'
       this.queue.rewind(number)
-      this.flush()
     }
+    this.flush()
     this.events.confirmed()
   }
 

@@ -48,10 +48,6 @@ export class Queue {
     return this.#confirmedNumber === this.#nextNumber
   }
 
-  get hasUnwritten(): boolean {
-    return this.#writtenNumber < this.#nextNumber
-  }
-
   add(parcel: Parcel): Entry {
     const entry = { queue: this, number: this.#nextNumber++, messagesBefore: this.#messages, parcel, wasWritten: false }
     const bytes = parcel.encoded.bytes + overheadBytes
@@ -105,7 +101,7 @@ export class Queue {
     this.#writtenEntries = 0
   }
 
-  /** The envelopes for the next frame. They count as written from now on. */
+  /** The envelopes for the next frame, if any. They count as written from now on. */
   nextFrame(): Encoded[] {
     const frame: Encoded[] = []
     let bytes = 0
@@ -114,10 +110,11 @@ export class Queue {
       bytes += encoded.bytes + ','.length
       this.#writtenNumber = nextNumber
     }
-    while (this.hasUnwritten && bytes < fullFrameBytes) {
+    while (this.#writtenNumber < this.#nextNumber && bytes < fullFrameBytes) {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
-        push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
+        // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
+        if (this.#writtenNumber <= this.#confirmedNumber) push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
         break
       }
       this.#writtenEntries += 1

@@ -1,7 +1,7 @@
 import { createGossip, type Gossip, UnknownKeyError, ValueError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import * as t from 'io-ts'
-import { filter, firstValueFrom, lastValueFrom } from 'rxjs'
+import { filter, firstValueFrom, lastValueFrom, of } from 'rxjs'
 
 const started: Gossip[] = []
 afterEach(() => Promise.all(started.splice(0).map((gossip) => gossip.stop())))
@@ -32,6 +32,15 @@ test('a schema types the messages, and both sides check them', async () => {
   const { value }: { value: string } = await heard
   expect(value).toBe('hello')
   expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'Error: it is not string' })
+
+  // @ts-expect-error -- a list is not a number
+  a.answer('price', () => [1]).unsubscribe()
+  // @ts-expect-error -- a stream of strings
+  a.answerStream('price', () => of('1')).unsubscribe()
+  b.answerStream('price', () => of(1, 'two', 3))
+  const prices: number[] = []
+  await expect(a.stream('b', 'price', 'tea').forEach((one) => prices.push(one))).rejects.toThrow('does not fit')
+  expect(prices).toEqual([1])
 
   a.answer('price', (sku) => sku.length)
   expect(await lastValueFrom(b.request('a', 'price', 'apple'))).toBe(5)

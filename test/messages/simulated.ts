@@ -1,8 +1,9 @@
+import type { Diagnostic } from 'grapevine-rx'
 import { createMessages, type LostMessage, type MessagesOptions } from 'grapevine-rx/messages'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
 import type { Observable } from 'rxjs'
 
-/** Adds messages to a simulated node. Records what it receives about the topic `x`, and what it loses. */
+/** Adds messages to a simulated node. Records its messages about the topic `x` together with its gaps, its losses and their diagnostics. */
 export const attach = async (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
   const gossip = cluster.gossip(host)
   const messages = await createMessages(gossip, options, cluster.messaging(host))
@@ -10,14 +11,17 @@ export const attach = async (cluster: SimulatedCluster, host: string, options: M
   const lost: LostMessage[] = []
   messages.of$('x').subscribe(({ value }) => received.push(value))
   messages.lost$.subscribe((message) => lost.push(message))
-  return { ...messages, name: gossip.name, received, lost }
+  messages.gaps$.subscribe((gap) => received.push(gap))
+  const diagnostics: Diagnostic[] = []
+  gossip.diagnostics$.subscribe((one) => /^(messages|handler)-/.test(one.kind) && diagnostics.push(one))
+  return { ...messages, name: gossip.name, received, lost, diagnostics }
 }
 
 export type Member = Awaited<ReturnType<typeof attach>>
 
 /** Three nodes with open connections between all of them. */
-export const startThree = async (options: MessagesOptions = {}) => {
-  const cluster = new SimulatedCluster({ seed: 7 })
+export const startThree = async (options: MessagesOptions = {}, clusterOptions: SimulatedClusterOptions = {}) => {
+  const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, ...clusterOptions })
   cluster.startMany(['a', 'b', 'c'])
   const start = (host: string): Promise<Member> => attach(cluster, host, options)
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
@@ -36,3 +40,13 @@ export const outcomeOf = (stream$: Observable<unknown>): unknown[] => {
   })
   return outcome
 }
+
+/** Advances virtual time in steps of 10 ms, and lets promises settle between them. */
+export const advanceAsync = async (cluster: SimulatedCluster, ms: number): Promise<void> => {
+  for (let passedMs = 0; passedMs < ms; passedMs += 10) {
+    cluster.advanceBy(10)
+    await new Promise(setImmediate)
+  }
+}
+
+export const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i)

@@ -1,5 +1,5 @@
 import { merge, tap } from 'rxjs'
-import type { Gossip, MembershipEvent, Pressure, Status } from '../../index.js'
+import type { Diagnostic, Gossip, MembershipEvent, Pressure, Status } from '../../index.js'
 import type { Metric, Sample } from './metric.js'
 
 const statuses: readonly Status[] = ['alive', 'failed', 'left']
@@ -28,9 +28,15 @@ export interface NodeMetrics {
 export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
   const events = new Counts(eventKinds)
   const problems = new Counts(['info', 'warning', 'error'])
+  const lost = new Counts(['sent', 'received'])
+  const countProblem = ({ severity, kind, count }: Diagnostic): void => {
+ problems.add(severity)
+ if (kind === 'messages-lost') lost.add('sent', count)
+ if (kind === 'messages-missed') lost.add('received', count)
+}
   let pressure: Pressure = { limitPerSecond: 0, wantedPerSecond: 0, waitingKeys: 0 }
   const subscription = merge(
-    gossip.diagnostics$.pipe(tap(({ severity }) => problems.add(severity))),
+    gossip.diagnostics$.pipe(tap(countProblem)),
     gossip.membership$.pipe(tap(({ kind }) => events.add(kind))),
     gossip.pressure$.pipe(tap((current) => (pressure = current))),
   ).subscribe()
@@ -96,6 +102,13 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       unit: 'By',
       attribute: 'direction',
       read: traffic('bytes'),
+    },
+    {
+      name: 'grapevine.lost_messages',
+      description: 'Messages of the application that this node gave up or missed, by direction.',
+      kind: 'counter',
+      attribute: 'direction',
+      read: () => lost.samples,
     },
     {
       name: 'grapevine.exchanges',
@@ -172,7 +185,7 @@ class Counts<N extends string> {
     return [...this.#counts].map(([of, value]) => ({ of, value }))
   }
 
-  add(name: N): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + 1)
+  add(name: N, count = 1): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + count)
   }
 }

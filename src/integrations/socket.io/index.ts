@@ -8,6 +8,10 @@ import type { Adapter } from 'socket.io-adapter'
 import type { Gossip } from '../../index.js'
 import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
 import { GossipAdapter } from './adapter.js'
+import { Servers } from './servers.js'
+
+/** A node answers each question of another server once, however often `createAdapter` is called. */
+const serversByMessages = new WeakMap<object, Servers>()
 
 /** What a Socket.IO server makes for each namespace. */
 export type AdapterFactory = (this: unknown, namespace: { readonly name: string }) => Adapter
@@ -22,9 +26,11 @@ export type AdapterFactory = (this: unknown, namespace: { readonly name: string 
 export const createAdapter = <V extends object, S extends MessageSchema>(
   gossip: Gossip<V>,
   messages: Messages | TypedMessages<S>,
-): AdapterFactory =>
+): AdapterFactory => {
+  const servers = serversByMessages.get(messages) ?? new Servers(gossip, messages as Messages)
+  serversByMessages.set(messages, servers)
   // no arrow function: Socket.IO calls it with `new`
-  function (namespace) {
-    // The cast: schemas do not apply to the keys and topics of the adapter.
-    return new GossipAdapter(namespace, gossip as unknown as Gossip, messages)
+  return function (namespace) {
+    return new GossipAdapter(namespace, servers)
   }
+}

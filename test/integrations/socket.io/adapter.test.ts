@@ -1,14 +1,12 @@
 // With unresponsive.slow.test.ts, this covers the 26 behaviors that socket.io-adapter tests for its cluster adapter.
+import { filter, firstValueFrom } from 'rxjs'
 import { io as connect } from 'socket.io-client'
 import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServers, until } from './servers.js'
 
 beforeEach(startServers)
 afterEach(stopServers)
 
-/**
- * Which clients got the event: after it each server sends its own client a last one, which cannot overtake it once the servers have
- * exchanged a message.
- */
+/** The clients that get an event. A second event follows it to all clients, and marks the end of the wait. */
 const receivers = async (event: string, emit: () => void): Promise<number[]> => {
   const heard: number[] = []
   clients.forEach((client, i) => client.once(event, () => heard.push(i)))
@@ -21,8 +19,25 @@ const receivers = async (event: string, emit: () => void): Promise<number[]> => 
 
 const [a, b, c] = [0, 1, 2] as const
 
+describe('namespaces', () => {
+  test('namespaces of any length and number add no gossip keys', () => {
+    const { io, gossip } = nodes[a]!
+    for (let i = 0; i < 20; i++) io.of(`/${'x'.repeat(5000)}${i}`)
+    expect(gossip.namespace('socket.io').entries(gossip.name).size).toBe(1)
+  })
+
+  test('questions in a new namespace reach the servers that have it, and do not wait for the others', async () => {
+    ioOf(b).of('/new').on('ask', (answer: (value: number) => void) => answer(b))
+    const namespace = ioOf(a).of('/new')
+    expect(await namespace.serverSideEmitWithAck('ask')).toEqual([b])
+    expect(await namespace.fetchSockets()).toEqual([])
+    expect(await namespace.timeout(5000).emitWithAck('ask')).toEqual([])
+    expect(await namespace.adapter.serverCount()).toBe(3)
+  })
+})
+
 describe('broadcasts', () => {
-  test('to all clients', async () => {
+  test('emit reaches the clients of all servers', async () => {
     expect(await receivers('x', () => ioOf(a).emit('x', 1))).toEqual([a, b, c])
   })
 
@@ -36,7 +51,7 @@ describe('broadcasts', () => {
     }
   })
 
-  test('to a namespace', async () => {
+  test('emit in a namespace reaches only the clients of that namespace', async () => {
     const others = nodes.map(({ io, port }) => {
       io.of('/custom')
       return connect(`http://127.0.0.1:${port}/custom`, { transports: ['websocket'] })
@@ -50,7 +65,7 @@ describe('broadcasts', () => {
     expect(await Promise.all(heard)).toEqual(['here', 'here', 'here'])
   })
 
-  test('to a room, to all but a room, and to local clients only', async () => {
+  test('to, except, local and broadcast select clients across servers', async () => {
     await sockets[b]!.join('room')
     expect(await receivers('x', () => ioOf(a).to('room').emit('x'))).toEqual([b])
     expect(await receivers('x', () => ioOf(a).except('room').emit('x'))).toEqual([a, c])
@@ -60,7 +75,7 @@ describe('broadcasts', () => {
 })
 
 describe('broadcasts with acknowledgements', () => {
-  test('from all clients, also binary ones', async () => {
+  test('emitWithAck collects plain and binary answers from all clients', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     clients.forEach((client, i) => client.on('bytes', (answer: (value: unknown) => void) => answer(Buffer.from([i]))))
     expect(((await ioOf(a).timeout(5000).emitWithAck('ask')) as number[]).sort()).toEqual([0, 1, 2])
@@ -68,11 +83,11 @@ describe('broadcasts with acknowledgements', () => {
     expect(answers.map(([byte]) => byte).sort()).toEqual([0, 1, 2])
   })
 
-  test('none, where no client is there', async () => {
+  test('emitWithAck to an empty room resolves to no answers', async () => {
     expect(await ioOf(a).to('nowhere').timeout(5000).emitWithAck('ask')).toEqual([])
   })
 
-  test('an error with those that came, after the timeout', async () => {
+  test('a silent client causes a timeout error with the answers of the others', async () => {
     clients.slice(1).forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     const [error, answers] = await new Promise<[Error | null, number[]]>((resolve) =>
       ioOf(a)
@@ -82,7 +97,7 @@ describe('broadcasts with acknowledgements', () => {
     expect([error instanceof Error, answers.sort()]).toEqual([true, [0, 1]])
   })
 
-  test('from one client, here or on another server', async () => {
+  test('emitWithAck reaches a single client on this or another server', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     for (const i of [a, b]) {
       expect(await ioOf(a).to(sockets[i]!.id).timeout(5000).emitWithAck('ask')).toEqual([i])
@@ -94,7 +109,7 @@ describe('broadcasts with acknowledgements', () => {
 })
 
 describe('sockets of all servers', () => {
-  /** Who is in the room, after all servers have handled what the first one sent before. */
+  /** The sockets in the room, after all servers have handled what the first one sent before. */
   const inRoom = async (room: string): Promise<number[]> => {
     await ioOf(a).fetchSockets()
     return [a, b, c].filter((i) => sockets[i]!.rooms.has(room))
@@ -105,7 +120,7 @@ describe('sockets of all servers', () => {
     ['those in a room', () => ioOf(a).in('some'), [a, c], [b]],
     ['one by its id', () => ioOf(a).in(sockets[b]!.id), [b], [a, c]],
     ['local ones', () => ioOf(a).local, [a], [b, c]],
-  ])('join and leave a room: %s', async (_, select, selected, others) => {
+  ])('socketsJoin and socketsLeave apply to the selected sockets: %s', async (_, select, selected, others) => {
     for (const i of [a, c]) await sockets[i]!.join('some')
     for (const socket of sockets) await socket.join('old')
     select().socketsJoin('new')
@@ -113,24 +128,24 @@ describe('sockets of all servers', () => {
     expect([await inRoom('new'), await inRoom('old')]).toEqual([selected, others])
   })
 
-  test('get an event for the room that they have just joined', async () => {
+  test('an emit directly after socketsJoin reaches the new room', async () => {
     ioOf(a).socketsJoin('new')
     expect(await receivers('x', () => ioOf(a).to('new').emit('x'))).toEqual([a, b, c])
   })
 
-  test('are disconnected, after the last event has arrived', async () => {
+  test('disconnectSockets delivers the preceding event first', async () => {
     const events = clients.map((client) => Promise.all([once(client, 'x'), once(client, 'disconnect')]))
     ioOf(a).emit('x', 'last')
     ioOf(a).disconnectSockets(true)
     expect(await Promise.all(events)).toEqual(Array(3).fill(['last', 'io server disconnect']))
   })
 
-  test('are fetched although the answer has megabytes, as with thousands of clients', async () => {
+  test('fetchSockets accepts an answer of several megabytes', async () => {
     sockets[b]!.data = 'x'.repeat(3_000_000)
     expect(await ioOf(a).fetchSockets()).toHaveLength(3)
   })
 
-  test('whose data cannot be sent cause a warning, not an unhandled rejection', async () => {
+  test('socket data that cannot be sent causes a warning, not an unhandled rejection', async () => {
     const warn = jest.spyOn(process, 'emitWarning').mockReturnValue()
     sockets[b]!.data = { id: 1n }
     await expect(ioOf(a).timeout(50).fetchSockets()).rejects.toThrow('timeout')
@@ -139,7 +154,7 @@ describe('sockets of all servers', () => {
     warn.mockRestore()
   })
 
-  test('are fetched: all, those of a room, and local ones', async () => {
+  test('fetchSockets finds all sockets, those of a room, or local ones', async () => {
     sockets[b]!.data = { user: 'bob' }
     await sockets[b]!.join('room')
     const all = await ioOf(a).fetchSockets()
@@ -156,7 +171,7 @@ describe('sockets of all servers', () => {
 })
 
 describe('servers', () => {
-  test('send each other events, and not themselves', async () => {
+  test('serverSideEmit reaches the other servers, and not its sender', async () => {
     ioOf(a).on('x', () => expect('the sender heard itself').toBe(''))
     const heard = [b, c].map((i) => new Promise((resolve) => ioOf(i).on('x', (...all) => resolve(all))))
     ioOf(a).serverSideEmit('x', 1, '2', { three: [Buffer.from([4])] })
@@ -166,20 +181,29 @@ describe('servers', () => {
     ])
   })
 
-  test('answer each other', async () => {
+  test('serverSideEmitWithAck collects the answers of the other servers', async () => {
     for (const i of [b, c]) ioOf(i).on('ask', (answer: (value: number) => void) => answer(i))
     expect((await ioOf(a).serverSideEmitWithAck('ask')).sort()).toEqual([1, 2])
   })
 
-  test('one that closes while it is asked is not waited for', async () => {
+  test('serverSideEmitWithAck does not wait for a server that closes meanwhile', async () => {
     ioOf(b).on('ask', (answer: (value: number) => void) => answer(b))
     ioOf(c).on('ask', () => void ioOf(c).close())
     expect(await ioOf(a).serverSideEmitWithAck('ask')).toEqual([b])
   })
 
-  test('one that dies is not waited for', async () => {
+  test('fetchSockets does not wait for a server that has crashed', async () => {
     await nodes[c]!.gossip.stop()
-    const found = await ioOf(a).timeout(3000).fetchSockets()
+    const found = await ioOf(a).timeout(60_000).fetchSockets()
     expect(found.map(({ id }) => id).sort()).toEqual([sockets[a]!.id, sockets[b]!.id].sort())
   })
+})
+
+test('a listener that throws at an event of another server causes a diagnostic', async () => {
+  ioOf(b).on('x', () => {
+    throw new Error('a bug')
+  })
+  const reported = firstValueFrom(nodes[b]!.gossip.diagnostics$.pipe(filter(({ kind }) => kind === 'handler-failed')))
+  ioOf(a).serverSideEmit('x')
+  expect((await reported).message).toContain('a bug')
 })

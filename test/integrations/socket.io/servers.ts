@@ -7,7 +7,7 @@ import * as t from 'io-ts'
 import { Server, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
-/** A quick pace, so that nobody waits. */
+/** Short intervals keep the tests fast. */
 const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
 export interface Node {

@@ -1,16 +1,17 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { isEmpty, map, of, throwError, timer } from 'rxjs'
 import { attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
-  test.each(['start', 'restart'] as const)('gets replies before gossip has spread its port: %s', async (how) => {
+  test.each(['start', 'restart'] as const)('gets replies before gossip has spread its endpoint: %s', async (how) => {
     const { cluster, a } = await startThree()
     a.answer('ping', () => of('pong'))
     a.of$('hello').subscribe(({ peer }) => a.send(peer, 'x', 'welcome'))
     const host = how === 'start' ? 'd' : 'c'
     const gossip = cluster[how](host)
-    cluster.runUntil(() => gossip.value(a.name, '\0messages/endpoint') !== undefined, 5000, 1)
-    jest.spyOn(gossip, 'set').mockReturnValue() // the port stays unpublished
+    cluster.runUntil(() => gossip.namespace('messages').value(a.name, 'endpoint') !== undefined, 5000, 1)
+    jest.spyOn(gossip, 'set').mockReturnValue() // the endpoint stays unpublished
     const newcomer = await attach(cluster, host)
     const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
     newcomer.send(a.name, 'hello', null)
@@ -18,7 +19,7 @@ describe('a node that has just started', () => {
     expect([outcome, newcomer.received]).toEqual([['pong'], ['welcome']])
   })
 
-  test('can be asked as soon as it owns keys', async () => {
+  test('answers a request that was made shortly before its createMessages', async () => {
     const { cluster, a } = await startThree()
     const { name } = cluster.start('d')
     cluster.advanceBy(2000)
@@ -44,20 +45,7 @@ describe('a node that has just started', () => {
   })
 })
 
-test('a peer that hangs loses what exceeds its queue, and other peers lose nothing', async () => {
-  const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 10_000 })
-  cluster.pause('b')
-  for (let i = 0; i < 20; i++) {
-    a.broadcast('x', 'x'.repeat(2000))
-    cluster.advanceBy(60)
-  }
-  cluster.resume('b')
-  cluster.advanceBy(1000)
-  expect([b.received.length, c.received.length]).toEqual([5, 20])
-  expect(a.lost).toMatchObject(Array(15).fill({ peer: b.name, reason: 'full' }))
-})
-
-test('a live peer that takes no messages is gone', async () => {
+test('a peer without messages gets no broadcasts, and a request to it fails with GONE', async () => {
   const { cluster, a } = await startThree()
   const { name } = cluster.start('d')
   cluster.advanceBy(2000)
@@ -67,14 +55,14 @@ test('a live peer that takes no messages is gone', async () => {
   expect([outcome, a.lost]).toMatchObject([['GONE'], []])
 })
 
-test('a peer that publishes an invalid port is ignored', async () => {
+test('a peer that publishes an invalid endpoint id is ignored', async () => {
   const { cluster, a, b, c } = await startThree()
-  cluster.start('d').set('\0messages/endpoint', { port: 100_000, run: 'run' })
+  cluster.start('d').namespace('messages').set('endpoint', 7)
   cluster.advanceBy(3000)
   expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
 })
 
-describe('the end', () => {
+describe('closing', () => {
   test('a node that leaves delivers its last messages', async () => {
     const { cluster, a, b } = await startThree()
     for (const value of [1, 2]) a.broadcast('x', value)
@@ -103,6 +91,24 @@ describe('the end', () => {
     again.broadcast('x', 1)
     cluster.advanceBy(100)
     expect([...outcomes, b.received]).toEqual([[true], ['GONE'], ['GONE'], [1]])
+  })
+})
+
+describe('an interrupted createMessages', () => {
+  test('stops listening if the node has no room for its key', async () => {
+    const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 1 } } })
+    cluster.start('a').set('only', 1)
+    await expect(attach(cluster, 'a')).rejects.toThrow(ValueError)
+    await expect(attach(cluster, 'a')).rejects.toThrow(ValueError) // not a BindError
+  })
+
+  test.each([0, 1, 2])('rejects with a LifecycleError if the node stops after %i microtasks', async (microtasks) => {
+    const cluster = new SimulatedCluster()
+    const gossip = cluster.start('a')
+    const starting = attach(cluster, 'a')
+    for (let i = 0; i < microtasks; i++) await Promise.resolve()
+    void gossip.stop()
+    await expect(starting).rejects.toThrow(LifecycleError)
   })
 })
 
@@ -136,11 +142,11 @@ describe('unusual input', () => {
     expect(b.received).toEqual([1, 2, 3].map((byte) => ['é', Buffer.of(byte)]))
   })
 
-  test('a topic that is no string, and invalid options, are mistakes of the caller', async () => {
+  test('a topic that is not a string throws a ValueError, and an invalid option a ConfigError', async () => {
     const { cluster, a } = await startThree()
     expect(() => a.broadcast(7 as never, 1)).toThrow(ValueError)
     cluster.start('d')
-    for (const options of [{ maxQueuedBytes: NaN }, { maxMessageBytes: 0 }, { port: 'any' }, { prot: 1 } as never]) {
+    for (const options of [{ maxQueuedBytes: NaN }, { maxMessageBytes: 0 }, { maxMessageBytes: 2 ** 30 }, { port: 'any' }, { prot: 1 } as never]) {
       await expect(attach(cluster, 'd', options)).rejects.toThrow(ConfigError)
     }
   })

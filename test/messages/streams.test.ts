@@ -1,0 +1,153 @@
+import { catchError, finalize, NEVER, type Observable, range, retry, Subject, switchMap, takeUntil, throwError } from 'rxjs'
+import { type RunHelpers, TestScheduler } from 'rxjs/testing'
+import { advanceAsync, numbers, outcomeOf, startThree } from './simulated.js'
+
+type Three = Awaited<ReturnType<typeof startThree>>
+
+interface Stage extends RunHelpers, Three {
+  /** Serves an Observable on `b`, and returns it as `a` sees it. Errors are reduced to their codes. */
+  readonly remote: (source: Observable<unknown>) => Observable<unknown>
+}
+
+/** One frame is a millisecond of the cluster, and the time that the network takes in each direction. */
+const marbles = (draw: (stage: Stage) => void) => async (): Promise<void> => {
+  const three = await startThree()
+  const { cluster, a, b } = three
+  const scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
+  const remote: Stage['remote'] = (source) => {
+    b.answerStream('values', () => source)
+    return a.stream(b.name, 'values').pipe(catchError((error: unknown) => throwError(() => (error as { code: string }).code)))
+  }
+  scheduler.run((helpers) => {
+    for (let frame = 1; frame < 100; frame++) scheduler.schedule(() => cluster.advanceBy(1), frame)
+    draw({ ...helpers, ...three, remote })
+  })
+}
+
+// prettier-ignore
+describe('a remote Observable', () => {
+  test('passes on values and completion', marbles(({ cold, remote, expectObservable, expectSubscriptions }) => {
+    const source = cold(' --a-b--c-|')
+    const subscribed = ' -^--------!'
+    const expected = '   ----a-b--c-|'
+    expectObservable(remote(source)).toBe(expected)
+    expectSubscriptions(source.subscriptions).toBe(subscribed)
+  }))
+
+  test('passes on an error after the values before it', marbles(({ cold, remote, expectObservable }) => {
+    const source = cold(' --a-b-#')
+    const expected = '   ----a-b-#'
+    expectObservable(remote(source)).toBe(expected, undefined, 'REFUSED')
+  }))
+
+  test('subscribes to the source once for each subscriber', marbles(({ cold, remote, expectObservable }) => {
+    const values = remote(cold('-a-b|'))
+    expectObservable(values, '^   ').toBe('---a-b|')
+    expectObservable(values, '---^').toBe('------a-b|')
+  }))
+
+  test('unsubscribes from the source at takeUntil', marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
+    const source = cold(' --a--b--c--d')
+    const stop = hot('   --------x')
+    const subscribed = ' -^-------!'
+    const expected = '   ----a--b|'
+    expectObservable(remote(source).pipe(takeUntil(stop))).toBe(expected)
+    expectSubscriptions(source.subscriptions).toBe(subscribed)
+  }))
+
+  test('drops the values in flight at switchMap', marbles(({ cold, hot, remote, expectObservable, expectSubscriptions }) => {
+    const source = cold(' --a--b--c|')
+    const trigger = hot('x-----y|')
+    const first = '      -^-----!'
+    const second = '     -------^--------!'
+    const expected = '   ----a-----a--b--c|'
+    const values = remote(source)
+    expectObservable(trigger.pipe(switchMap(() => values))).toBe(expected)
+    expectSubscriptions(source.subscriptions).toBe([first, second])
+  }))
+
+  test('subscribes again at retry', marbles(({ cold, remote, expectObservable }) => {
+    const source = cold(' -a-#')
+    const expected = '   ---a----a-#'
+    expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, 'REFUSED')
+  }))
+
+  test('delivers the values of a pause late and in order', marbles(({ cold, hot, remote, cluster, expectObservable }) => {
+    const source = cold(' -a--b-c-------d|')
+    const pause = hot('  ----p-----r')
+    const expected = '   ---a------(bc)--d|'
+    pause.subscribe((event) => (event === 'p' ? cluster.pause('a') : cluster.resume('a')))
+    expectObservable(remote(source)).toBe(expected)
+  }))
+
+  test('errors with GONE when the peer closes', marbles(({ cold, hot, remote, b, expectObservable }) => {
+    const source = cold(' -a------b')
+    const close = hot('  -----x')
+    const expected = '   ---a--#'
+    close.subscribe(() => void b.close())
+    expectObservable(remote(source)).toBe(expected, undefined, 'GONE')
+  }))
+})
+
+test('an endless synchronous Observable ends with OVERFLOW after the values that fit the queue', async () => {
+  const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+  b.answerStream('count', () => range(0, Infinity))
+  const outcome = outcomeOf(a.stream(b.name, 'count'))
+  cluster.advanceBy(100)
+  expect(outcome).toEqual([...numbers(36), 'OVERFLOW'])
+})
+
+test('an async iterable waits for a paused receiver, omits nothing, and ends at unsubscription', async () => {
+  const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+  const source = { produced: 0, hasEnded: false }
+  b.answerStream('count', async function* () {
+    try {
+      while (true) yield source.produced++
+    } finally {
+      source.hasEnded = true
+    }
+  })
+  const stop = new Subject<void>()
+  const outcome = outcomeOf(a.stream(b.name, 'count').pipe(takeUntil(stop)))
+  cluster.pause('a')
+  await advanceAsync(cluster, 1000)
+  expect(source).toEqual({ produced: 18, hasEnded: false })
+  cluster.resume('a')
+  await advanceAsync(cluster, 1000)
+  stop.next()
+  await advanceAsync(cluster, 20)
+  expect([outcome.slice(0, 200), source.hasEnded]).toEqual([numbers(200), true])
+})
+
+test('a stream whose last values were given up errors with GONE, although both nodes stay alive', async () => {
+  const { cluster, a, b } = await startThree()
+  const source = new Subject<number>()
+  b.answerStream('values', () => source)
+  const outcome = outcomeOf(a.stream(b.name, 'values'))
+  cluster.advanceBy(100)
+  cluster.network.cut('b', 'a')
+  source.next(1)
+  source.complete()
+  cluster.advanceBy(50_000)
+  expect(outcome).toEqual([])
+  cluster.network.heal()
+  cluster.advanceBy(2000)
+  expect(outcome).toEqual(['GONE'])
+})
+
+test('a teardown that throws in a handler becomes a diagnostic', async () => {
+  const { cluster, a, b } = await startThree()
+  b.answerStream('values', () => NEVER.pipe(finalize(() => BigInt('many'))))
+  a.stream(b.name, 'values').subscribe().unsubscribe()
+  await advanceAsync(cluster, 20)
+  expect(b.diagnostics).toMatchObject([{ kind: 'handler-failed', peer: a.name }])
+})
+
+test('a stream fails if its topic has a request handler, or its handler returns a plain value', async () => {
+  const { cluster, a, b } = await startThree()
+  b.answer('request', () => 1)
+  b.answerStream('text', () => 'hello' as never)
+  const outcomes = ['request', 'text'].map((topic) => outcomeOf(a.stream(b.name, topic)))
+  cluster.advanceBy(20)
+  expect(outcomes).toEqual([['NO_HANDLER'], ['REFUSED']])
+})
