@@ -41,13 +41,14 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./security/main.js'),
   },
   messages: {
-    description: 'messages between Socket.IO servers, beside Redis (needs redis-server)',
+    description: 'requests, streams and interruptions, beside NATS (needs nats-server)',
+    page: 'docs/messages.md',
+    load: () => import('./messages/main.js'),
+  },
+  'socket-io': {
+    description: 'the Socket.IO adapter, beside Redis (needs redis-server)',
     page: 'docs/socket.io.md',
-    load: async () => {
-      const { messagingTables, stopMessaging } = await import('./messages/main.js')
-      process.on('exit', stopMessaging)
-      return { run: ({ runs }) => messagingTables(runs) }
-    },
+    load: () => import('./messages/socket-io.js'),
   },
   detection: {
     description: 'detection times, false failures and partitions (simulated)',

@@ -1,17 +1,16 @@
 import { once } from 'node:events'
-import { createRequire } from 'node:module'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
 import { createMessages } from '../../src/messages/index.js'
 import { type AdapterFactory, createAdapter } from '../../src/integrations/socket.io/index.js'
-import type { Redis } from './redis.js'
+import { loadClient } from './brokers.js'
 
 /** How a server finds the others. */
 export interface Plan {
   /** The port of the first server; `undefined` for the first itself. */
   readonly seed: number | undefined
-  readonly redis: Pick<Redis, 'port' | 'packages'>
+  readonly redisPort: number
 }
 
 type Start = (plan: Plan) => Promise<{ readonly adapter: AdapterFactory | typeof Adapter; readonly seed: number }>
@@ -21,10 +20,9 @@ const ours: Start = async ({ seed }) => {
   return { adapter: createAdapter(gossip, await createMessages(gossip)), seed: gossip.address.port }
 }
 
-const redis: Start = async ({ redis: { port, packages } }) => {
-  const load = createRequire(`${packages}/`)
-  const { createClient } = load('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
-  const theirs = load('@socket.io/redis-adapter') as { createAdapter: (...clients: unknown[]) => AdapterFactory }
+const redis: Start = async ({ redisPort: port }) => {
+  const { createClient } = loadClient('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
+  const theirs = loadClient('@socket.io/redis-adapter') as { createAdapter: (...clients: unknown[]) => AdapterFactory }
   const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
   return { adapter: theirs.createAdapter(await client(), await client()), seed: port }
 }

@@ -1,87 +1,120 @@
-import { resolve } from 'node:path'
-import { digits, markdown, median, megabytes, milliseconds, ratio, seconds } from '../lib/report.js'
-import { type Redis, startRedis } from './redis.js'
-import type { Load } from './server.js'
-import { type Servers, startServers, stopServers } from './servers.js'
+import { createMessages } from '../../src/messages/index.js'
+import { SimulatedCluster } from '../../src/testing/index.js'
+import { digits, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
+import { type Broker, startBroker } from './brokers.js'
+import type { Commands, System } from './peer.js'
+import { callerOf, startProcess, stopProcesses } from './processes.js'
 
-const trickle: Load = { messages: 250, bytes: 200, perTurn: 1, intervalMs: 1 }
-const flood: Load = { messages: 10_000, bytes: 200, perTurn: 100 }
-const twelveSeconds: Load = { messages: 30_000, bytes: 1000, perTurn: 25, intervalMs: 10 }
-/** Until the compiler has optimized the code that runs once for each turn. */
-const warmUp: Load = { messages: 10_000, bytes: 200, perTurn: 1 }
+const call = callerOf<Commands>()
+const [requests, inFlight, values, tickMs] = [20_000, 100, 50_000, 10]
+const warmUpTurns = 2
 
-/** The Redis client packages are installed here. */
-const redisFolder = resolve('node_modules/.cache/grapevine-rx-bench/redis')
-
-let redis: Redis | undefined
-
-/** Socket.IO with our adapter, with Redis, and with a bare socket as the floor. */
-export const messagingTables = async (runs: number): Promise<string> => {
-  const server = (redis = await startRedis(redisFolder))
-  console.log('messages: speed ...')
-  const all = await Promise.all((['ours', 'redis', 'bare'] as const).map((system) => startServers(system, server)))
-  const tables = [await speedTable(all, false, 3 * runs), await speedTable(all, true, 3 * runs)]
-
-  console.log('messages: failures ...')
-  const fetched = ['`fetchSockets` right after a server was killed']
-  for (const servers of all.slice(0, 2)) {
-    const { tookMs, sockets } = await servers.fetchAfterKill()
-    fetched.push(sockets === undefined ? `fails after ${seconds(tookMs)}` : `${sockets} sockets in ${seconds(tookMs)}`)
-  }
-  stopServers()
-  // New processes: after a flood, the heap has room that would hide the growth.
-  const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
-  const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
-  stopMessaging()
-  const memory = ['growth of a sender while a server hangs for 30,000 messages of 1 KB', ...grown.map(megabytes)]
-  return [...tables, markdown(['failures', 'ours', 'Redis'], [fetched, memory])].join('\n\n')
-}
-
-/** Ends the servers, Redis included. */
-export const stopMessaging = (): void => {
-  stopServers()
-  redis?.stop()
-}
-
-const sample = async (servers: Servers, withClients: boolean) => {
-  const { tookMs, cpuMs } = await servers.emit(flood, withClients)
-  const { latenciesMs } = await servers.emit(trickle, withClients)
-  return { latenciesMs, perSecond: (1000 * flood.messages) / tookMs, cpuUs: (1000 * cpuMs) / flood.messages }
-}
-
-type Samples = Awaited<ReturnType<typeof sample>>[]
-
-const latency = (share: number) => (samples: Samples) => {
-  const sorted = samples.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b)
-  return sorted[Math.floor(sorted.length * share)]!
-}
-
-const typical = (figure: 'perSecond' | 'cpuUs') => (samples: Samples) => median(samples.map((one) => one[figure]))
-
-/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
-const speedTable = async (all: readonly Servers[], withClients: boolean, turns: number): Promise<string> => {
-  for (const servers of all) for (const load of [flood, warmUp]) await servers.emit(load, withClients)
-  const samples = all.map((): Samples => [])
-  for (let turn = 0; turn < turns; turn++) {
-    for (const [i, servers] of all.entries()) samples[i]!.push(await sample(servers, withClients))
-  }
-  const row = (title: string, figure: (samples: Samples) => number, show: (value: number) => string): string[] => {
-    const [ours, theirs, bare] = samples.map(figure) as [number, number, number]
-    return [title, show(ours), show(theirs), ratio(ours / theirs), ratio(bare / theirs)]
-  }
-  return markdown(
-    [
-      withClients ? 'with delivery to clients' : 'between servers',
-      'ours',
-      'Redis',
-      'ours / Redis',
-      'bare socket / Redis',
-    ],
-    [
-      row('latency, median', latency(0.5), milliseconds),
-      row('latency, p99', latency(0.99), milliseconds),
-      row('messages per second', typical('perSecond'), digits),
-      row('CPU per message, Redis included', typical('cpuUs'), (value) => `${digits(value)} µs`),
-    ],
+/** Requests beside NATS and bare sockets, remote Observables beside `send`, and broadcasts through interruptions. */
+export const run: Run = async ({ runs, quick }) => {
+  const turns = quick ? 1 : 7 * runs
+  const ticks = quick ? 100 : 1000
+  const broker = await startBroker('nats-server')
+  const start = (system: System) => startThree(system, broker)
+  const [ours, nats, tunedNats, bare] = await Promise.all([
+    start('ours'),
+    start('nats'),
+    start('tunedNats'),
+    start('bare'),
+  ])
+  progress('requests')
+  const requestTable = await compare(`requests, ${inFlight} in flight`, turns, {
+    NATS: nats.request,
+    'NATS with `noAsyncTraces`': tunedNats.request,
+    'grapevine-rx': ours.request,
+    'bare sockets': bare.request,
+  })
+  progress('streams')
+  const streamTable = await compare('values from one process', turns, {
+    '`send`': () => ours.receive('send'),
+    'remote Observable': () => ours.receive('stream'),
+  })
+  progress('interruptions')
+  const lost = [
+    ['a receiver is paused with SIGSTOP', `${await ours.lostInPause(ticks)} of ${ticks}`],
+    ['a receiver is cut off (simulated)', `${await lostInPartition(ticks)} of ${ticks}`],
+  ]
+  stopProcesses()
+  return paragraphs(
+    'Three processes on loopback, without encryption. One asks the other two in turn. Each value is an object with two fields. ' +
+      `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
+    requestTable,
+    streamTable,
+    markdown([`for ${(ticks * tickMs) / 1000} s`, 'broadcasts lost'], lost),
   )
+}
+
+interface Sample {
+  readonly perSecond: number
+  readonly cpuUs: number
+}
+
+const startThree = async (system: System, broker: Broker) => {
+  const processes = { a: startProcess('peer.js'), b: startProcess('peer.js'), caller: startProcess('peer.js') }
+  const { b, caller } = processes
+  const ports: number[] = []
+  for (const [name, child] of Object.entries(processes))
+    ports.push(await call(child, 'start', system, name, ports, broker.port))
+  const cpuMs = async () =>
+    broker.cpuMs() + sum(await Promise.all(Object.values(processes).map((child) => call(child, 'cpuMs'))))
+  const sample = async (count: number, work: () => Promise<void>): Promise<Sample> => {
+    const [cpuBeforeMs, startMs] = [await cpuMs(), performance.now()]
+    await work()
+    const perSecond = (1000 * count) / (performance.now() - startMs)
+    return { perSecond, cpuUs: (1000 * ((await cpuMs()) - cpuBeforeMs)) / count }
+  }
+  return {
+    request: () => sample(requests, () => call(caller, 'request', requests, inFlight)),
+    receive: (by: 'send' | 'stream') => sample(values, () => call(caller, 'receive', values, by)),
+    async lostInPause(ticks: number) {
+      b.kill('SIGSTOP')
+      await call(caller, 'broadcastTicks', ticks, tickMs)
+      b.kill('SIGCONT')
+      return call(b, 'missingTicks', ticks)
+    },
+  }
+}
+
+/** The candidates take short turns, so that other work on the machine disturbs all of them alike. The first is the baseline. */
+const compare = async (
+  title: string,
+  turns: number,
+  candidates: Record<string, () => Promise<Sample>>,
+): Promise<string> => {
+  const rows = Object.entries(candidates).map(([name, measure]) => ({ name, measure, samples: [] as Sample[] }))
+  for (let turn = 0; turn < warmUpTurns + turns; turn++)
+    for (const { measure, samples } of rows) samples.push(await measure())
+  const typical = (row: number, figure: keyof Sample) =>
+    median(rows[row]!.samples.slice(warmUpTurns).map((one) => one[figure]))
+  return markdown(
+    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU for each'],
+    rows.map(({ name }, i) => [
+      name,
+      digits(typical(i, 'perSecond')),
+      ratio(typical(i, 'perSecond') / typical(0, 'perSecond')),
+      `${digits(typical(i, 'cpuUs'))} µs`,
+    ]),
+  )
+}
+
+/** A real partition needs root, so `npm run test:hosts` makes that one. */
+const lostInPartition = async (ticks: number): Promise<number> => {
+  const cluster = new SimulatedCluster()
+  const start = (name: string) => createMessages(cluster.start(name), {}, cluster.messaging(name))
+  const [a, b] = await Promise.all([start('a'), start('b'), start('c')])
+  let missing = ticks
+  b.of$('tick').subscribe(() => (missing -= 1))
+  cluster.advanceBy(10_000)
+  cluster.network.partition(['b'])
+  for (let i = 0; i < ticks; i++) {
+    a.broadcast('tick', i)
+    cluster.advanceBy(tickMs)
+  }
+  cluster.network.heal()
+  cluster.advanceBy(10_000)
+  return missing
 }

@@ -6,6 +6,7 @@ import { setImmediate, setTimeout } from 'node:timers/promises'
 import { Server } from 'socket.io'
 import { Adapter } from 'socket.io-adapter'
 import { adapters, type Plan, type System } from './adapters.js'
+import { serve } from './processes.js'
 
 /** `perTurn` messages in each turn of the event loop, or every `intervalMs`. */
 export interface Load {
@@ -97,8 +98,4 @@ const commands = {
 
 export type Commands = typeof commands
 
-process.on('message', ([name, ...parameters]: [keyof Commands, ...unknown[]]) => {
-  const command = commands[name] as (...parameters: unknown[]) => unknown
-  void Promise.resolve(command(...parameters)).then((result) => process.send?.({ result }))
-})
-process.on('disconnect', () => process.exit(0))
+serve(commands)

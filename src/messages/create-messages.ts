@@ -1,4 +1,4 @@
-import { lastValueFrom, type Observable } from 'rxjs'
+import type { Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
@@ -96,7 +96,10 @@ const open = async (
   const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
   const channels = await openChannels(gossip, { maxFrameBytes, accept }, connections)
 
-  const closed = lastValueFrom(node.closed$, { defaultValue: undefined }).then(() => channels.close()).finally(() => inUse.delete(gossip))
+  const closed = new Promise<void>((resolve) => {
+    // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+    node.closed$.subscribe({ complete: () => resolve(channels.close()) })
+  }).finally(() => inUse.delete(gossip))
   const close = (): Promise<void> => {
     node.close()
     return closed

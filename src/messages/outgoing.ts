@@ -93,8 +93,8 @@ export class Outgoing {
     if (connection === undefined) return this.#connect()
     while (connection.state === 'ready') {
       const envelopes = this.queue.nextFrame()
- if (envelopes.length === 0) return
- const frame = toFrame(envelopes)
+      if (envelopes.length === 0) return
+      const frame = toFrame(envelopes)
       connection.longestFrameBytes = Math.max(connection.longestFrameBytes, frame.length)
       if (!connection.channel.write(frame)) connection.state = 'congested'
     }

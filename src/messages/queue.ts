@@ -114,7 +114,8 @@ export class Queue {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
         // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
-        if (this.#writtenNumber <= this.#confirmedNumber) push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
+        if (this.#writtenNumber <= this.#confirmedNumber)
+          push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
         break
       }
       this.#writtenEntries += 1

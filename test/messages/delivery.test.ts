@@ -43,7 +43,11 @@ test('a sender replaces a connection that silently drops everything, as after a 
   let epoch = 0
   const dial: typeof connections.dial = (to, use, failed) => {
     const dialledIn = epoch
-    return connections.dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
+    return connections.dial(
+      to,
+      (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }),
+      failed,
+    )
   }
   jest.spyOn(cluster, 'messaging').mockReturnValue({ scheduler, connections: { ...connections, dial } })
   const d = await attach(cluster, 'd')
@@ -67,7 +71,9 @@ test('a node with a lower maxMessageBytes receives the larger messages of its pe
 describe('losses', () => {
   test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message', async () => {
     const { cluster, a, b } = await startThree()
-    const metrics = ['a', 'b'].map((host) => nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!)
+    const metrics = ['a', 'b'].map((host) =>
+      nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!,
+    )
     cluster.network.partition(['b'])
     for (const i of numbers(6)) {
       a.send(b.name, 'x', i)
@@ -105,14 +111,17 @@ describe('losses', () => {
     expect([a.lost, a.diagnostics[1]]).toMatchObject([[{ reason: 'unreachable' }], { kind: 'messages-lost', count: 1 }])
   })
 
-  test.each(['leave', 'restart'] as const)('a %s of the peer ends its queue, and a lost broadcast causes no warning', async (how) => {
-    const { cluster, a, b } = await startThree()
-    cluster[how]('b')
-    const successor = how === 'restart' ? await attach(cluster, 'b') : b
-    a.broadcast('x', 1)
-    cluster.advanceBy(3000)
-    expect([a.lost, a.diagnostics, successor.received]).toMatchObject([[{ peer: b.name, reason: 'gone' }], [], []])
-  })
+  test.each(['leave', 'restart'] as const)(
+    'a %s of the peer ends its queue, and a lost broadcast causes no warning',
+    async (how) => {
+      const { cluster, a, b } = await startThree()
+      cluster[how]('b')
+      const successor = how === 'restart' ? await attach(cluster, 'b') : b
+      a.broadcast('x', 1)
+      cluster.advanceBy(3000)
+      expect([a.lost, a.diagnostics, successor.received]).toMatchObject([[{ peer: b.name, reason: 'gone' }], [], []])
+    },
+  )
 })
 
 describe('queue limits', () => {

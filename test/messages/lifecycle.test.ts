@@ -146,7 +146,13 @@ describe('unusual input', () => {
     const { cluster, a } = await startThree()
     expect(() => a.broadcast(7 as never, 1)).toThrow(ValueError)
     cluster.start('d')
-    for (const options of [{ maxQueuedBytes: NaN }, { maxMessageBytes: 0 }, { maxMessageBytes: 2 ** 30 }, { port: 'any' }, { prot: 1 } as never]) {
+    for (const options of [
+      { maxQueuedBytes: NaN },
+      { maxMessageBytes: 0 },
+      { maxMessageBytes: 2 ** 30 },
+      { port: 'any' },
+      { prot: 1 } as never,
+    ]) {
       await expect(attach(cluster, 'd', options)).rejects.toThrow(ConfigError)
     }
   })

@@ -12,7 +12,11 @@ const startRawPeer = async () => {
   const three = await startThree()
   const { cluster, a } = three
   const gossip = cluster.start('d') as GossipInstance<AnyValues>
-  const channels = await openChannels(gossip, { maxFrameBytes: 4096, accept: () => ignored }, cluster.messaging('d').connections)
+  const channels = await openChannels(
+    gossip,
+    { maxFrameBytes: 4096, accept: () => ignored },
+    cluster.messaging('d').connections,
+  )
   const { address } = cluster.gossip('a')
   const hello = ['hello', 'raw', cluster.gossip('a').namespace('messages').get('endpoint'), 1, 'd', address.port]
   /** Writes the frames on a new channel. Returns the replies, which continue to arrive. */
@@ -74,7 +78,14 @@ test('a request ignores the answer, the error and the reset of a third node', as
   const { cluster, a, b, hello, connect } = await startRawPeer()
   b.answer('slow', () => timer(1000, cluster.scheduler))
   const outcome = outcomeOf(a.request(b.name, 'slow'))
-  connect([hello], [['next', 1, ['forged']], ['error', 1, 'GONE', ''], ['reset', 1]])
+  connect(
+    [hello],
+    [
+      ['next', 1, ['forged']],
+      ['error', 1, 'GONE', ''],
+      ['reset', 1],
+    ],
+  )
   cluster.advanceBy(1000)
   expect(outcome).toEqual([0])
 })

@@ -103,7 +103,12 @@ test('a caller gets OVERFLOW at once if its question or its answer finds a full 
   const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 4096 })
   const long = 'x'.repeat(5000)
   for (const member of [b, c]) member.answer('x', () => long)
-  const outcomes = [a.request(b.name, 'x'), a.request(b.name, 'x'), a.request(c.name, 'x', long), a.request(c.name, 'x')].map(outcomeOf)
+  const outcomes = [
+    a.request(b.name, 'x'),
+    a.request(b.name, 'x'),
+    a.request(c.name, 'x', long),
+    a.request(c.name, 'x'),
+  ].map(outcomeOf)
   cluster.advanceBy(5)
   expect(outcomes.flat()).toEqual([long, 'OVERFLOW', long, 'OVERFLOW'])
 })

@@ -12,8 +12,15 @@ const [phases, messagesPerPhase, streamLength] = [8, 60, 10]
 const startProcess = async (cluster: SimulatedCluster, host: string, maxQueuedBytes: number | undefined) => {
   const member = await attach(cluster, host, { maxQueuedBytes })
   const time = cluster.time(host)
-  const process = { ...member, host, log: [] as { peer: string; id: number | 'missed' }[], asked: [] as number[], openStreams: 0 }
-  for (const id of numbers(phases * messagesPerPhase)) member.of$(String(id)).subscribe(({ peer }) => process.log.push({ peer, id }))
+  const process = {
+    ...member,
+    host,
+    log: [] as { peer: string; id: number | 'missed' }[],
+    asked: [] as number[],
+    openStreams: 0,
+  }
+  for (const id of numbers(phases * messagesPerPhase))
+    member.of$(String(id)).subscribe(({ peer }) => process.log.push({ peer, id }))
   member.gaps$.subscribe(({ peer, count }) => numbers(count).forEach(() => process.log.push({ peer, id: 'missed' })))
   member.answer('echo', (id: number) => {
     process.asked.push(id)
@@ -22,7 +29,10 @@ const startProcess = async (cluster: SimulatedCluster, host: string, maxQueuedBy
   member.answerStream('count', (length: number | null) =>
     defer(() => {
       process.openStreams += 1
-      return interval(1000, time).pipe(take(length ?? Infinity), finalize(() => (process.openStreams -= 1)))
+      return interval(1000, time).pipe(
+        take(length ?? Infinity),
+        finalize(() => (process.openStreams -= 1)),
+      )
     }),
   )
   return process
@@ -54,9 +64,13 @@ const runStorm = async (seed: number, isHarsh: boolean) => {
     if (isBroadcast) from.broadcast(String(id), value)
     else from.send(to.name, String(id), value)
     for (const one of isBroadcast ? running.filter((other) => other !== from) : [to]) sent.push({ id, from, to: one })
-    if (id % 3 === 0) requests.set(id, outcomeOf(pick([from.request(to.name, 'echo', id), from.requestAny('echo', id)])))
+    if (id % 3 === 0)
+      requests.set(id, outcomeOf(pick([from.request(to.name, 'echo', id), from.requestAny('echo', id)])))
     if (id % 7 === 0) {
-      const values = pick([from.stream(to.name, 'count', streamLength), from.stream(to.name, 'count', null).pipe(take(streamLength))])
+      const values = pick([
+        from.stream(to.name, 'count', streamLength),
+        from.stream(to.name, 'count', null).pipe(take(streamLength)),
+      ])
       streams.push(outcomeOf(values.pipe(endWith('complete'))))
     }
   }
@@ -87,7 +101,8 @@ const runStorm = async (seed: number, isHarsh: boolean) => {
 const expectCallsEnded = ({ all, requests, streams }: Awaited<ReturnType<typeof runStorm>>): void => {
   const asked = all.flatMap((process) => process.asked)
   expect(asked).toEqual([...new Set(asked)])
-  for (const [id, outcome] of requests) expect([[id], ['GONE'], ['OVERFLOW'], ['TIMEOUT'], ['NO_HANDLER']]).toContainEqual(outcome)
+  for (const [id, outcome] of requests)
+    expect([[id], ['GONE'], ['OVERFLOW'], ['TIMEOUT'], ['NO_HANDLER']]).toContainEqual(outcome)
   for (const outcome of streams) {
     expect(['complete', 'GONE', 'OVERFLOW', 'NO_HANDLER']).toContain(outcome.at(-1))
     expect(outcome.slice(0, -1)).toEqual(numbers(outcome.at(-1) === 'complete' ? streamLength : outcome.length - 1))
@@ -111,13 +126,16 @@ test.each(seeds)('through faults of up to 30 s, every message arrives once and i
   expectCallsEnded(storm)
 })
 
-test.each(seeds)('through longer faults and restarts, every missing message is on lost$ and gaps$, seed %i', async (seed) => {
-  const storm = await runStorm(seed, true)
-  for (const { isLasting, ids, log, lost } of pairsOf(storm)) {
-    expect(ids.filter((id) => !log.includes(id) && !lost.includes(id))).toEqual([])
-    expect(log.filter((id) => id !== 'missed' && ids.includes(id))).toEqual(ids.filter((id) => log.includes(id)))
-    if (isLasting) expect(log).toEqual(ids.map((id) => (log.includes(id) ? id : 'missed')))
-  }
-  expect(storm.all.flatMap(({ lost }) => lost)).not.toEqual([])
-  expectCallsEnded(storm)
-})
+test.each(seeds)(
+  'through longer faults and restarts, every missing message is on lost$ and gaps$, seed %i',
+  async (seed) => {
+    const storm = await runStorm(seed, true)
+    for (const { isLasting, ids, log, lost } of pairsOf(storm)) {
+      expect(ids.filter((id) => !log.includes(id) && !lost.includes(id))).toEqual([])
+      expect(log.filter((id) => id !== 'missed' && ids.includes(id))).toEqual(ids.filter((id) => log.includes(id)))
+      if (isLasting) expect(log).toEqual(ids.map((id) => (log.includes(id) ? id : 'missed')))
+    }
+    expect(storm.all.flatMap(({ lost }) => lost)).not.toEqual([])
+    expectCallsEnded(storm)
+  },
+)

@@ -1,4 +1,15 @@
-import { catchError, finalize, NEVER, type Observable, range, retry, Subject, switchMap, takeUntil, throwError } from 'rxjs'
+import {
+  catchError,
+  finalize,
+  NEVER,
+  type Observable,
+  range,
+  retry,
+  Subject,
+  switchMap,
+  takeUntil,
+  throwError,
+} from 'rxjs'
 import { type RunHelpers, TestScheduler } from 'rxjs/testing'
 import { advanceAsync, numbers, outcomeOf, startThree } from './simulated.js'
 
@@ -16,7 +27,9 @@ const marbles = (draw: (stage: Stage) => void) => async (): Promise<void> => {
   const scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
   const remote: Stage['remote'] = (source) => {
     b.answerStream('values', () => source)
-    return a.stream(b.name, 'values').pipe(catchError((error: unknown) => throwError(() => (error as { code: string }).code)))
+    return a
+      .stream(b.name, 'values')
+      .pipe(catchError((error: unknown) => throwError(() => (error as { code: string }).code)))
   }
   scheduler.run((helpers) => {
     for (let frame = 1; frame < 100; frame++) scheduler.schedule(() => cluster.advanceBy(1), frame)

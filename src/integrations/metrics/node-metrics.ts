@@ -30,10 +30,10 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
   const problems = new Counts(['info', 'warning', 'error'])
   const lost = new Counts(['sent', 'received'])
   const countProblem = ({ severity, kind, count }: Diagnostic): void => {
- problems.add(severity)
- if (kind === 'messages-lost') lost.add('sent', count)
- if (kind === 'messages-missed') lost.add('received', count)
-}
+    problems.add(severity)
+    if (kind === 'messages-lost') lost.add('sent', count)
+    if (kind === 'messages-missed') lost.add('received', count)
+  }
   let pressure: Pressure = { limitPerSecond: 0, wantedPerSecond: 0, waitingKeys: 0 }
   const subscription = merge(
     gossip.diagnostics$.pipe(tap(countProblem)),

@@ -27,7 +27,9 @@ describe('namespaces', () => {
   })
 
   test('questions in a new namespace reach the servers that have it, and do not wait for the others', async () => {
-    ioOf(b).of('/new').on('ask', (answer: (value: number) => void) => answer(b))
+    ioOf(b)
+      .of('/new')
+      .on('ask', (answer: (value: number) => void) => answer(b))
     const namespace = ioOf(a).of('/new')
     expect(await namespace.serverSideEmitWithAck('ask')).toEqual([b])
     expect(await namespace.fetchSockets()).toEqual([])

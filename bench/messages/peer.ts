@@ -1,0 +1,156 @@
+// One process of the benchmark in main.ts. `a` and `b` answer, and `caller` asks. Its parent calls the commands below.
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { setImmediate, setTimeout } from 'node:timers/promises'
+import { filter, firstValueFrom, lastValueFrom, Observable, take } from 'rxjs'
+import { createGossip } from '../../src/index.js'
+import { createMessages, type Messages } from '../../src/messages/index.js'
+import { cpuMs } from '../lib/usage.js'
+import { loadClient } from './brokers.js'
+import { serve } from './processes.js'
+
+const value = { sku: 'tea-4711', quantity: 3 }
+const answerers = ['a', 'b'] as const
+type Answerer = (typeof answerers)[number]
+
+type Request = (peer: Answerer) => Promise<unknown>
+/** `ports` are those of the processes that started earlier. */
+type Start = (name: string, ports: readonly number[], natsPort: number) => Promise<{ port: number; request: Request }>
+
+let messages: Messages
+let request: Request
+let ticks = 0
+
+/** Emits 100 values in each turn of the event loop. */
+const produce = async (count: number, emit: (value: unknown) => void): Promise<void> => {
+  for (let i = 1; i <= count; i++) {
+    emit(value)
+    if (i % 100 === 0) await setImmediate()
+  }
+}
+
+const ours: Start = async (name, ports) => {
+  const gossip = createGossip({ cluster: 'bench', name, seeds: ports.map((port) => `127.0.0.1:${port}`) })
+  messages = await createMessages(gossip)
+  messages.answer('echo', (question) => question)
+  messages.of$('tick').subscribe(() => (ticks += 1))
+  messages
+    .of$<number>('send')
+    .subscribe(({ peer, value: count }) => void produce(count, (one) => messages.send(peer, 'value', one)))
+  messages.answerStream(
+    'stream',
+    (count: number) => new Observable((subscriber) => void produce(count, (one) => subscriber.next(one))),
+  )
+  await firstValueFrom(messages.peers$.pipe(filter(({ size }) => size === ports.length)), { defaultValue: undefined })
+  return {
+    port: gossip.address.port,
+    request: (peer) => firstValueFrom(messages.request(peer, 'echo', value), { defaultValue: undefined }),
+  }
+}
+
+/** The parts of the package `nats` that the benchmark uses. */
+interface NatsMessage {
+  json(): unknown
+  respond(text: string): void
+}
+interface NatsConnection {
+  subscribe(subject: string, options: { callback: (error: unknown, message: NatsMessage) => void }): void
+  request(subject: string, text: string, options: { timeout: number }): Promise<NatsMessage>
+  flush(): Promise<void>
+}
+
+const natsWith =
+  (options: object): Start =>
+  async (name, _, port) => {
+    const client = loadClient('nats') as { connect(options: object): Promise<NatsConnection> }
+    const nats = await client.connect({ servers: `127.0.0.1:${port}`, ...options })
+    nats.subscribe(name, { callback: (_error, message) => message.respond(JSON.stringify(message.json())) })
+    await nats.flush()
+    return {
+      port,
+      request: async (peer) => (await nats.request(peer, JSON.stringify(value), { timeout: 10_000 })).json(),
+    }
+  }
+
+type Numbered = [id: number, value: unknown]
+
+/** Exchanges one line of JSON in each turn. Returns the function that sends. */
+const linesOver = (socket: Socket, take: (item: Numbered) => void): ((item: Numbered) => void) => {
+  const batch: Numbered[] = []
+  let rest = ''
+  socket
+    .setNoDelay()
+    .setEncoding('utf8')
+    .on('error', () => undefined)
+  socket.on('data', (text: string) => {
+    const lines = (rest + text).split('\n')
+    rest = lines.pop()!
+    for (const line of lines) (JSON.parse(line) as Numbered[]).forEach(take)
+  })
+  return (item) => {
+    if (batch.push(item) === 1) process.nextTick(() => socket.write(`${JSON.stringify(batch.splice(0))}\n`))
+  }
+}
+
+/** The floor: no timeouts, limits, confirmations, binary data or membership. */
+const bare: Start = async (_, ports) => {
+  const server = createServer((socket) => {
+    const send = linesOver(socket, (item) => send(item))
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const pending = new Map<number, (answer: unknown) => void>()
+  const settle = ([id, answer]: Numbered): void => {
+    pending.get(id)!(answer)
+    pending.delete(id)
+  }
+  const senders = ports.map((port) => linesOver(connect(port, '127.0.0.1'), settle))
+  let lastId = 0
+  const ask: Request = (peer) =>
+    new Promise((resolve) => {
+      pending.set(++lastId, resolve)
+      senders[answerers.indexOf(peer)]!([lastId, value])
+    })
+  return { port: (server.address() as AddressInfo).port, request: ask }
+}
+
+const systems = { ours, nats: natsWith({}), tunedNats: natsWith({ noAsyncTraces: true }), bare }
+
+const commands = {
+  async start(system: System, ...parameters: Parameters<Start>) {
+    const started = await systems[system](...parameters)
+    request = started.request
+    return started.port
+  },
+
+  async request(count: number, inFlight: number) {
+    let left = count
+    const askInTurn = async (): Promise<void> => {
+      while (left > 0) await request(answerers[left-- % 2]!)
+    }
+    await Promise.all(Array.from({ length: inFlight }, askInTurn))
+  },
+
+  /** Receives values from `a`. */
+  async receive(count: number, by: 'send' | 'stream') {
+    if (by === 'send') messages.send('a', 'send', count)
+    const values$ = by === 'send' ? messages.of$('value') : messages.stream('a', 'stream', count)
+    await lastValueFrom(values$.pipe(take(count)), { defaultValue: undefined })
+  },
+
+  async broadcastTicks(count: number, intervalMs: number) {
+    for (let i = 0; i < count; i++) messages.broadcast('tick', await setTimeout(intervalMs, i))
+  },
+
+  /** Waits up to 10 s for so many ticks, and returns how many are missing. */
+  async missingTicks(count: number) {
+    for (let i = 0; i < 100 && ticks < count; i++) await setTimeout(100)
+    return count - ticks
+  },
+
+  cpuMs,
+}
+
+export type System = keyof typeof systems
+export type Commands = typeof commands
+
+serve(commands)

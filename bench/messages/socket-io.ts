@@ -1,0 +1,93 @@
+import {
+  digits,
+  markdown,
+  median,
+  megabytes,
+  milliseconds,
+  paragraphs,
+  progress,
+  ratio,
+  type Run,
+  seconds,
+} from '../lib/report.js'
+import { startBroker } from './brokers.js'
+import { stopProcesses } from './processes.js'
+import type { Load } from './server.js'
+import { type Servers, startServers } from './servers.js'
+
+const trickle: Load = { messages: 250, bytes: 200, perTurn: 1, intervalMs: 1 }
+const flood: Load = { messages: 10_000, bytes: 200, perTurn: 100 }
+const twelveSeconds: Load = { messages: 30_000, bytes: 1000, perTurn: 25, intervalMs: 10 }
+/** Until the compiler has optimized the code that runs once for each turn. */
+const warmUp: Load = { messages: 10_000, bytes: 200, perTurn: 1 }
+
+/** Socket.IO with our adapter, with Redis, and with a bare socket as the floor. */
+export const run: Run = async ({ runs, quick }) => {
+  const turns = quick ? 1 : 7 * runs
+  let server = await startBroker('redis-server')
+  progress('speed')
+  const all = await Promise.all((['ours', 'redis', 'bare'] as const).map((system) => startServers(system, server)))
+  const tables = [await speedTable(all, false, turns), await speedTable(all, true, turns)]
+
+  progress('failures')
+  const fetched = ['`fetchSockets` right after a server was killed']
+  for (const servers of all.slice(0, 2)) {
+    const { tookMs, sockets } = await servers.fetchAfterKill()
+    fetched.push(sockets === undefined ? `fails after ${seconds(tookMs)}` : `${sockets} sockets in ${seconds(tookMs)}`)
+  }
+  stopProcesses()
+  server = await startBroker('redis-server')
+  // New processes: after a flood, the heap has room that would hide the growth.
+  const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
+  const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
+  stopProcesses()
+  const memory = ['growth of a sender while a server hangs for 30,000 messages of 1 KB', ...grown.map(megabytes)]
+  return paragraphs(
+    `One of three servers on loopback emits messages of ${flood.bytes} bytes to a room with one client on each server.`,
+    ...tables,
+    markdown(['failures', 'ours', 'Redis'], [fetched, memory]),
+  )
+}
+
+const sample = async (servers: Servers, withClients: boolean) => {
+  const { tookMs, cpuMs } = await servers.emit(flood, withClients)
+  const { latenciesMs } = await servers.emit(trickle, withClients)
+  return { latenciesMs, perSecond: (1000 * flood.messages) / tookMs, cpuUs: (1000 * cpuMs) / flood.messages }
+}
+
+type Samples = Awaited<ReturnType<typeof sample>>[]
+
+const latency = (share: number) => (samples: Samples) => {
+  const sorted = samples.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b)
+  return sorted[Math.floor(sorted.length * share)]!
+}
+
+const typical = (figure: 'perSecond' | 'cpuUs') => (samples: Samples) => median(samples.map((one) => one[figure]))
+
+/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
+const speedTable = async (all: readonly Servers[], withClients: boolean, turns: number): Promise<string> => {
+  for (const servers of all) for (const load of [flood, warmUp]) await servers.emit(load, withClients)
+  const samples = all.map((): Samples => [])
+  for (let turn = 0; turn < turns; turn++) {
+    for (const [i, servers] of all.entries()) samples[i]!.push(await sample(servers, withClients))
+  }
+  const row = (title: string, figure: (samples: Samples) => number, show: (value: number) => string): string[] => {
+    const [ours, theirs, bare] = samples.map(figure) as [number, number, number]
+    return [title, show(ours), show(theirs), ratio(ours / theirs), ratio(bare / theirs)]
+  }
+  return markdown(
+    [
+      withClients ? 'with delivery to clients' : 'between servers',
+      'ours',
+      'Redis',
+      'ours / Redis',
+      'bare socket / Redis',
+    ],
+    [
+      row('latency, median', latency(0.5), milliseconds),
+      row('latency, p99', latency(0.99), milliseconds),
+      row('messages per second', typical('perSecond'), digits),
+      row('CPU per message, Redis included', typical('cpuUs'), (value) => `${digits(value)} µs`),
+    ],
+  )
+}
