@@ -33,6 +33,8 @@ export interface Handler {
   /** If this throws, the connection reports the error and closes. */
   readonly received: (frame: Buffer) => void
   readonly drained?: () => void
+  /** Writes any frames that the protocol holds back, because the connection is about to end. */
+  readonly flush?: () => void
   /** Called once, when the connection stops sending. `lost` is the reason, unless this side has closed it. */
   readonly ended?: (lost: string | undefined) => void
   /** Called once and last, when the socket is closed. */
@@ -88,11 +90,6 @@ export class Connection implements Watched {
         this.destroy()
         this.#handler.closed?.()
       })
-  }
-
-  /** Whether nothing waits to be sent. */
-  get isDrained(): boolean {
-    return this.socket.stream.writableLength === 0
   }
 
   /** Passes all further frames and events to this handler. */
@@ -202,6 +199,7 @@ export class Connection implements Watched {
   }
 
   #end(lost: string | undefined): void {
+    this.#handler.flush?.()
     if (this.#stage !== 'open') return
     this.#stage = 'ending'
     this.socket.stream.end()

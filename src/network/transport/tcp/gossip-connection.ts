@@ -58,6 +58,7 @@ const maxTolerated = 64
 export class GossipConnection {
   readonly #socket: GuardedSocket
   readonly #nssocket: nssocket.NsSocket<Encoded, Either<WireError, Encoded>>
+  readonly #queued: Encoded[] = []
   #toleratedInARow = 0
 
   constructor(
@@ -68,6 +69,11 @@ export class GossipConnection {
     this.#socket = new GuardedSocket(connection)
     this.#nssocket = new nssocket.NsSocket(this.#socket, nssocketOptions)
     this.#nssocket.data(event, (encoded) => this.#take(encoded))
+  }
+
+  /** Whether nothing waits to be sent. */
+  get isDrained(): boolean {
+    return this.#queued.length === 0 && this.connection.socket.stream.writableLength === 0
   }
 
   /** Takes a frame from the connection. */
@@ -82,12 +88,29 @@ export class GossipConnection {
     try {
       const encoded = codec.encode(message)
       const bytes = Buffer.byteLength(encoded)
-      if (bytes <= codec.maxMessageBytes) this.#nssocket.send(event, encoded)
+      if (bytes <= codec.maxMessageBytes) this.#enqueue(encoded)
       else
         connection.report('oversized', `a message of ${bytes} bytes is not sent; ${codec.maxMessageBytes} are allowed`)
     } catch (cause) {
       connection.report('not-sent', messageOf(cause))
     }
+  }
+
+  /** Writes the messages of this turn now. */
+  readonly flush = (): void => {
+    try {
+      for (const encoded of this.#queued.splice(0)) this.#nssocket.send(event, encoded)
+    } catch (cause) {
+      this.connection.report('not-sent', messageOf(cause))
+    }
+  }
+
+  /**
+   * nssocket calls the deprecated `Buffer()`, for which Node inspects the call stack. Below the RxJS operators of a node, that doubles
+   * the cost of its `send`. A microtask starts with an empty stack.
+   */
+  #enqueue(encoded: Encoded): void {
+    if (this.#queued.push(encoded) === 1) void Promise.resolve().then(this.flush)
   }
 
   #take(encoded: Either<WireError, Encoded>): void {

@@ -72,7 +72,7 @@ export class Pool {
   /** At the limit this destroys an idle connection. A graceful close would not free its socket in time. */
   #makeRoom(): boolean {
     if (this.#byAddress.size + this.#others.size < this.port.options.maxOutboundConnections) return true
-    const idle = [...this.#others, ...this.#byAddress.values()].find(({ gossip }) => gossip?.connection.isDrained)
+    const idle = [...this.#others, ...this.#byAddress.values()].find(({ gossip }) => gossip?.isDrained)
     idle?.gossip?.connection.destroy()
     return idle !== undefined && this.#others.delete(idle)
   }
@@ -97,6 +97,7 @@ export class Pool {
       idleTimeoutMs,
       isKept: () => [...this.#byAddress.values()].slice(-maxIdle).includes(outbound),
       received: gossip.received,
+      flush: gossip.flush,
       ended: (lost) => {
         if (lost !== undefined) connection.report('disconnected', lost)
         this.#retire(outbound)
@@ -108,6 +109,7 @@ export class Pool {
     for (const message of outbound.waiting.splice(0)) {
       if (connection.socket.stream.writableLength <= maxQueuedBytes) gossip.send(message)
       else connection.report('slow-reader', 'too many bytes waited for the connection')
+      gossip.flush()
     }
   }
 

@@ -92,11 +92,15 @@ class NssocketTransport implements Transport {
     return {
       maxFirstFrameBytes: maxLineBytes(codec),
       matches: (frame) => !isBinary(frame),
-      accept: (connection) => ({
-        maxFrameBytes: maxLineBytes(codec),
-        idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
-        received: new GossipConnection(connection, codec, this.#streams.receive).received,
-      }),
+      accept: (connection) => {
+        const { received, flush } = new GossipConnection(connection, codec, this.#streams.receive)
+        return {
+          maxFrameBytes: maxLineBytes(codec),
+          idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
+          received,
+          flush,
+        }
+      },
     }
   }
 
