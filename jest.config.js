@@ -10,11 +10,11 @@ export default {
   testTimeout: 60_000,
   // Reading a global in Jest's sandbox calls into C++ and through a Proxy. These become parameters of each module instead.
   sandboxInjectedGlobals: 'Array Buffer Infinity JSON Map Math Number Object String Symbol'.split(' '),
-  modulePathIgnorePatterns: ['<rootDir>/dist/'],
+  modulePathIgnorePatterns: ['<rootDir>/dist/', '<rootDir>/coverage/'],
   moduleNameMapper: {
     '^fast-check$': '<rootDir>/test/support/fast-check.cjs',
     // Each test file loads all of its modules again. This build of RxJS is one module instead of two hundred.
-    '^rxjs$': '<rootDir>/node_modules/rxjs/dist/bundles/rxjs.umd.js',
+    '^rxjs$': `${import.meta.dirname}/node_modules/rxjs/dist/bundles/rxjs.umd.js`,
     '^rxjs/testing$': '<rootDir>/test/support/rxjs-testing.cjs',
     '^grapevine-rx$': '<rootDir>/src/index.ts',
     '^grapevine-rx/(.+)$': ['<rootDir>/src/$1/index.ts', '<rootDir>/src/integrations/$1/index.ts'],

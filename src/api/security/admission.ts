@@ -21,7 +21,9 @@ export function admitted(received$: Observable<Received>, admit: Admit | undefin
 }
 
 const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
-  if (isLeft(content) || (names === undefined && admit === undefined)) return undefined
+  if (isLeft(content)) return undefined
+  // Stryker disable next-line ConditionalExpression: the shortcut only saves parsing the address of each message
+  if (names === undefined && admit === undefined) return undefined
   return admissionFault(content.right.sender.name, parseAddress(from)?.host ?? from, names, admit)
 }
 

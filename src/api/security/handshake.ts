@@ -37,13 +37,14 @@ interface UnansweredDigest {
 export class Handshake {
   /** The input for the state machine, without handshakes and replays. Replies are addressed to the sender. */
   readonly received$: Observable<Received>
-  readonly #unanswered = new BoundedMap<number, UnansweredDigest>(maxUnanswered)
+  /** By exchange number. A refusal without a number matches no digest. */
+  readonly #unanswered = new BoundedMap<number | undefined, UnansweredDigest>(maxUnanswered)
   /** Limits the answers to old digests, so that a long recording cannot flood their sender. */
   readonly #oldDigests = new RateLimiter({ intervalMs: 1000 })
   readonly #startedMs: number
 
   constructor(
-    private readonly transport: Transport,
+    private readonly transport: Pick<Transport, 'send' | 'received$'>,
     private readonly node: GossipNode,
     private readonly config: Config,
     private readonly clock: Clock,
@@ -88,7 +89,7 @@ export class Handshake {
     if (message.type !== 'reply' && message.type !== 'refusal') return false
     const isHandshake = isHandshakeRefusal(message)
     if (isHandshake) this.#repeat(message, reply)
-    else if (message.exchange !== undefined) this.#unanswered.delete(message.exchange)
+    else this.#unanswered.delete(message.exchange)
     return isHandshake
   }
 
@@ -116,7 +117,7 @@ export class Handshake {
 
   #repeat({ exchange, sender }: RefusalMessage, reply: Received['reply']): void {
     this.#forgetExpired(this.clock().monotonicMs)
-    const unanswered = exchange === undefined ? undefined : this.#unanswered.get(exchange)
+    const unanswered = this.#unanswered.get(exchange)
     if (unanswered === undefined || unanswered.repeats >= maxRepeats) return
     const { digest, peer } = unanswered
     // An attacker may have passed the digest on to a node that it was never meant for.

@@ -1,3 +1,5 @@
+import * as t from 'io-ts'
+import { isDeepStrictEqual } from 'node:util'
 import { distinctUntilChanged, merge, type Observable, Subject } from 'rxjs'
 import type { Clock } from '../../core/lib/clock.js'
 import type { Diagnostic } from '../../core/events.js'
@@ -6,10 +8,11 @@ import type { Effect } from '../../core/step.js'
 import type { Config } from '../options/config.js'
 import type { KeyId } from '../../network/security/key.js'
 import { idOf, type Keyring, plain } from '../../network/security/keyring.js'
-import { KeySource } from './key-source.js'
-import { areSamePeers, keyIdsEntry, peersWithOtherKeys } from './peer-keys.js'
 import { currentState } from '../streams.js'
 import type { Running } from '../running.js'
+import type { PeerTable } from '../../core/membership/peer-table.js'
+import { jsonEqual } from '../../core/lib/json.js'
+import { KeySource } from './key-source.js'
 
 /** The keys of a node: follows those of its application, publishes their ids, and compares them with those of its peers. */
 export class NodeKeys {
@@ -28,7 +31,7 @@ export class NodeKeys {
     if (keys !== undefined) this.#source = new KeySource(keys, () => this.#publish(), report)
     this.otherKeys$ = merge(this.#changes, peerChanges$).pipe(
       currentState(() => this.#otherKeys()),
-      distinctUntilChanged(areSamePeers),
+      distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)),
     )
   }
 
@@ -74,3 +77,29 @@ export class NodeKeys {
     return peersWithOtherKeys(this.#running.node.peers, this.#ids, this.clock().monotonicMs)
   }
 }
+
+/**
+ * The entry under which a node with keys publishes their ids, in order. Applications neither see nor write it. One byte, as every
+ * node accepts keys of one byte.
+ */
+const keyIdsEntry = '\0'
+
+/** The live peers whose keys, or their order, differ from those of this node, with the ids of theirs. */
+const peersWithOtherKeys = (
+  table: PeerTable,
+  own: readonly KeyId[],
+  nowMs: number,
+): ReadonlyMap<PeerName, readonly KeyId[]> => {
+  const others = new Map<PeerName, readonly KeyId[]>()
+  for (const { name, entries } of table.live) {
+    const ids = readIds(entries.live(keyIdsEntry, nowMs)?.value)
+    if (!jsonEqual(ids, own)) others.set(name, ids)
+  }
+  return others
+}
+
+const keyIds = t.array(t.string)
+
+/** A node without the option `encryptionKeys` publishes nothing. */
+const readIds = (published: unknown): readonly KeyId[] =>
+  keyIds.is(published) ? [...published] : [plain]

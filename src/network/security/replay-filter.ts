@@ -35,9 +35,6 @@ export class ReplayWindow {
   }
 }
 
-/** How many runs are remembered: more than a cluster has nodes, so that only ended runs are dropped. */
-const maxRuns = 32_768
-
 interface KnownSender {
   readonly window: ReplayWindow
   /** The key of its latest message. */
@@ -51,6 +48,9 @@ export class ReplayFilter {
   readonly #runs = new Map<string, KnownSender>()
   /** The highest number that arrived from a run that is no longer remembered. */
   #droppedCounter = -1
+
+  /** @param maxSenders The default is more than a cluster has nodes, so the filter drops only processes that have ended. */
+  constructor(private readonly maxSenders = 32_768) {}
 
   /** The secret of a run. It is derived only if the run or its key is new. */
   secretOf(salt: string, key: ClusterKey): KeyObject {
@@ -69,7 +69,7 @@ export class ReplayFilter {
 
   #add(salt: string, key: ClusterKey, secret: KeyObject): KnownSender {
     const run = { key, secret, window: new ReplayWindow(this.#droppedCounter) }
-    if (this.#runs.size >= maxRuns) this.#dropOldest()
+    if (this.#runs.size >= this.maxSenders) this.#dropOldest()
     this.#runs.set(salt, run)
     return run
   }

@@ -11,7 +11,6 @@ import {
 import { ConfigError } from '../../../src/lib/errors.js'
 import { transportConformance } from '../../../src/testing/index.js'
 import { readCertificate } from '../../../src/network/transport/tcp/tls/certificate.js'
-import { isNamed } from '../../../src/api/security/admission.js'
 import { jsonCodec } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
@@ -142,17 +141,6 @@ test('a stream without credentials holds start() back until stop()', async () =>
   const started = waiting.start().catch((cause: unknown) => cause)
   await waiting.stop()
   expect(await started).toBeInstanceOf(Error)
-})
-
-test('a certificate names a peer by its name, its host, or a wildcard for one label', () => {
-  expect(isNamed('a.example.org', ['b', 'A.example.org'])).toBe(true)
-  expect(isNamed('10.0.0.1:9000', ['10.0.0.1'])).toBe(true)
-  expect(isNamed('a.example.org', ['*.example.org'])).toBe(true)
-  expect(isNamed('a.b.example.org', ['*.example.org'])).toBe(false)
-  expect(isNamed('[2001:db8::1]:9000', ['2001:DB8:0:0:0:0:0:1'])).toBe(true)
-  expect(isNamed('spiffe://a.example.org', ['*.example.org'])).toBe(false)
-  expect(isNamed('a', ['*'])).toBe(false)
-  expect(isNamed('example.org', ['*.example.org'])).toBe(false)
 })
 
 test('names with special characters are read as one name', () => {

@@ -44,8 +44,10 @@ export const authorize = (
  * browser read this server, but the `Host` header then contains that name.
  */
 export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
-  if (token === undefined) return isLoopbackHeader(headers.host ?? '') ? 'read' : 'none'
-  const [scheme = '', credentials = ''] = (headers.authorization ?? '').split(' ')
+  if (token === undefined && isLoopbackHeader(headers.host)) return 'read'
+  if (token === undefined || headers.authorization === undefined) return 'none'
+  const [scheme, credentials] = headers.authorization.split(' ') as [string, string?]
+  if (credentials === undefined) return 'none'
   switch (scheme.toLowerCase()) {
     case 'bearer':
       return isEqual(credentials, token) ? 'write' : 'none'
@@ -56,8 +58,8 @@ export const accessOf = ({ headers }: IncomingMessage, token: string | undefined
   }
 }
 
-const isLoopbackHeader = (host: string): boolean => {
-  const url = `http://${host}/`
+const isLoopbackHeader = (host: string | undefined): boolean => {
+  const url = `http://${String(host)}/`
   return URL.canParse(url) && isLoopback(new URL(url).hostname.replace(/[[\]]/g, ''))
 }
 

@@ -1,0 +1,70 @@
+// Mutation tests: Stryker changes the code in one place at a time, and a test must fail for each change.
+import { Stryker } from '@stryker-mutator/core'
+import { Argument, program } from 'commander'
+import jestConfig from '../jest.config.js'
+
+/** Each part pairs sources with the few fast test files that specify them, because Jest loads those again for every mutant. */
+const scopes = {
+  security: {
+    encryption: {
+      sources: ['src/network/security/!(key|keyring|replay-filter).ts'],
+      tests: ['test/network/security/sealing-codec.test.ts'],
+    },
+    keyring: { sources: ['src/network/security/{key,keyring}.ts'], tests: ['test/network/security/keyring.test.ts'] },
+    replays: { sources: ['src/network/security/replay-filter.ts'], tests: ['test/network/security/replay-filter.test.ts'] },
+    handshake: { sources: ['src/api/security/handshake.ts'], tests: ['test/api/security/handshake.test.ts'] },
+    rotation: {
+      sources: ['src/api/security/!(admission|handshake).ts'],
+      tests: ['test/api/security/node-keys.test.ts'],
+    },
+  },
+  access: {
+    admission: { sources: ['src/api/security/admission.ts'], tests: ['test/api/security/admission.test.ts'] },
+    inspector: {
+      sources: ['src/integrations/inspector/{options,http/access}.ts'],
+      tests: ['test/integrations/inspector/access.test.ts'],
+    },
+  },
+  messages: {
+    messages: { sources: ['src/messages/*.ts'], tests: ['test/messages/!(*.slow).test.ts'], allowsSurvivors: true },
+  },
+}
+
+program
+  .name('npm run test:mutation --')
+  .description('Fails if a mutant of "security" or "access" survives. Writes a report for each part to coverage/mutation.')
+  .addArgument(new Argument('[scopes...]', 'the code to mutate').choices(Object.keys(scopes)).default(Object.keys(scopes)))
+  .option('--part <names...>', 'only these parts of the scopes')
+  .option('--concurrency <n>', 'the number of test processes', Number, 1)
+  .option('--force', 'ignore the results of earlier runs', false)
+  .parse()
+
+const { part: chosen, concurrency, force } = program.opts()
+const parts = Object.assign({}, ...program.processedArgs[0].map((scope) => scopes[scope]))
+
+for (const name of chosen ?? Object.keys(parts)) {
+  const { sources, tests, allowsSurvivors } =
+    parts[name] ?? program.error(`there is no part "${name}"; choose from ${Object.keys(parts).join(', ')}`)
+  await new Stryker({
+    mutate: sources,
+    testRunner: 'jest',
+    jest: {
+      enableFindRelatedTests: false,
+      config: { ...jestConfig, testMatch: tests.map((test) => `<rootDir>/${test}`), setupFilesAfterEnv: ['<rootDir>/test/support/fail-on-unhandled.ts'] },
+    },
+    coverageAnalysis: 'perTest',
+    concurrency,
+    force,
+    incremental: true,
+    incrementalFile: `coverage/mutation/${name}.json`,
+    tempDirName: 'coverage/mutation/sandbox',
+    cleanTempDir: 'always',
+    ignorePatterns: ['/bench', '/coverage', '/dist', '/examples'],
+    disableTypeChecks: false, // the tests do not check types, so no file needs a change
+    timeoutMS: 20_000, // a timeout counts as a kill, so a busy machine must not cause one
+    reporters: ['progress', 'clear-text', 'html'],
+    clearTextReporter: { logTests: false, reportTests: false },
+    htmlReporter: { fileName: `coverage/mutation/${name}.html` },
+    thresholds: { break: allowsSurvivors ? null : 100 },
+  }).runMutationTest()
+}
