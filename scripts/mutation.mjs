@@ -11,7 +11,11 @@ const scopes = {
       tests: ['test/network/security/sealing-codec.test.ts'],
     },
     keyring: { sources: ['src/network/security/{key,keyring}.ts'], tests: ['test/network/security/keyring.test.ts'] },
-    replays: { sources: ['src/network/security/replay-filter.ts'], tests: ['test/network/security/replay-filter.test.ts'] },
+    replays: {
+      sources: ['src/network/security/replay-filter.ts'],
+      tests: ['test/network/security/replay-filter.test.ts'],
+    },
+    records: { sources: ['src/network/channels/records.ts'], tests: ['test/network/channels/records.test.ts'] },
     handshake: { sources: ['src/api/security/handshake.ts'], tests: ['test/api/security/handshake.test.ts'] },
     rotation: {
       sources: ['src/api/security/!(admission|handshake).ts'],
@@ -32,8 +36,12 @@ const scopes = {
 
 program
   .name('npm run test:mutation --')
-  .description('Fails if a mutant of "security" or "access" survives. Writes a report for each part to coverage/mutation.')
-  .addArgument(new Argument('[scopes...]', 'the code to mutate').choices(Object.keys(scopes)).default(Object.keys(scopes)))
+  .description(
+    'Fails if a mutant of "security" or "access" survives. Writes a report for each part to coverage/mutation.',
+  )
+  .addArgument(
+    new Argument('[scopes...]', 'the code to mutate').choices(Object.keys(scopes)).default(Object.keys(scopes)),
+  )
   .option('--part <names...>', 'only these parts of the scopes')
   .option('--concurrency <n>', 'the number of test processes', Number, 1)
   .option('--force', 'ignore the results of earlier runs', false)
@@ -50,7 +58,11 @@ for (const name of chosen ?? Object.keys(parts)) {
     testRunner: 'jest',
     jest: {
       enableFindRelatedTests: false,
-      config: { ...jestConfig, testMatch: tests.map((test) => `<rootDir>/${test}`), setupFilesAfterEnv: ['<rootDir>/test/support/fail-on-unhandled.ts'] },
+      config: {
+        ...jestConfig,
+        testMatch: tests.map((test) => `<rootDir>/${test}`),
+        setupFilesAfterEnv: ['<rootDir>/test/support/fail-on-unhandled.ts'],
+      },
     },
     coverageAnalysis: 'perTest',
     concurrency,

@@ -207,7 +207,7 @@ describe('stop', () => {
 })
 
 describe('a step that throws because of a bug', () => {
-  /** A node that breaks down when somebody sets `fatal`. */
+  /** A node whose step throws when the test sets `fatal`. */
   const fragile = async () => {
     const broken = new Error('broken')
     const node = cluster.make(

@@ -157,7 +157,7 @@ describe('a subscriber of phi$ that calls the node during an emission', () => {
 })
 
 describe('a subscriber that causes a change while it receives the current state', () => {
-  /** Nodes that know each other, and a lease of `b` that `a` will find to be over with its next step. */
+  /** Nodes that know each other, and a lease of `b` that expires in the next step of `a`. */
   const withLeaseThatEnds = async () => {
     const { a, b } = await cluster.pair()
     b.set('lease', 'mine', cluster.nowMs + 6000)

@@ -58,7 +58,10 @@ export class VirtualCluster {
       const turn = new Promise((resolve) => setImmediate(resolve, pending))
       return (await Promise.race([promise.catch(() => undefined), turn])) === pending
     }
-    while (await isPending()) this.run(1)
+    for (let elapsedMs = 0; await isPending(); elapsedMs++) {
+      if (elapsedMs === 60_000) throw new Error('the promise is still pending after a minute of virtual time')
+      this.run(1)
+    }
     return promise
   }
 

@@ -101,5 +101,4 @@ const peersWithOtherKeys = (
 const keyIds = t.array(t.string)
 
 /** A node without the option `encryptionKeys` publishes nothing. */
-const readIds = (published: unknown): readonly KeyId[] =>
-  keyIds.is(published) ? [...published] : [plain]
+const readIds = (published: unknown): readonly KeyId[] => (keyIds.is(published) ? [...published] : [plain])

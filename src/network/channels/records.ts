@@ -119,7 +119,7 @@ export class Records {
       throw new Refusal('refused-message', 'a record is malformed')
     const keyId = record.toString('hex', 1, sealedHeaderBytes)
     const key = this.keyring?.find(keyId)
-    if (key === undefined || key === plain) throw this.#otherKey(keyId)
+    if (key === undefined) throw this.#otherKey(keyId)
     const decipher = createDecipheriv(algorithm, this.#receiving.secretOf(key, this.#salts), nonce, {
       authTagLength: tagBytes,
     })

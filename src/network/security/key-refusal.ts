@@ -24,9 +24,9 @@ const fromWire = (id: string): KeyId => (id === plainId ? plain : id)
 export const writeKeyRefusal = ({ expected, received }: KeyRefusal): Buffer =>
   Buffer.from(refusalMark.toString(16) + toWire(expected) + toWire(received), 'hex')
 
-/** `undefined` if the bytes are not a refusal. */
+/** Reads bytes that start with `refusalMark`; `undefined` if their length is wrong. */
 export const readKeyRefusal = (bytes: Buffer): KeyRefusal | undefined =>
-  bytes.length === refusalBytes && bytes[0] === refusalMark
+  bytes.length === refusalBytes
     ? {
         expected: fromWire(bytes.toString('hex', 1, 1 + keyIdBytes)),
         received: fromWire(bytes.toString('hex', 1 + keyIdBytes)),

@@ -1,6 +1,6 @@
 import { createHash, createSecretKey, hkdfSync, type KeyObject, randomBytes } from 'node:crypto'
 
-/** Bytes of a key, before base64: what AES-256 takes. */
+/** The size of an AES-256 key, before base64. */
 export const keyBytes = 32
 
 /** Names a key without revealing it: 8 hexadecimal digits of its hash. */

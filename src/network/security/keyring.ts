@@ -1,5 +1,5 @@
 import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
-import { type ClusterKey, keyBytes, type KeyId, readKey } from './key.js'
+import { ClusterKey, keyBytes, type KeyId, readKey } from './key.js'
 
 /** Stands in a list of keys for messages that are not encrypted. */
 export const plain = 'plain'
@@ -7,7 +7,7 @@ export const plain = 'plain'
 /** One entry of the option `encryptionKeys`. */
 export type ListedKey = ClusterKey | typeof plain
 
-/** The first one encrypts what a node sends; the node accepts messages under all of them. */
+/** A node encrypts with the first key, and accepts messages under all of them. */
 export type KeyList = readonly [ListedKey, ...ListedKey[]]
 
 /** The id of a key; that of `'plain'` is `'plain'`. */
@@ -45,7 +45,7 @@ const readEntry = (entry: unknown): Either<string, ListedKey> => {
 export class Keyring {
   constructor(public keys: KeyList) {}
 
-  /** Encrypts what this node sends. */
+  /** The key for outgoing messages. */
   get sending(): ListedKey {
     return this.keys[0]
   }
@@ -56,7 +56,7 @@ export class Keyring {
   }
 
   /** The accepted key of that id. */
-  find(id: KeyId): ListedKey | undefined {
-    return this.keys.find((key) => idOf(key) === id)
+  find(id: KeyId): ClusterKey | undefined {
+    return this.keys.find((key): key is ClusterKey => key instanceof ClusterKey && key.id === id)
   }
 }

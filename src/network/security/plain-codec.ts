@@ -38,7 +38,7 @@ export const otherKey = (detail: string, expected: string, received: string): Wi
 /** Another node could not read a message of this one. */
 export const refusedKey = (bytes: Buffer): WireError => {
   const refusal = readKeyRefusal(bytes)
-  if (refusal === undefined) return { kind: 'wrong-shape', detail: `${bytes.length} bytes that are no refusal` }
+  if (refusal === undefined) return { kind: 'wrong-shape', detail: `${bytes.length} bytes that are not a refusal` }
   const { expected, received } = refusal
   return { kind: 'refused-key', detail: `this node uses ${described(received)}, that one ${described(expected)}` }
 }

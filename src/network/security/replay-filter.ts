@@ -6,7 +6,7 @@ import type { SealedFrame } from './sealed-frame.js'
 const windowSize = 32
 
 /**
- * The numbers of the messages that arrived from one run: accepts each number once.
+ * The numbers of the messages that arrived from one sender: accepts each number once.
  *
  * It remembers the latest ones. An older number is rejected, as it may have arrived before.
  */
@@ -39,46 +39,46 @@ interface KnownSender {
   readonly window: ReplayWindow
   /** The key of its latest message. */
   key: ClusterKey
-  /** The secret of the run under that key. */
+  /** The secret of the sender under that key. */
   secret: KeyObject
 }
 
-/** The runs from which authentic messages have arrived, with the numbers of these messages. */
+/** The senders from which authentic messages have arrived, each identified by its salt, with the numbers of these messages. */
 export class ReplayFilter {
-  readonly #runs = new Map<string, KnownSender>()
-  /** The highest number that arrived from a run that is no longer remembered. */
+  readonly #senders = new Map<string, KnownSender>()
+  /** The highest number that arrived from a sender that is no longer remembered. */
   #droppedCounter = -1
 
   /** @param maxSenders The default is more than a cluster has nodes, so the filter drops only processes that have ended. */
   constructor(private readonly maxSenders = 32_768) {}
 
-  /** The secret of a run. It is derived only if the run or its key is new. */
+  /** The secret of a sender. It is derived only if the sender or its key is new. */
   secretOf(salt: string, key: ClusterKey): KeyObject {
-    const run = this.#runs.get(salt)
-    return run?.key === key ? run.secret : key.secretOf(salt, 'gossip')
+    const sender = this.#senders.get(salt)
+    return sender?.key === key ? sender.secret : key.secretOf(salt, 'gossip')
   }
 
   /** Whether an authentic message arrives for the first time; remembers it. */
   tryAccept({ salt, counter }: SealedFrame, key: ClusterKey, secret: KeyObject): boolean {
-    const run = this.#runs.get(salt) ?? this.#add(salt, key, secret)
-    if (!run.window.tryAccept(counter)) return false
-    run.key = key
-    run.secret = secret
+    const sender = this.#senders.get(salt) ?? this.#add(salt, key, secret)
+    if (!sender.window.tryAccept(counter)) return false
+    sender.key = key
+    sender.secret = secret
     return true
   }
 
   #add(salt: string, key: ClusterKey, secret: KeyObject): KnownSender {
-    const run = { key, secret, window: new ReplayWindow(this.#droppedCounter) }
-    if (this.#runs.size >= this.maxSenders) this.#dropOldest()
-    this.#runs.set(salt, run)
-    return run
+    const sender = { key, secret, window: new ReplayWindow(this.#droppedCounter) }
+    if (this.#senders.size >= this.maxSenders) this.#dropOldest()
+    this.#senders.set(salt, sender)
+    return sender
   }
 
   /** Drops the half that was silent for longest. Their messages must not count as new again. */
   #dropOldest(): void {
-    const byAge = [...this.#runs].sort(([, a], [, b]) => a.window.latest - b.window.latest)
+    const byAge = [...this.#senders].sort(([, a], [, b]) => a.window.latest - b.window.latest)
     for (const [salt, { window }] of byAge.slice(0, byAge.length / 2)) {
-      this.#runs.delete(salt)
+      this.#senders.delete(salt)
       this.#droppedCounter = Math.max(this.#droppedCounter, window.latest)
     }
   }

@@ -10,13 +10,13 @@ import { type KeyId, keyIdBytes, saltBytes } from './key.js'
  * |---|---|
  * | 1 | 0xe1. No JSON text and no TLS record starts with it |
  * | 4 | id of the key |
- * | 16 | id of the sender's run, random |
- * | 5 | id of the receiver's run |
- * | 7 | number of the message in the sender's run, big-endian |
+ * | 16 | the sender's salt, chosen at random when it starts |
+ * | 5 | id of the receiver's generation |
+ * | 7 | the sender's message counter, big-endian |
  * | n | the content, encrypted with AES-256-GCM |
  * | 16 | authentication tag |
  *
- * The header needs no authentication of its own: the secret depends on key and run, and the last 12 bytes are the nonce. So
+ * The header needs no authentication of its own: the secret depends on key and salt, and the last 12 bytes are the nonce. So
  * a changed header makes decryption fail.
  */
 export interface SealedFrame {
@@ -49,7 +49,7 @@ const lowRange = 2 ** (8 * lowBytes)
 
 export const newSalt = (): string => randomBytes(saltBytes).toString('hex')
 
-/** Encrypts text or bytes under the secret of a run. The same secret and counter must never be used again. */
+/** Encrypts text or bytes under the secret of a sender. The same secret and counter must never be used again. */
 export const seal = (
   secret: KeyObject,
   { keyId, salt, receiverId, counter }: SealedFrame,
@@ -100,7 +100,7 @@ export const noReceiver = '0'.repeat(2 * receiverIdBytes)
 const maxCached = 4096
 const cache = new BoundedMap<PeerName, { readonly generation: number; readonly id: string }>(maxCached)
 
-/** Identifies one run of one node: the first bytes of SHA-256 of `<generation> <name>`, in hexadecimal digits. */
+/** Identifies one generation of one node: the first bytes of SHA-256 of `<generation> <name>`, in hexadecimal digits. */
 export const receiverIdOf = ({ name, generation }: Sender): string => {
   const cached = cache.get(name)
   if (cached?.generation === generation) return cached.id
@@ -116,7 +116,7 @@ const perMs = 1024
 const latestMs = Number.MAX_SAFE_INTEGER / perMs - 1
 
 /**
- * Numbers the messages of one run. AES-GCM must never encrypt two messages with the same secret and the same nonce, so a number
+ * Numbers the messages of one sender. AES-GCM must never encrypt two messages with the same secret and the same nonce, so a number
  * never repeats.
  *
  * The numbers follow the wall clock. A process that is restored from a snapshot of its memory therefore continues with numbers
@@ -131,7 +131,7 @@ export class MessageCounter {
   }
 }
 
-/** The least number of a message that is sent at that time. */
+/** The lowest number of a message that is sent at that time. */
 export const counterAt = (wallMs: number): number => Math.floor(Math.max(0, Math.min(wallMs, latestMs))) * perMs
 
 /** When the message with that number was sent. */

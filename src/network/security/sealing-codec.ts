@@ -22,24 +22,24 @@ import { binary, otherKey, refusedKey } from './plain-codec.js'
 type Decoded = Either<WireError, Message>
 
 /**
- * Encrypts what one run of one node sends, and rejects what was changed, forged or recorded.
+ * Encrypts the messages of one node, and rejects changed, forged and replayed messages.
  *
  * It wraps the codec that makes text of messages, so it works over every transport. Two rules stop recordings, and
  * neither needs a clock:
  *
- * - Only the run in `receiver` accepts a message. `Handshake` finds out which run that is.
- * - That run accepts it once.
+ * - Only the generation in `receiver` accepts a message. `Handshake` finds out which one that is.
+ * - That generation accepts it once.
  */
 export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
   readonly #salt = newSalt()
   readonly #counter = new MessageCounter()
-  readonly #forThisRun = new ReplayFilter()
-  /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this run. */
-  readonly #forOtherRuns = new ReplayFilter()
+  readonly #forThisNode = new ReplayFilter()
+  /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this node. */
+  readonly #forOtherReceivers = new ReplayFilter()
   /** This node with the latest generation that it has sent. No peer can address it before its first message. */
   #self: Sender | undefined
-  /** The key that this run used last, and the secret derived from it. */
+  /** The key that this node used last, and the secret derived from it. */
   #own: { readonly key: ClusterKey; readonly secret: KeyObject } | undefined
 
   /** @param wallMs Reads the wall clock. */
@@ -84,7 +84,7 @@ export class SealingCodec implements Codec {
       return left({ kind: 'wrong-shape', detail: `an encrypted message of ${bytes.length} bytes` })
     const { keyId } = frame
     const key = this.keyring.find(keyId)
-    if (key === undefined || key === plain) {
+    if (key === undefined) {
       const expected = idOf(this.keyring.sending)
       const detail = `a message that is encrypted with the key ${keyId}, and this node uses ${expected}`
       return left(otherKey(detail, expected, keyId))
@@ -93,17 +93,17 @@ export class SealingCodec implements Codec {
   }
 
   #decrypt(bytes: Buffer, frame: SealedFrame, key: ClusterKey): Decoded {
-    const isForThisRun = this.#self !== undefined && frame.receiverId === receiverIdOf(this.#self)
-    const runs = isForThisRun ? this.#forThisRun : this.#forOtherRuns
-    const secret = runs.secretOf(frame.salt, key)
+    const isForThisNode = this.#self !== undefined && frame.receiverId === receiverIdOf(this.#self)
+    const filter = isForThisNode ? this.#forThisNode : this.#forOtherReceivers
+    const secret = filter.secretOf(frame.salt, key)
     const text = open(secret, bytes)?.toString()
     if (text === undefined) return left(forged)
-    if (!runs.tryAccept(frame, key, secret)) return left(repeated)
+    if (!filter.tryAccept(frame, key, secret)) return left(repeated)
     const decoded = this.json.decode(text)
-    if (isForThisRun || isLeft(decoded) || needsNoReceiver(decoded.right)) return decoded
-    if (decoded.right.type !== 'digest') return left(forOtherRun)
+    if (isForThisNode || isLeft(decoded) || needsNoReceiver(decoded.right)) return decoded
+    if (decoded.right.type !== 'digest') return left(forOtherReceiver)
     const misaddressed = { digest: decoded.right, sentWallMs: wallMsOf(frame.counter) }
-    return left({ ...forOtherRun, misaddressed })
+    return left({ ...forOtherReceiver, misaddressed })
   }
 }
 
@@ -116,4 +116,7 @@ const forged: WireError = {
   detail: 'an encrypted message that was changed on the way, or made without the key',
 }
 const repeated: WireError = { kind: 'possible-replay', detail: 'an encrypted message that arrived before' }
-const forOtherRun: WireError = { kind: 'possible-replay', detail: 'an encrypted message that is not for this run' }
+const forOtherReceiver: WireError = {
+  kind: 'possible-replay',
+  detail: 'an encrypted message that is not for this generation',
+}

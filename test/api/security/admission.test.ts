@@ -57,7 +57,10 @@ test.each([
 })
 
 test('a refusal quotes at most 200 characters of a certificate', async () => {
-  expect(await check({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty('content.left.refusal.received', 'for '.padEnd(200, 'c'))
+  expect(await check({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
+    'content.left.refusal.received',
+    'for '.padEnd(200, 'c'),
+  )
 })
 
 test.each([

@@ -18,7 +18,7 @@ const start = (gossiper: Gossiper): Promise<void> =>
 
 const stop = (gossiper: Gossiper): Promise<void> => new Promise((resolve) => gossiper.stop(resolve))
 
-/** Two that know each other; the second has the first as its seed. */
+/** Two Gossipers that know each other; the second has the first as its seed. */
 const pair = async (): Promise<[Gossiper, Gossiper]> => {
   const seed = await create()
   await start(seed)

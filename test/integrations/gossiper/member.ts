@@ -14,7 +14,7 @@ interface Answered {
   readonly reject: (cause: Error) => void
 }
 
-/** A process with a Gossiper, of the old package or of this library. Emits what that emits. */
+/** A process with a Gossiper, of the old package or of this library. Forwards the events of that Gossiper. */
 export class Member extends EventEmitter {
   readonly name: string
   readonly #process: ChildProcess

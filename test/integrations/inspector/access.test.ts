@@ -71,6 +71,9 @@ test('the inspector needs a token unless it listens on loopback', () => {
   expect(() => checkAccess('127.0.0.1', undefined)).not.toThrow()
 })
 
-test.each(['', token.slice(1), ` ${token}`, `${token}ä`])('the inspector refuses to start with the token %p', (weak) => {
-  expect(() => checkAccess('127.0.0.1', weak)).toThrow('is too short, or contains')
-})
+test.each(['', token.slice(1), ` ${token}`, `${token}ä`])(
+  'the inspector refuses to start with the token %p',
+  (weak) => {
+    expect(() => checkAccess('127.0.0.1', weak)).toThrow('is too short, or contains')
+  },
+)

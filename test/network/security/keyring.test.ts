@@ -35,3 +35,12 @@ test('a keyring sends with its first key, and accepts only the listed keys', () 
   keyring.keys = ['plain', first]
   expect([idOf(keyring.sending), keyring.find(second.id), keyring.acceptsPlain]).toEqual(['plain', undefined, true])
 })
+
+// All versions must agree on these values. They were computed with Python's hashlib and hmac.
+test('the id and the derived secret of a key match the test vector', () => {
+  const known = readKey('AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=')!
+  expect(known.id).toBe('3fe0f00b')
+  expect(known.secretOf('0a'.repeat(16), 'gossip').export().toString('hex')).toBe(
+    '51cca64f446da55baee2974ce76d6e72973158ca6c0eb5c68f2946aa1408db42',
+  )
+})

@@ -48,6 +48,7 @@ test("a replay filter caches the secret of a sender's latest key", () => {
     const secret = filter.secretOf('0a', key)
     expect(filter.tryAccept({ keyId: key.id, receiverId: '', salt: '0a', counter }, key, secret)).toBe(true)
     expect(filter.secretOf('0a', key)).toBe(secret)
+    expect(secret.equals(key.secretOf('0a', 'gossip'))).toBe(true)
     return secret.export()
   })
   expect(secrets[0]).not.toEqual(secrets[1])

@@ -13,7 +13,7 @@ export const nameOf = (host: string): string => `${host}:7000`
 export const attacker = { host: 'attacker', port: 1 }
 const codec = plainCodec(jsonCodec())
 
-/** Three nodes that know each other, and somebody else on their network. */
+/** Three nodes that know each other, and an attacker on their network. */
 export class Scene {
   readonly cluster: SimulatedCluster
   readonly events: MembershipEvent[] = []
@@ -47,7 +47,7 @@ export class Scene {
     })
   }
 
-  /** The attacker answers each question that it can read. */
+  /** The attacker answers each digest that it can read. */
   answerAs(answers: (exchange: number) => readonly Message[]): void {
     this.#transport.received$.subscribe(({ content, reply }) => {
       if (isLeft(content) || content.right.type !== 'digest') return
@@ -70,7 +70,7 @@ export class Scene {
     return { name, address, generation }
   }
 
-  /** News of a peer, as if it were newer than all that is known of it. */
+  /** Sends a forged rumor that looks newer than the real state of a peer. */
   forge(host: string, changes: Partial<Delta>, sender = this.sender('b')): void {
     const { heartbeat, maxVersion } = this.cluster.node(host).own
     const state = { heartbeat: heartbeat + 5, status: 'alive', ageMs: 0 } as const

@@ -4,7 +4,13 @@ import type { Codec, Encoded, WireError } from '../../../src/core/protocol/codec
 import type { Message, RefusalMessage } from '../../../src/core/protocol/message.js'
 import { ClusterKey, generateKey, readKey } from '../../../src/network/security/key.js'
 import { idOf, Keyring, type ListedKey } from '../../../src/network/security/keyring.js'
-import { counterAt, MessageCounter, noReceiver, readFrame, sealBytes } from '../../../src/network/security/sealed-frame.js'
+import {
+  counterAt,
+  MessageCounter,
+  noReceiver,
+  readFrame,
+  sealBytes,
+} from '../../../src/network/security/sealed-frame.js'
 import { plainCodec } from '../../../src/network/security/plain-codec.js'
 import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
@@ -37,7 +43,13 @@ const digest = (exchange: number, from = sender): Message => ({
   complete: true,
   rows: [],
 })
-const refusalFor = (reason: RefusalMessage['reason']): Message => ({ ...envelope, type: 'refusal', reason, expected: '', received: '' })
+const refusalFor = (reason: RefusalMessage['reason']): Message => ({
+  ...envelope,
+  type: 'refusal',
+  reason,
+  expected: '',
+  received: '',
+})
 const answerTo = (asked: Either<WireError, Message>): Message => {
   if (isLeft(asked) || asked.right.type !== 'digest') throw new Error('no digest')
   return {
@@ -51,13 +63,13 @@ const answerTo = (asked: Either<WireError, Message>): Message => {
 }
 
 describe('encrypted messages', () => {
-  test('arrive as they were sent, and are 41 bytes longer', () => {
+  test('arrive as they were sent, and are 49 bytes longer', () => {
     fc.assert(
       fc.property(anyMessage, (message) => {
         const sealed = codecOf().encode({ ...message, receiver: sender })
         const text = json.encode(message)
         expect(codecOf().decode(sealed)).toEqual(json.decode(text))
-        expect(sealed.length - Buffer.byteLength(text)).toBe(41)
+        expect(sealed.length - Buffer.byteLength(text)).toBe(49)
       }),
       { numRuns: 50 },
     )
@@ -136,7 +148,8 @@ test.each(['certificate', 'protocol-version'] as const)('a refusal for the reaso
   expect(faultOf(codecOf().decode(refusal))).toBe('accepted')
 })
 
-const codecWith = (listed: ListedKey | undefined): Codec => (listed === undefined ? plainCodec(json) : codecOf([listed]))
+const codecWith = (listed: ListedKey | undefined): Codec =>
+  listed === undefined ? plainCodec(json) : codecOf([listed])
 
 test.each<[string, ListedKey | undefined, ListedKey | undefined, string]>([
   ['another key', key, otherKey, `encrypted with the key ${otherKey.id}, and this node uses ${key.id}`],
@@ -152,7 +165,9 @@ test.each<[string, ListedKey | undefined, ListedKey | undefined, string]>([
   const answer = bytesOf(node.encode({ ...envelope, type: 'refusal', ...refusal }))
   expect(answer.toString('hex')).toBe(`e2${refusal.expected}${refusal.received}`.replace('plain', '00000000'))
   const detail = `this node uses the key ${refusal.received}, that one the key ${refusal.expected}`
-  expect(stranger.decode(answer)).toEqual(left({ kind: 'refused-key', detail: detail.replace('the key plain', 'no key') }))
+  expect(stranger.decode(answer)).toEqual(
+    left({ kind: 'refused-key', detail: detail.replace('the key plain', 'no key') }),
+  )
 })
 
 test.each([undefined, 'plain' as const])('a node with the key %p sends and accepts plain text', (listed) => {

@@ -10,7 +10,7 @@ const nowMs = startedAtMs + 1_000
 const oldName = '127.0.0.1:7300'
 const newName = '127.0.0.1:7301'
 
-/** A node of ours without sockets, and what it tells. */
+/** A legacy node without sockets, and its events. */
 const node = (name = newName, seeds: string[] = [oldName], startMs = startedAtMs) => {
   const events: unknown[][] = []
   const inherited: unknown[][] = []
