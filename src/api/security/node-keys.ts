@@ -54,6 +54,7 @@ export class NodeKeys {
 
   /** Updates `otherKeys$` if the effect changes the key ids of a peer. */
   take(effect: Effect): void {
+    // Stryker disable next-line ConditionalExpression: comparing after every effect gives the same result, only more slowly
     if (effect.kind === 'update' && effect.update.key === keyIdsEntry) this.#changes.next()
   }
 

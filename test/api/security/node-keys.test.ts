@@ -165,3 +165,8 @@ describe('nodes with keys', () => {
     expect(a.peers.size).toBe(1)
   })
 })
+
+test('a node without keys publishes no key ids, so the application can use all its entries', async () => {
+  await using node = await new VirtualCluster().start('a', { limits: { maxKeysPerPeer: 1 } })
+  expect(() => node.set('only', 1)).not.toThrow()
+})

@@ -1,5 +1,11 @@
-import { Records } from '../../../src/network/channels/records.js'
-import { generateKey, readKey } from '../../../src/network/security/key.js'
+import {
+  maxHandshakeBytes,
+  readRefusal,
+  recordOverheadBytes,
+  Records,
+  refusalRecord,
+} from '../../../src/network/channels/records.js'
+import { ClusterKey, generateKey, readKey } from '../../../src/network/security/key.js'
 import { Keyring } from '../../../src/network/security/keyring.js'
 
 const key = readKey(generateKey())!
@@ -74,4 +80,52 @@ test('a salt has 128 bits, and a shorter one is refused', () => {
 test('gossip and the two directions of a channel derive different secrets from the same key and salt', () => {
   const uses = ['gossip', 'channel dialler', 'channel acceptor'] as const
   expect(new Set(uses.map((use) => key.secretOf('00', use).export().toString('hex'))).size).toBe(3)
+})
+
+const refusal = (kind: string, message: string) =>
+  expect.objectContaining({ kind, message: expect.stringContaining(message) as string }) as Error
+
+test('each kind of invalid record is refused with its own explanation', () => {
+  const { dialler, acceptor } = connected()
+  const record = nextRecord(dialler)
+  const unwrap = (bytes: number) => () => acceptor.unwrap(record.subarray(0, bytes))
+  expect(record).toHaveLength(frame.length + recordOverheadBytes)
+  expect(unwrap(recordOverheadBytes)).toThrow(refusal('refused-message', forged))
+  expect(unwrap(recordOverheadBytes - 1)).toThrow(refusal('refused-message', 'malformed'))
+  expect(() => acceptor.unwrap(Buffer.alloc(40, 9))).toThrow(refusal('refused-message', 'malformed'))
+  expect(() => acceptor.readSalt(record)).toThrow(refusal('refused-message', 'not a salt'))
+})
+
+test('ends without keys exchange plain records, which an end with a key refuses', () => {
+  const open = new Records(undefined, true)
+  for (const receiver of [open, new Records(new Keyring([key, 'plain']), false)]) {
+    expect(receiver.unwrap(nextRecord(open))).toEqual(frame)
+  }
+  expect(() => end('acceptor').unwrap(nextRecord(open))).toThrow(
+    refusal('other-key', `no key, and the receiver uses the key ${key.id}`),
+  )
+  expect(() => open.unwrap(nextRecord(end('dialler')))).toThrow(
+    refusal('other-key', `the key ${key.id}, and the receiver uses no key`),
+  )
+})
+
+test("an end derives one secret for each key and direction, from the dialler's salt and then the acceptor's", () => {
+  const { dialler, acceptor } = connected()
+  const derive = jest.spyOn(ClusterKey.prototype, 'secretOf')
+  for (let i = 0; i < 2; i++) {
+    acceptor.unwrap(nextRecord(dialler))
+    dialler.unwrap(nextRecord(acceptor))
+  }
+  const salts = saltOf(dialler).toString('hex', 1) + saltOf(acceptor).toString('hex', 1)
+  expect(derive.mock.calls).toEqual(
+    ['dialler', 'dialler', 'acceptor', 'acceptor'].map((role) => [salts, `channel ${role}`]),
+  )
+  derive.mockRestore()
+})
+
+test('a refusal fits into a handshake record, and arrives without control characters', () => {
+  const record = Buffer.concat(refusalRecord('a\nb'.padEnd(100_000, 'c')))
+  expect(record.length).toBeLessThan(maxHandshakeBytes)
+  expect(readRefusal(record)).toBe('a b'.padEnd(500, 'c'))
+  expect(readRefusal(nextRecord(end('dialler')))).toBeUndefined()
 })
