@@ -73,6 +73,7 @@ class Direction {
 export class Records {
   readonly #ownSalt = randomBytes(saltBytes)
   /** The dialler's salt and then the acceptor's, in hexadecimal digits. */
+  // Stryker disable next-line StringLiteral: `readSalt` replaces it before the first use
   #salts = ''
   readonly #sending: Direction
   readonly #receiving: Direction
@@ -120,6 +121,7 @@ export class Records {
     const keyId = record.toString('hex', 1, sealedHeaderBytes)
     const key = this.keyring?.find(keyId)
     if (key === undefined) throw this.#otherKey(keyId)
+    // Stryker disable next-line ObjectLiteral: the tag is always cut to this length; the option is a second guard
     const decipher = createDecipheriv(algorithm, this.#receiving.secretOf(key, this.#salts), nonce, {
       authTagLength: tagBytes,
     })

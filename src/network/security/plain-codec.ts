@@ -9,6 +9,7 @@ import { sealedMark } from './sealed-frame.js'
 export const plainCodec = (json: Codec): Codec => ({
   maxMessageBytes: json.maxMessageBytes,
   encode: (message) =>
+    // Stryker disable next-line ConditionalExpression: only refusals have a reason, so the first test only narrows the type
     message.type === 'refusal' && message.reason === 'key' ? writeKeyRefusal(message) : json.encode(message),
   decode: (data) => {
     const bytes = binary(data)
@@ -24,6 +25,7 @@ const binaryMarks: readonly unknown[] = [sealedMark, refusalMark]
 
 /** The bytes of an encrypted message or a key refusal; `undefined` for text. */
 export const binary = (data: Encoded): Buffer | undefined => {
+  // Stryker disable next-line ConditionalExpression,StringLiteral: no character equals a mark, so `typeof` only narrows the type
   if (typeof data === 'string' || !binaryMarks.includes(data[0])) return undefined
   return Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength)
 }

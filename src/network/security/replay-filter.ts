@@ -27,7 +27,7 @@ export class ReplayWindow {
     if (counter <= this.rejectedUpTo) return false
     const seen = this.#seen
     let place = seen.length
-    while (place > 0 && (seen[place - 1] as number) > counter) place--
+    while ((seen[place - 1] ?? -Infinity) > counter) place--
     if (seen[place - 1] === counter) return false
     seen.splice(place, 0, counter)
     if (seen.length > windowSize) this.rejectedUpTo = seen.shift() as number

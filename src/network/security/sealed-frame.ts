@@ -81,15 +81,16 @@ export const readFrame = (frame: Buffer): SealedFrame | undefined =>
 /** Decrypts a message; `undefined` if it was changed, or encrypted under another secret. */
 export const open = (secret: KeyObject, frame: Buffer): Buffer | undefined => {
   const end = frame.length - tagBytes
+  // Stryker disable next-line ObjectLiteral: the tag is always cut to this length; the option is a second guard
   const decipher = createDecipheriv(algorithm, secret, nonceIn(frame), { authTagLength: tagBytes })
   decipher.setAuthTag(frame.subarray(end))
   const content = decipher.update(frame.subarray(headerBytes, end))
   try {
     decipher.final()
-    return content
   } catch {
     return undefined
   }
+  return content
 }
 
 const nonceIn = (frame: Buffer): Buffer => frame.subarray(receiverIdStart, headerBytes)
@@ -103,8 +104,10 @@ const cache = new BoundedMap<PeerName, { readonly generation: number; readonly i
 /** Identifies one generation of one node: the first bytes of SHA-256 of `<generation> <name>`, in hexadecimal digits. */
 export const receiverIdOf = ({ name, generation }: Sender): string => {
   const cached = cache.get(name)
+  // Stryker disable next-line ConditionalExpression: the cache only saves time
   if (cached?.generation === generation) return cached.id
   const id = createHash('sha256').update(`${generation} ${name}`).digest().toString('hex', 0, receiverIdBytes)
+  // Stryker disable next-line ObjectLiteral: the cache only saves time
   cache.set(name, { generation, id })
   return id
 }

@@ -53,7 +53,9 @@ export class SealingCodec implements Codec {
 
   // Arrow functions, so that a wrapper can copy them from the codec.
   readonly encode = (message: Message): Encoded => {
+    // Stryker disable next-line ConditionalExpression: only refusals have a reason, so the first test only narrows the type
     if (message.type === 'refusal' && message.reason === 'key') return writeKeyRefusal(message)
+    // Stryker disable next-line EqualityOperator: an equal generation has the same receiver id
     if (message.sender.generation > (this.#self?.generation ?? -1)) this.#self = message.sender
     const text = this.json.encode(message)
     const key = this.keyring.sending
@@ -109,6 +111,7 @@ export class SealingCodec implements Codec {
 
 /** A node may send these refusals without decoding the request, so it cannot name a receiver. They only cause a diagnostic. */
 const needsNoReceiver = (message: Message): boolean =>
+  // Stryker disable next-line ConditionalExpression: only refusals have a reason, so the first test only narrows the type
   message.type === 'refusal' && (message.reason === 'protocol-version' || message.reason === 'certificate')
 
 const forged: WireError = {

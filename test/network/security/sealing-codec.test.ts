@@ -239,3 +239,7 @@ describe('the message counter', () => {
     expect(counter.next(wallMs) - first).toBe(1)
   })
 })
+
+test('an encrypting codec has the size limit of the codec that it wraps', () => {
+  expect(codecOf().maxMessageBytes).toBe(json.maxMessageBytes)
+})
