@@ -1,5 +1,6 @@
+import assert from 'node:assert'
 import type { MembershipEvent } from '../../src/core/events.js'
-import type { GossipNode } from '../../src/core/node.js'
+import { GossipNode } from '../../src/core/node.js'
 import type { Json } from '../../src/core/lib/json.js'
 import { codecOf } from '../../src/api/security/codec-of.js'
 import { parseOptions } from '../../src/api/options/parse.js'
@@ -42,7 +43,8 @@ export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, check
     settings: options,
     link,
     watch: (node, input, effects) => {
-      if (checked) violations.push(...check({ node: node as GossipNode, input, effects }))
+      assert(node instanceof GossipNode)
+      if (checked) violations.push(...check({ node, input, effects }))
       const tell = (kind: Event['kind'], peer: string): void =>
         void events.push({ atMs: cluster.scheduler.now(), at: hostOf(node.name), kind, peer: hostOf(peer) })
       for (const effect of effects) {

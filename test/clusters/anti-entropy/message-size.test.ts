@@ -6,7 +6,6 @@ import { differences } from '../../../src/testing/views.js'
 import type { LabNode } from '../../core/support/lab-node.js'
 import { Lab } from '../../core/support/lab.js'
 import { addressOf, delta, row, set } from '../../core/support/make.js'
-import { wallStartMs } from '../../core/support/settings.js'
 
 const maxMessageBytes = 2048
 

@@ -111,7 +111,7 @@ export class FaultInjector {
       running.every((host) => host === seed || this.#owners.get(host) !== this.#owners.get(seed))
     const seeds = seedsOf(this.storm)
     if (seeds.some(isSafe)) return
-    const host = seeds.find((seed) => !running.includes(seed)) ?? (seeds[0] as string)
+    const host = seeds.find((seed) => !running.includes(seed)) ?? 'n0'
     this.#owners.set(host, 'newcomer')
     this.start(host, 0)
   }

@@ -1,4 +1,5 @@
-import type { GossipNode } from '../../../src/core/node.js'
+import assert from 'node:assert'
+import { GossipNode } from '../../../src/core/node.js'
 import { codecOf } from '../../../src/api/security/codec-of.js'
 import type { Generation } from '../../../src/core/generation.js'
 import type { PeerName } from '../../../src/core/protocol/message.js'
@@ -46,7 +47,8 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
     settings: { ...storm.options, ...storm.settings },
     encode: storm.encode,
     watch: (node, input, effects) => {
-      const step = { node: node as GossipNode, input, effects }
+      assert(node instanceof GossipNode)
+      const step = { node, input, effects }
       log?.(step, cluster.scheduler.now())
       counter.step(step)
       if (effects.some(({ kind }) => kind === 'yielded')) yielded.add(step.node)
