@@ -13,6 +13,14 @@ export type Handler = (value: unknown, caller: Caller) => unknown
 
 /** The detail of an error is cut to this length, which fits the smallest `maxMessageBytes` in any encoding. */
 const maxDetailLength = 500
+const closedDetail = 'the peer has closed its messages'
+
+/** The calls of one peer. */
+interface Calls {
+  lastId: number
+  /** By id. A handler that answers at once never gets here. */
+  readonly runs: Map<number, Run>
+}
 
 /** One call of a handler. */
 class Run implements Caller {
@@ -44,7 +52,7 @@ class Run implements Caller {
 export class Answers {
   readonly #handlers = new Map<string, { readonly kind: Kind; readonly handler: Handler }>()
   readonly #registrations = new Subscription()
-  readonly #callers = new Map<PeerName, { lastId: number; readonly runs: Map<number, Run> }>()
+  readonly #callers = new Map<PeerName, Calls>()
 
   constructor(
     private readonly context: Context,
@@ -67,7 +75,8 @@ export class Answers {
   start(peer: PeerName, [kind, id, topic, [value], timeoutMs]: Question): void {
     const { topics, scheduler } = this.context
     const run = new Run(peer, id, topic, kind)
-    this.#register(run)
+    const calls = this.#callsOf(peer)
+    calls.lastId = id
     const registered = this.#handlers.get(topic)
     if (registered?.kind !== kind) {
       const method = kind === 'request' ? 'answer' : 'answerStream'
@@ -78,7 +87,10 @@ export class Answers {
     } catch (cause) {
       this.#refuse(run, cause)
     }
-    if (run.isOver || timeoutMs === undefined) return
+    if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
+    if (run.isOver) return
+    calls.runs.set(id, run)
+    if (timeoutMs === undefined) return
     // The caller cancels at its timeout, but it may be unable to reach this node.
     run.timer = scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimeoutMs))
   }
@@ -109,19 +121,18 @@ export class Answers {
   close(): void {
     this.#registrations.unsubscribe()
     for (const { runs } of this.#callers.values()) {
-      for (const run of runs.values()) this.#fail(run, 'GONE', 'the peer has closed its messages')
+      for (const run of runs.values()) this.#fail(run, 'GONE', closedDetail)
     }
   }
 
-  #register(run: Run): void {
-    let caller = this.#callers.get(run.peer)
-    if (caller === undefined) {
-      caller = { lastId: 0, runs: new Map() }
-      this.#callers.set(run.peer, caller)
-      this.outbox.open(run.peer) // the outbox reports the caller's end
+  #callsOf(peer: PeerName): Calls {
+    let calls = this.#callers.get(peer)
+    if (calls === undefined) {
+      calls = { lastId: 0, runs: new Map() }
+      this.#callers.set(peer, calls)
+      this.outbox.open(peer) // the outbox reports the caller's end
     }
-    caller.lastId = run.id
-    caller.runs.set(run.id, run)
+    return calls
   }
 
   /** Sends the result of a handler, whatever its form. */

@@ -23,6 +23,8 @@ const gone: Cause = { reason: 'gone', detail: 'the peer has left, restarted or c
 const failed: Cause = { reason: 'gone', detail: 'the peer has failed' }
 export const full: Cause = { reason: 'full', detail: 'the queue has reached "maxQueuedBytes" or "maxTotalQueuedBytes"' }
 
+const minBurstSends = 4
+
 /** The queues for all peers, and their limits. */
 export class Outbox {
   readonly #senders = new Map<PeerName, Outgoing>()
@@ -32,7 +34,8 @@ export class Outbox {
   readonly #former = new BoundedMap<string, true>(maxRememberedEndpoints)
   readonly #waiting = new Set<{ readonly isReady: () => boolean; readonly proceed: () => void }>()
   #queues = 0
-  #isBatching = false
+  #sendsInTurn = 0
+  #wasBurst = false
   #isClosed = false
 
   constructor(
@@ -183,13 +186,16 @@ export class Outbox {
     }
   }
 
-  /** The first envelope of a turn of the event loop leaves at once, for latency. The others leave together at its end, for throughput. */
+  /**
+   * The envelopes of one turn of the event loop leave together at its end, because each write is a system call. The first one leaves at
+   * once, for latency, unless the previous turn suggests that many will follow.
+   */
   #flushSoon(): void {
-    if (this.#isBatching) return
-    this.#isBatching = true
-    this.#flush()
+    if (this.#sendsInTurn++ > 0) return
+    if (!this.#wasBurst) this.#flush()
     this.context.scheduler.schedule(() => {
-      this.#isBatching = false
+      this.#wasBurst = this.#sendsInTurn >= minBurstSends
+      this.#sendsInTurn = 0
       this.#flush()
     })
   }

@@ -58,7 +58,7 @@ export class GossipAdapter extends ClusterAdapterWithHeartbeat implements Listen
     return Promise.resolve()
   }
 
-  #emitLocally([, data, rooms, except, flags]: ShortEvent): void {
+  #emitLocally([, data, rooms, except, flags = {}]: ShortEvent): void {
     const options = { rooms: new Set(rooms), except: new Set(except), flags }
     Adapter.prototype.broadcast.call(this, { type: eventType, data }, options)
   }
@@ -68,5 +68,7 @@ const shorten = (message: ClusterMessage): Packet => {
   if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return message
   const { type, data } = message.data.packet as { readonly type: number; readonly data: unknown }
   const { rooms, except, flags } = message.data.opts
-  return type === eventType ? [message.nsp, data, rooms, except, flags] : message
+  if (type !== eventType) return message
+  const isPlain = except.length === 0 && Object.keys({ ...flags }).length === 0
+  return isPlain ? [message.nsp, data, rooms] : [message.nsp, data, rooms, except, flags]
 }

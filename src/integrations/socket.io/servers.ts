@@ -7,7 +7,7 @@ import type { Messages } from '../../messages/index.js'
  * A broadcast without acknowledgements, which nearly all messages are. It leaves out the nested objects of a `ClusterMessage`,
  * because writing and parsing JSON is the largest cost of the adapter.
  */
-export type ShortEvent = [namespace: string, data: unknown, rooms: string[], except: string[], flags: BroadcastFlags]
+export type ShortEvent = [namespace: string, data: unknown, rooms: string[], except?: string[], flags?: BroadcastFlags]
 
 export type Packet = ClusterMessage | ShortEvent
 
