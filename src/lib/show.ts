@@ -22,7 +22,7 @@ const isError = (cause: unknown): cause is Error => types.isNativeError(cause) |
 const textOf = (value: unknown): string | undefined => {
   if (typeof value === 'bigint') return `${value}n`
   if (typeof value === 'function') return value.name === '' ? 'a function' : `the function ${value.name}`
-  if (typeof value !== 'string' && typeof value !== 'object') return String(value)
+  if (value === undefined || typeof value === 'number' || typeof value === 'symbol') return String(value)
   return JSON.stringify(value) // undefined if a toJSON method returns nothing
 }
 

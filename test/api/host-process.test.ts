@@ -13,6 +13,8 @@ afterEach(() => cluster.stop())
 const expectNothingUncaught = async (act: () => Promise<void> | void): Promise<void> =>
   expect(await unhandledDuring(act)).toEqual([])
 
+const memoryTransport = (): Transport => cluster.network.transport()
+
 const broken = new Error('broken')
 
 describe.each<[string, unknown]>([
@@ -32,7 +34,7 @@ describe.each<[string, unknown]>([
     ['problems$ fails', { problems$: new Observable(fail) }],
   ])('a node stops, reports why and frees its port if %s in its transport', async (_, defect) => {
     await cluster.start('b')
-    const a = cluster.make('a', { seeds: ['b:9000'] }, { transport: { ...cluster.network.transport(), ...defect } })
+    const a = cluster.make('a', { seeds: ['b:9000'] }, { transport: { ...memoryTransport(), ...defect } })
     const diagnostics = record(a.diagnostics$)
     await expectNothingUncaught(() => expect(cluster.until(a.start())).rejects.toBeInstanceOf(Error))
     expect(a.status).toEqual({ kind: 'stopped', reason: expect.any(Error) as Error })
@@ -62,7 +64,7 @@ describe.each<[string, unknown]>([
     const a = await cluster.start('a', { schema })
     const b = await cluster.start('b', { seeds: ['a:9000'] })
     const diagnostics = record(a.diagnostics$)
-    expect(() => a.set('key', 1 as never)).toThrow(ValueError)
+    expect(() => a.set('key', 1)).toThrow(ValueError)
     b.set('key', 1)
     await expectNothingUncaught(() => cluster.run(3000))
     expect(diagnostics).toMatchObject([{ kind: 'value-refused' }])
@@ -92,7 +94,7 @@ test('a simulated node rethrows an internal error, so that the test around it fa
 describe('start rejects with a LifecycleError if the node stops', () => {
   test.each<[string, () => Transport]>([
     ['certificates', () => nssocketTransport({ tls: NEVER })],
-    ['a custom transport', () => ({ ...cluster.network.transport(), listen: () => new Promise(() => undefined) })],
+    ['a custom transport', () => ({ ...memoryTransport(), listen: () => new Promise(() => undefined) })],
   ])('while it waits for %s', async (_, transport) => {
     const gossip = createGossip({ cluster: 'test' }, { transport: transport() })
     const rejected = expect(gossip.start()).rejects.toThrow(LifecycleError)

@@ -239,7 +239,7 @@ describe('a step that throws because of a bug', () => {
   })
 
   test('does not prevent a pending stop from resolving', async () => {
-    const { node, broken } = await fragile()
+    const { node } = await fragile()
     let stopped: Promise<void> | undefined
     node.heartbeats$.subscribe(() => {
       node.set('fatal', 1)

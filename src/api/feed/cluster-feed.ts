@@ -44,7 +44,7 @@ export function clusterFeed<V extends object>(
   scheduler: SchedulerLike = asyncScheduler,
 ): Observable<ClusterFeedMessage> {
   return defer(() => {
-    const differences = new Differences(gossip as GossipInstance<V>, keys)
+    const differences = new Differences(gossip as Source<V>, keys)
     let sentMs = scheduler.now()
     return merge(
       gossip.membership$.pipe(tap((event) => differences.events.push(event))),
@@ -64,6 +64,9 @@ export function clusterFeed<V extends object>(
 const isEmpty = ({ kind, members, forgotten, events }: ClusterFeedMessage): boolean =>
   kind === 'changes' && members.length + forgotten.length + events.length === 0
 
+/** Every node has `jsonEntries`, but the public type leaves it out. */
+type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'jsonEntries'>
+
 /** Finds the changes since the last message to one subscriber. */
 class Differences<V extends object> {
   /** Events since the last message. */
@@ -72,7 +75,7 @@ class Differences<V extends object> {
   readonly #sent = new Map<string, string>()
 
   constructor(
-    private readonly gossip: GossipInstance<V>,
+    private readonly gossip: Source<V>,
     private readonly keys: readonly string[] | undefined,
   ) {}
 

@@ -59,7 +59,7 @@ describe('a stream of key lists', () => {
   })
 
   test('that has not emitted prevents the synchronous start of a simulation', () => {
-    const node = cluster.make('a', { encryptionKeys: NEVER }) as GossipInstance<AnyValues>
+    const node = cluster.make('a', { encryptionKeys: NEVER }) as unknown as Pick<GossipInstance<AnyValues>, 'codec'>
     expect(() => node.codec()).toThrow('has not emitted a list yet')
   })
 
