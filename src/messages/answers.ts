@@ -168,8 +168,8 @@ export class Answers {
     // The call may be over already. The iterator still takes one step, because a generator cleans up only after it has started.
     do {
       const step = await iterator.next()
-      if (step.done === true) return this.#complete(run)
-      this.#emit(run, step.value, true)
+      if (step.done === true) this.#complete(run)
+      else this.#emit(run, step.value, true)
       if (!hasRoom()) await new Promise<void>((resolve) => outbox.when(hasRoom, resolve))
     } while (!run.isOver)
     this.#end(run)

@@ -1,8 +1,7 @@
 // A member writes frames by hand, as a later or a faulty version would.
-import type { AnyValues } from '../../src/api/types.js'
 import { timer } from 'rxjs'
 import { openChannels } from '../../src/api/channels.js'
-import type { GossipInstance } from '../../src/api/gossip.js'
+import { GossipInstance } from '../../src/api/gossip.js'
 import { outcomeOf, startThree } from './simulated.js'
 
 const ignored = { opened: () => {}, received: () => {}, drained: () => {}, closed: () => {} }
@@ -11,7 +10,8 @@ const ignored = { opened: () => {}, received: () => {}, drained: () => {}, close
 const startRawPeer = async () => {
   const three = await startThree()
   const { cluster, a } = three
-  const gossip = cluster.start('d') as GossipInstance<AnyValues>
+  const gossip = cluster.start('d')
+  if (!(gossip instanceof GossipInstance)) throw new Error('a simulated node is a GossipInstance')
   const channels = await openChannels(
     gossip,
     { maxFrameBytes: 4096, accept: () => ignored },

@@ -29,7 +29,7 @@ const marbles = (draw: (stage: Stage) => void) => async (): Promise<void> => {
     b.answerStream('values', () => source)
     return a
       .stream(b.name, 'values')
-      .pipe(catchError((error: unknown) => throwError(() => (error as { code: string }).code)))
+      .pipe(catchError((error: unknown) => throwError(() => new Error((error as { code: string }).code))))
   }
   scheduler.run((helpers) => {
     for (let frame = 1; frame < 100; frame++) scheduler.schedule(() => cluster.advanceBy(1), frame)
@@ -50,7 +50,7 @@ describe('a remote Observable', () => {
   test('passes on an error after the values before it', marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' --a-b-#')
     const expected = '   ----a-b-#'
-    expectObservable(remote(source)).toBe(expected, undefined, 'REFUSED')
+    expectObservable(remote(source)).toBe(expected, undefined, new Error('REFUSED'))
   }))
 
   test('subscribes to the source once for each subscriber', marbles(({ cold, remote, expectObservable }) => {
@@ -82,7 +82,7 @@ describe('a remote Observable', () => {
   test('subscribes again at retry', marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' -a-#')
     const expected = '   ---a----a-#'
-    expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, 'REFUSED')
+    expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, new Error('REFUSED'))
   }))
 
   test('delivers the values of a pause late and in order', marbles(({ cold, hot, remote, cluster, expectObservable }) => {
@@ -98,7 +98,7 @@ describe('a remote Observable', () => {
     const close = hot('  -----x')
     const expected = '   ---a--#'
     close.subscribe(() => void b.close())
-    expectObservable(remote(source)).toBe(expected, undefined, 'GONE')
+    expectObservable(remote(source)).toBe(expected, undefined, new Error('GONE'))
   }))
 })
 

@@ -27,7 +27,7 @@ export const createAdapter = <V extends object, S extends MessageSchema>(
   gossip: Gossip<V>,
   messages: Messages | TypedMessages<S>,
 ): AdapterFactory => {
-  const servers = serversByMessages.get(messages) ?? new Servers(gossip, messages as Messages)
+  const servers = serversByMessages.get(messages) ?? new Servers(gossip, messages)
   serversByMessages.set(messages, servers)
   // no arrow function: Socket.IO calls it with `new`
   return function (namespace) {
