@@ -33,8 +33,8 @@ const certified = async (name: string): Promise<Transport> => nssocketTransport(
 /** A node that echoes each frame, and throws at the frame `invalid`. */
 const start = async (name: string, options: Partial<GossipOptions> = {}, transport?: Transport) => {
   const gossip = createGossip({ cluster: 'test', name, ...options }, { transport })
-  const diagnostics = new ReplaySubject<Diagnostic>()
-  const closings = new ReplaySubject<string>()
+  const diagnostics = new ReplaySubject<Diagnostic>(100)
+  const closings = new ReplaySubject<string>(100)
   const accepted: string[] = []
   gossip.diagnostics$.subscribe(diagnostics)
   cleanUp(() => gossip.stop())
