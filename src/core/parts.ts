@@ -68,13 +68,11 @@ export const makeParts = (
   const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
-  const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions, (replica, former) =>
-    addressChanges.peerMoved(replica, former),
-  )
+  const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
   const claim = new NameClaim(context, (rival) => exchange.initiator.probeRival(rival))
   const identity = new Identity(context, claim)
   const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, firstExchange)
-  const addressChanges = new AddressChanges(context, peers, exchange, seeds, dissemination)
+  const addressChanges = new AddressChanges(context, exchange, seeds, dissemination)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)

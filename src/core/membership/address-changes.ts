@@ -1,9 +1,7 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
 import { type Address, formatAddress } from '../lib/address.js'
 import { pickOne } from '../lib/random.js'
-import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import type { PeerTable } from './peer-table.js'
 import type { Seeds } from './seeds.js'
 import type { RumorSink } from './state-merger.js'
 
@@ -11,10 +9,9 @@ import type { RumorSink } from './state-merger.js'
 const searchRounds = 5
 
 /**
- * Handles processes that get a new address while they run. That is neither a restart nor a failure.
+ * Handles a new address of this node. That is neither a restart nor a failure.
  *
- * A move takes a version, as a write does. So gossip brings every node a delta, and each delta carries the address. Probes from or to
- * the former address say nothing about the peer, and are forgotten.
+ * A move takes a version, as a write does. So gossip brings every node a delta, and each delta carries the address.
  */
 export class AddressChanges {
   #searchUntilMs = -Infinity
@@ -22,7 +19,6 @@ export class AddressChanges {
 
   constructor(
     private readonly context: Context,
-    private readonly peers: PeerTable,
     private readonly exchange: Exchange,
     private readonly seeds: Seeds,
     private readonly rumors: RumorSink,
@@ -35,18 +31,10 @@ export class AddressChanges {
     const versionBefore = own.maxVersion
     own.moveTo(address, now.monotonicMs)
     this.rumors.spread(own.name, versionBefore)
-    for (const replica of this.peers.live) this.#forgetProbes(replica, replica.address)
     this.#searchUntilMs = now.monotonicMs + searchRounds * settings.roundIntervalMs
     this.search()
     const message = `the address of this machine changed from ${former} to ${current}: the node tells its peers`
     report({ kind: 'address-changed', message, address: current })
-  }
-
-  /** A peer has a new address. If it is suspected, the probe lets it refute that. */
-  peerMoved(replica: Replica, former: Address): void {
-    this.#forgetProbes(replica, former)
-    this.context.emit({ kind: 'peers' })
-    if (replica.suspicion !== undefined) this.exchange.initiator.probe(replica)
   }
 
   /** Call it while probes fail. If all nodes have moved at once, only a seed's host name leads to the others. */
@@ -57,10 +45,5 @@ export class AddressChanges {
     this.#searchedMs = nowMs
     const seed = pickOne(random, this.seeds.addresses)
     if (seed !== undefined) this.exchange.initiator.askSeed(seed, this.exchange.digest())
-  }
-
-  #forgetProbes(replica: Replica, at: Address): void {
-    this.exchange.initiator.pending.settleAllTo(formatAddress(at))
-    replica.clearFailedProbes()
   }
 }

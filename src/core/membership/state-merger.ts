@@ -1,4 +1,3 @@
-import type { Address } from '../lib/address.js'
 import type { Delta, DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
 import { isBacklog } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
@@ -37,7 +36,6 @@ export class StateMerger {
     private readonly deadlines: Deadlines,
     private readonly rumors: RumorSink,
     private readonly suspicions: RefutationSink,
-    private readonly moved: (replica: Replica, former: Address) => void,
   ) {
     this.#admission = new Admission(context, peers)
   }
@@ -47,9 +45,8 @@ export class StateMerger {
     const { peers } = this
     const replica = peers.get(name)
     if (replica?.generation !== generation || peers.store.isAt(replica.slot, address)) return
-    const former = replica.address
     peers.store.setAddress(replica.slot, address)
-    this.moved(replica, former)
+    this.context.emit({ kind: 'peers' })
   }
 
   /** Merges heartbeat, status and age of a row. Returns the peer, if this node knows it. */

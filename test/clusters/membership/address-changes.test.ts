@@ -71,3 +71,15 @@ test('a node that moves during a long outage recovers, and is not reported as re
   expectAddressesKnown(lab)
   expect(lab.nodes[0]!.eventsOf('b')).toEqual(['failed', 'recovered'])
 })
+
+test('a mover whose probes fail asks its seeds several times a round', () => {
+  const lab = settled()
+  const mover = lab.add('mover', { seeds: ['service'] })
+  lab.exchange(mover, lab.nodes[0]!)
+  lab.run(5000)
+  lab.reaches = (from, to) => from !== mover && to !== mover
+  lab.dialled.clear()
+  move(lab, [mover], 0)
+  lab.run(2000)
+  expect(lab.dialled.get(formatAddress(addressOf('service')))).toBeGreaterThanOrEqual(4)
+})

@@ -15,7 +15,7 @@ export const membershipOf = ({ context, peers }: Parts) => {
   const dissemination = new Dissemination(context, peers)
   const backoff = new SuspicionBackoff(context.settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
-  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions, () => undefined)
+  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
   const exchange = new Exchange(context, peers, merger, makeIdentity(context), new Seeds([], 1000, 1000))
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const partners = new ActiveView(context, peers)

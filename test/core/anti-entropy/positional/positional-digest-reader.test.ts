@@ -29,7 +29,7 @@ const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) 
   const columns: PositionalDigest = makePositionalDigest(context, peers, 10_000, columnar).positional!.digest
   const dissemination = new Dissemination(context, peers)
   const suspicions = new Suspicions(context, peers, dissemination, new SuspicionBackoff(1000))
-  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions, () => undefined)
+  const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
   const reader = new PositionalDigestReader(
     context,
     peers,
