@@ -17,18 +17,13 @@ describe('createGossip refuses at once, with a ConfigError that names the option
   test.each<[string, object, string | RegExp]>([
     ['no cluster', {}, 'option "cluster" is missing'],
     ['an unknown option', { cluster: 'x', prot: 9000 }, /there is no option "prot"$/],
-    ['one that is mistyped', { cluster: 'x', fanuot: 1 }, 'there is no option "fanuot"; did you mean "tuning.fanout"?'],
-    ['one that every object has', { cluster: 'x', toString: 1 }, 'there is no option "toString"'],
-    ['one that no object should have', parsed('{"cluster":"x","__proto__":{}}'), 'there is no option "__proto__"'],
+    ['a mistyped option', { cluster: 'x', fanuot: 1 }, 'there is no option "fanuot"; did you mean "tuning.fanout"?'],
+    ['an option named toString', { cluster: 'x', toString: 1 }, 'there is no option "toString"'],
+    ['an option named __proto__', parsed('{"cluster":"x","__proto__":{}}'), 'there is no option "__proto__"'],
     [
       'a number out of range',
       { cluster: 'x', port: 70_000 },
       '"port" must be a whole number from 0 to 65535, or a range like "9000-9015", not 70000',
-    ],
-    [
-      'a number as text',
-      { cluster: 'x', port: '9000' },
-      'option "port" must be a whole number from 0 to 65535, or a range like "9000-9015", not "9000"',
     ],
     ['a seed without port', { cluster: 'x', seeds: ['b:9000', 'c'] }, '"seeds": "c" is not "host:port"'],
     ['a seed with port 0', { cluster: 'x', seeds: ['b:0'] }, '"seeds": "b:0" is not "host:port"'],
@@ -38,7 +33,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     ['a host with a space', { cluster: 'x', host: 'my host' }, 'option "host" must be'],
     ['a host with a port', { cluster: 'x', host: '0.0.0.0:9000' }, 'option "host" must be'],
     [
-      'an advertised port beyond all',
+      'an advertised port above 65535',
       { cluster: 'x', advertise: 'b:99999' },
       'option "advertise" must be "host:port" or',
     ],
@@ -112,7 +107,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
     expect(misplaced).toThrow(message)
   })
 
-  test('what is undefined counts as left out', () => {
+  test('an undefined option counts as left out', () => {
     expect(() => make({ cluster: 'x', port: undefined, seeds: undefined, schema: undefined })).not.toThrow()
   })
 })

@@ -15,7 +15,7 @@ const inputs = {
 }
 
 describe('commandInputs', () => {
-  test('writes in their order; ends with the source', () =>
+  test('emits writes in their order, and completes with the source', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const written = hot('-s-d-(sd)-|', commands)
       const subs = '       ^---------!'
@@ -42,7 +42,7 @@ describe('commandInputs', () => {
       expectSubscriptions(written.subscriptions).toBe(subs)
     }))
 
-  test('an error of the source goes through', () =>
+  test('passes on an error of the source', () =>
     inVirtualTime(({ hot, expectObservable }) => {
       const written = hot('-s-#', commands)
       const expected = '   -S-#'

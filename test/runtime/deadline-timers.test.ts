@@ -10,14 +10,14 @@ describe.each([
   const wakesOf = (time: VirtualTime, times$: Observable<number>, monotonicMs = () => time.scheduler.now()) =>
     scheduled(times$, monotonicMs, time.scheduler)
 
-  test('come at the time given', () =>
+  test('emits at the deadline', () =>
     inVirtualTime((time) => {
       const times = time.hot('-a--------', { a: 6 })
       const expected = '      ------w---'
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('only the newest time counts', () =>
+  test('a new deadline replaces the earlier one', () =>
     inVirtualTime((time) => {
       //                       sooner   later
       const times = time.hot('a-b-----c-d------', { a: 9, b: 5, c: 12, d: 14 })
@@ -53,7 +53,7 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('one after the other, each at its time, and none where nothing is due', () =>
+  test('emits once for each of several deadlines', () =>
     inVirtualTime((time) => {
       //                       3 ms   7 ms       nothing
       const times = time.hot('a-----b-----n----', { a: 3, b: 7, n: Infinity })
@@ -76,14 +76,14 @@ describe.each([
       time.expectObservable(wakesOf(time, times)).toBe(expected, { w })
     }))
 
-  test('times are on the monotonic clock, whose origin is its own', () =>
+  test('reads deadlines on the monotonic clock, not on the scheduler', () =>
     inVirtualTime((time) => {
       const times = time.hot('--a-----', { a: 7_000_005 })
       const expected = '      -----w--'
       time.expectObservable(wakesOf(time, times, () => 7_000_000 + time.scheduler.now())).toBe(expected, { w })
     }))
 
-  test('ends when the source has and the last timer ran out', () =>
+  test('completes after the source has completed and the last deadline has passed', () =>
     inVirtualTime((time) => {
       const times = time.hot('a-|', { a: 5 })
       const subs = '          ^-!'

@@ -6,7 +6,7 @@ import { chances, inVirtualTime } from '../support/virtual-time.js'
 const r = { kind: 'round' }
 
 describe('gossipRounds', () => {
-  test('one at once, then one each interval, until unsubscribed', () =>
+  test('emits a round at once, then one each interval, until unsubscribed', () =>
     inVirtualTime(({ expectObservable, scheduler }) => {
       const rounds$ = gossipRounds({ roundIntervalMs: 5, roundJitterMs: 0 }, () => 0, scheduler)
       const unsub = '   ^-----------!'
@@ -25,7 +25,7 @@ describe('gossipRounds', () => {
       expectObservable(rounds$, unsub).toBe(expected, { r })
     }))
 
-  test('each subscription has its own rhythm, counted from when it came', () =>
+  test('each subscription starts its own timer', () =>
     inVirtualTime(({ expectObservable, scheduler }) => {
       const rounds$ = gossipRounds({ roundIntervalMs: 6, roundJitterMs: 0 }, () => 0, scheduler)
       const unsub = '       ^------------!'

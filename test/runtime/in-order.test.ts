@@ -3,7 +3,7 @@ import { inOrder } from '../../src/runtime/in-order.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
 describe('inOrder', () => {
-  test('what does not overlap goes through as it comes; ends with the source', () =>
+  test('emits separate values without delay, and completes with the source', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const source = hot('-a-(bc)--d-|')
       const subs = '      ^----------!'
@@ -12,7 +12,7 @@ describe('inOrder', () => {
       expectSubscriptions(source.subscriptions).toBe(subs)
     }))
 
-  test('an error goes through', () =>
+  test('passes on an error of the source', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const source = hot('-a--#')
       const subs = '      ^---!'
@@ -57,7 +57,7 @@ describe('inOrder with re-entrant writes', () => {
     expect(told).toEqual(['first 1', 'second 1', 'first 2', 'second 2'])
   })
 
-  test('without it the second sees 2 before 1, so the test above can fail', () => {
+  test('without the operator, the second subscriber sees 2 before 1', () => {
     const { written, told, tell } = toldToTwo((source$) => source$)
     tell('first', (value) => value === 1 && written.next(2))
     tell('second')
@@ -76,7 +76,7 @@ describe('inOrder with re-entrant writes', () => {
     expect(told.filter((line) => line.startsWith('second'))).toEqual(['second 1', 'second 2', 'second 3', 'second 4'])
   })
 
-  test('completes after what waits', () => {
+  test('completes after the queued values', () => {
     const { written, told, tell } = toldToTwo()
     tell('first', (value) => {
       if (value > 1) return
@@ -88,7 +88,7 @@ describe('inOrder with re-entrant writes', () => {
     expect(told.slice(1)).toEqual(['second 1', 'first 2', 'second 2', 'first end', 'second end'])
   })
 
-  test('fails after what waits', () => {
+  test('fails after the queued values', () => {
     const { written, told, tell } = toldToTwo()
     tell('first', (value) => {
       if (value > 1) return

@@ -17,7 +17,7 @@ const inputs = {
 }
 
 describe('incomingMessages', () => {
-  test('messages and junk, each with the way back, in their order; ends with the source', () =>
+  test('emits messages and decoding errors with their channels, and completes with the source', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const received = hot('-g-j-(gj)--|', arriving)
       const subs = '        ^----------!'
@@ -26,7 +26,7 @@ describe('incomingMessages', () => {
       expectSubscriptions(received.subscriptions).toBe(subs)
     }))
 
-  test('hot as its source: a late subscriber gets what comes from then on', () =>
+  test('a late subscriber gets only later messages', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const received = hot('-g-j--g--', arriving)
       const subs = '        ----^---!'
@@ -35,7 +35,7 @@ describe('incomingMessages', () => {
       expectSubscriptions(received.subscriptions).toBe(subs)
     }))
 
-  test('an error of the source goes through', () =>
+  test('passes on an error of the source', () =>
     inVirtualTime(({ hot, expectObservable, expectSubscriptions }) => {
       const received = hot('-g--#', arriving)
       const subs = '        ^---!'

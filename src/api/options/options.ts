@@ -1,5 +1,4 @@
 import type { Observable } from 'rxjs'
-import type { Admit } from './admit.js'
 import type { Schema } from './schema.js'
 
 /**
@@ -48,7 +47,7 @@ export interface AllOptions<S extends Schema = Schema> {
    * @defaultValue No seeds: the node waits for peers to contact it.
    * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003'
    */
-  readonly seeds?: SeedList | Observable<SeedList> | undefined
+  readonly seeds?: SeedList | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
   /**
    * An io-ts codec or Standard Schema validator for each key. It checks keys and values at compile time and at run time.
    *
@@ -63,7 +62,7 @@ export interface AllOptions<S extends Schema = Schema> {
    * @example encryptionKeys: [process.env.GOSSIP_KEY]
    * @see docs/security.md
    */
-  readonly encryptionKeys?: KeyTexts | Observable<KeyTexts> | undefined
+  readonly encryptionKeys?: KeyTexts | Observable<KeyTexts> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
   /**
    * Decides whose messages this node accepts. It is called for each message, so it must be fast.
    *
@@ -246,3 +245,16 @@ export interface Tuning {
    */
   readonly tombstoneGraceMs?: number | undefined
 }
+
+/** The sender of a message, for the option `admit`. */
+export interface Applicant {
+  /** The name that the sender gives itself. A certificate proves it; keys prove only that the sender has them. */
+  readonly name: string
+  /** The IP address from which the message came. */
+  readonly address: string
+  /** For whom the sender's certificate was issued; empty without certificates. */
+  readonly names: readonly string[]
+}
+
+/** Whether to accept the message. */
+export type Admit = (sender: Applicant) => boolean

@@ -61,7 +61,7 @@ export class Seeds {
     this.#seeds = distinct(addresses).map(
       ({ isInRange = false, ...address }: SeedAddress) =>
         this.#find(formatAddress(address)) ?? {
-          address,
+          address: Object.freeze(address), // the application sees it in `rounds$`
           isInRange,
           askedMs: -Infinity,
           unanswered: 0,

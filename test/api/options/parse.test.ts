@@ -29,7 +29,7 @@ const withOption = (path: string, value: unknown): object => {
 }
 
 describe('the doc comment of an option', () => {
-  const source = readFileSync('src/api/options/options.ts', 'utf8')
+  const source = readFileSync('src/api/options/options.ts', 'utf8').replace(/interface Applicant[^}]*/, '')
   const comments = new Map(
     [...source.matchAll(/^ {2}\/\*\*([^]*?)\*\/\s+readonly (\w+)/gm)].map(([, comment = '', name]) => [name, comment]),
   )

@@ -1,7 +1,7 @@
 import { left } from 'fp-ts/lib/Either.js'
 import { firstValueFrom, of } from 'rxjs'
 import { admitted, isNamed } from '../../../src/api/security/admission.js'
-import type { Admit } from '../../../src/api/options/admit.js'
+import type { Admit } from '../../../src/api/options/options.js'
 import type { Received } from '../../../src/network/transport/transport.js'
 import { heard, junk, rumorFrom } from '../../support/messages.js'
 

@@ -48,10 +48,10 @@ describe('when a subscriber writes during an emission,', () => {
       if (effect.kind === 'membership') commands.next(set('load', 1))
     })
     received.next(heard(role))
-    expect(told.second).toEqual(['membership', 'update', 'peers'])
-    expect(told.versions).toEqual([0, 0, 0])
-    received.next(heard(digestFrom('b', {})))
+    expect(told.second).toEqual(['membership', 'update', 'peers', 'own-update'])
     expect(told.versions).toEqual([0, 0, 0, 1])
+    received.next(heard(digestFrom('b', {})))
+    expect(told.versions).toEqual([0, 0, 0, 1, 1])
   })
 
   test('the reply to the next digest contains the write', () => {

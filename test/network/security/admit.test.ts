@@ -1,6 +1,6 @@
 import { BlockList } from 'node:net'
 import type { Diagnostic } from '../../../src/api/diagnostic.js'
-import type { Admit } from '../../../src/api/options/admit.js'
+import type { Admit } from '../../../src/api/options/options.js'
 import { VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
