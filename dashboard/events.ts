@@ -1,6 +1,6 @@
 import { Component, computed } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
-import { explainFailure } from '../src/core/observer/answer.js'
+import { explainFailure } from '../src/core/events.js'
 
 /** What happened to members, latest first. */
 @Component({

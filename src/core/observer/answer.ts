@@ -2,7 +2,7 @@ import { requestRow } from '../anti-entropy/digest.js'
 import { RowList } from '../anti-entropy/message-budget.js'
 import { type MissingDelta, missingDelta } from '../anti-entropy/missing-delta.js'
 import { entryRoomBytes, packDelta } from '../anti-entropy/scuttle-depth.js'
-import type { Failure } from '../events.js'
+import { explainFailure } from '../events.js'
 import { formatDuration } from '../lib/clock.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Delta, DigestMessage, DigestRow, PeerName, ReplyMessage } from '../protocol/message.js'
@@ -66,21 +66,3 @@ const lastFailureOf = ({ lastFailures, now, sizes }: Context, peer: PeerName, bu
   while (words.length > 0 && sizes.entry('why', words.join(' ')) > budget) words.pop()
   return words.length > 0 ? words.join(' ') : undefined
 }
-
-/**
- * The evidence of a failure in plain words, on one line.
- *
- * @example explainFailure(failure) // 'It was silent for 1.2 s (phi 9.1). ada and cem could not connect to it.'
- */
-export const explainFailure = ({ silentForMs, phi, evidence }: Failure): string => {
-  const { unansweredBy, unreachableFrom, witnesses } = evidence
-  const sentences = [`It was silent for ${(silentForMs / 1000).toFixed(1)} s (phi ${phi.toFixed(1)}).`]
-  if (unansweredBy.length > 0) sentences.push(`It did not answer the probes of ${listOf(unansweredBy)}.`)
-  if (unreachableFrom.length > 0) sentences.push(`${listOf(unreachableFrom)} could not connect to it.`)
-  if (witnesses > 0)
-    sentences.push(`${witnesses} other node${witnesses > 1 ? 's' : ''} had already declared it failed.`)
-  return sentences.join(' ')
-}
-
-const listOf = (names: readonly string[]): string =>
-  names.length === 1 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.slice(-1).join('')}`
