@@ -1,6 +1,5 @@
 import type { Generation } from './generation.js'
 import type { Address } from './lib/address.js'
-import { formatDuration } from './lib/clock.js'
 import type { Json } from './lib/json.js'
 import type { PeerName } from './protocol/message.js'
 
