@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { count, distinct, filter, firstValueFrom, map, Subject, take, takeUntil, timer } from 'rxjs'
+import { distinct, filter, firstValueFrom, map, skip, Subject, takeUntil, timer } from 'rxjs'
 import type { BenchNode, NodeEvent, StartNode } from '../lib/systems.js'
 
 const timeoutMs = 90_000
@@ -60,11 +60,11 @@ export class Cluster {
       this.#events.pipe(
         filter((event) => matches(event)),
         distinct(({ observer, peer }) => `${observer} ${peer}`),
-        take(pairs),
+        skip(pairs - 1),
+        map(() => performance.now() - startMs),
         takeUntil(timer(timeoutMs)),
-        count(),
-        map((seen) => (seen === pairs ? performance.now() - startMs : Infinity)),
       ),
+      { defaultValue: Infinity },
     )
   }
 }

@@ -22,7 +22,7 @@ export const nodeGroup = (setup: NodeSetup): Group => {
       const options = { ...setup.options, name: `node:${index + 1}`, seeds }
       const child = fork(new URL('node.js', import.meta.url), [JSON.stringify({ ...setup, options })])
       const { port } = await nextMessage<NodeReport>(child)
-      seeds[0] ??= `127.0.0.1:${port}`
+      if (index === 0) seeds.push(`127.0.0.1:${port}`)
       return child
     },
     check: async (child) => {

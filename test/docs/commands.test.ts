@@ -17,7 +17,9 @@ const parsers: Readonly<Record<string, (args: readonly string[]) => unknown>> = 
 
 /** The commands of a page that have flags, each once: in a code span, or in a line of code of its own. */
 const commands = (page: string): [script: string, flags: string][] => {
-  const found = [...read(page).matchAll(/npm run (\w+) -- ([^`\n#]+)/g)]
+  const found = [
+    ...read(page).matchAll(/(?:npm run|npx grapevine-rx(?= simulate)) (\w+) (?:-- |(?=--(?!help)))([^`\n#]+)/g),
+  ]
   const all = new Map(found.map(([text, script = '', flags = '']) => [text, [script, flags.trim()]]))
   return [...all.values()] as [string, string][]
 }
