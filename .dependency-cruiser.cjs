@@ -25,6 +25,11 @@ const coreOrder = coreFolders.slice(0, -1).map((folder, i) => ({
   to: { path: core(...coreFolders.slice(i + 1)) },
 }))
 
+/** These files add a protocol to the node's TCP port, or apply its limits to a port of their own. */
+const portUsers = [
+  layer('network/channels/tcp-connections', 'integrations/gossiper/legacy/legacy', 'integrations/inspector/inspect'),
+]
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
@@ -90,7 +95,7 @@ module.exports = {
       name: 'transport-is-chosen-in-one-place',
       comment: 'Implementations are chosen where a gossip is put together. Others see the port (types) at most.',
       severity: 'error',
-      from: { path: '^src/', pathNot: [layer('api', 'index', 'messages', 'testing', 'network/transport')] },
+      from: { path: '^src/', pathNot: [layer('api', 'index', 'testing', 'network/transport'), ...portUsers] },
       to: { path: layer('network/transport'), pathNot: '^src/network/transport/transport\\.ts$' },
     },
     {
@@ -116,10 +121,14 @@ module.exports = {
     },
     {
       name: 'no-dev-dependency',
-      comment: 'A user of the package does not have it.',
+      comment: 'A user of the package does not have it. The build bundles pure-rand.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { dependencyTypes: ['npm-dev'], dependencyTypesNot: ['npm', 'npm-peer'], pathNot: 'node_modules/@types/' },
+      to: {
+        dependencyTypes: ['npm-dev'],
+        dependencyTypesNot: ['npm', 'npm-peer'],
+        pathNot: 'node_modules/(@types|pure-rand)/',
+      },
     },
     {
       name: 'no-unlisted-dependency',

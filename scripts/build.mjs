@@ -1,6 +1,6 @@
 // Bundles the entry points of package.json (`exports` and `bin`) into dist/, with their declarations.
 //
-// The entry point `grapevine-rx/NAME` lives in src/NAME/index.ts. Entry points share their common code as chunks.
+// The entry point `grapevine-rx/NAME` lives in src/NAME or src/integrations/NAME. Entry points share their common code as chunks.
 // The code for Node exists once, as CommonJS in dist/cjs, with named exports that ES modules can import. So `import` and `require`
 // get the same classes. Entry points for browsers are ES modules in dist/browser.
 import { readFileSync, rmSync } from 'node:fs'
@@ -65,10 +65,10 @@ await build({
     codeSplitting: {
       groups: [
         { name: 'library', test: isShared },
-        // The declarations of messages are separate, because only they need the types of Node.
+        // The declarations of messages and channels are separate, because only they need the types of Node.
         {
           name: 'types.d',
-          test: (id) => id.endsWith('.d.ts') && !id.startsWith(join(root, 'src/messages')),
+          test: (id) => id.endsWith('.d.ts') && !/src.(messages|network.channels)/.test(id),
           minShareCount: 2,
         },
         { name: 'messages.d', test: /\.d\.ts$/, minShareCount: 2 },

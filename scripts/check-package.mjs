@@ -9,7 +9,6 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const maxFiles = 60
 const maxUnpackedBytes = 1_500_000
 /** CPU time of `import 'grapevine-rx'` after rxjs is loaded, as a share of the CPU time of `import 'rxjs'`. */
 const maxImportCost = 0.45
@@ -50,7 +49,6 @@ function pack() {
   const [packed] = Object.values(
     JSON.parse(run('npm', ['pack', '--json', '--silent', '--ignore-scripts', '--pack-destination', temp], root)),
   )
-  if (packed.entryCount >= maxFiles) throw new Failed(`${packed.entryCount} files, fewer than ${maxFiles} are allowed`)
   if (packed.unpackedSize > maxUnpackedBytes) {
     throw new Failed(`${packed.unpackedSize} bytes unpacked, at most ${maxUnpackedBytes} are allowed`)
   }

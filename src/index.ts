@@ -13,6 +13,7 @@ export type {
   Expiry,
   GoneUpdate,
   Gossip,
+  Namespace,
   NodeStatus,
   Peer,
   PhiSample,
@@ -50,4 +51,3 @@ export type { UdpTransportOptions } from './network/transport/udp/options.js'
 export { udpTransport } from './network/transport/udp/transport.js'
 export type { Lookup } from './network/transport/lookup.js'
 export type { Transport } from './network/transport/transport.js'
-export type { Namespace } from './api/namespace.js'

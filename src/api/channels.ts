@@ -8,7 +8,8 @@ import { tcpConnections } from '../network/channels/tcp-connections.js'
 import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
 import type { TransportProblem } from '../network/transport/transport.js'
 import type { Keyring } from '../network/security/keyring.js'
-import type { GossipInstance } from './gossip.js'
+import type { GossipEnvironment } from './environment.js'
+import type { Config } from './options/config.js'
 import { admissionFault } from './security/admission.js'
 import type { TrafficCounter } from './traffic.js'
 
@@ -22,6 +23,14 @@ export interface NodeNetwork {
   readonly reportProblem: (problem: TransportProblem) => void
 }
 
+interface ChannelOwner {
+  readonly name: string
+  readonly config: Config
+  readonly environment: GossipEnvironment
+  /** `undefined` unless the node runs. */
+  readonly network: NodeNetwork | undefined
+}
+
 /**
  * Lets a running node open and accept channels, with its own port, keys, certificates and `admit`.
  *
@@ -29,8 +38,8 @@ export interface NodeNetwork {
  * @throws `BindError` if the transport has no TCP port and the one of that number is in use; `ConfigError` if the channels would be
  *   less protected than the gossip; `LifecycleError` if the node does not run.
  */
-export const openChannels = async <V extends object>(
-  gossip: GossipInstance<V>,
+export const openChannels = async (
+  gossip: ChannelOwner,
   options: ChannelOptions,
   simulated?: Connections,
 ): Promise<Channels> => {

@@ -3,21 +3,7 @@ import type { Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
-import type { Diagnostic } from './diagnostic.js'
-import type { AnyValues, Gossip, Update } from './types.js'
-
-/**
- * A separate set of keys for a library that builds on a node. The members work like those of {@link Gossip}, with any JSON as values.
- *
- * The application does not see these keys, and its schema does not apply to them. They count towards the limits of the node.
- */
-export interface Namespace extends Pick<
-  Gossip,
-  'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
-> {
-  /** Emits a problem of the library on the node's `diagnostics$`. */
-  report(diagnostic: Omit<Diagnostic, 'severity'>): void
-}
+import type { AnyValues, Gossip, Namespace, Update } from './types.js'
 
 /** Access to all keys of a node by their full names. */
 interface AllKeys extends Pick<Namespace, 'report'> {

@@ -5,7 +5,6 @@ import type { Json } from '../core/lib/json.js'
 import type { PeerName, Status } from '../core/protocol/message.js'
 import type { Stats } from '../core/stats.js'
 import type { Diagnostic } from './diagnostic.js'
-import type { Namespace } from './namespace.js'
 import type { Traffic } from './traffic.js'
 
 /** A node of the cluster, as this node sees it. */
@@ -228,4 +227,17 @@ export interface Gossip<V extends object = AnyValues> {
   readonly pressure$: Observable<Pressure>
   /** Suspicion (phi) of every live peer, every 250 ms while the stream has a subscriber. */
   readonly phi$: Observable<PhiSample>
+}
+
+/**
+ * A separate set of keys for a library that builds on a node. The members work like those of {@link Gossip}, with any JSON as values.
+ *
+ * The application does not see these keys, and its schema does not apply to them. They count towards the limits of the node.
+ */
+export interface Namespace extends Pick<
+  Gossip,
+  'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
+> {
+  /** Emits a problem of the library on the node's `diagnostics$`. */
+  report(diagnostic: Omit<Diagnostic, 'severity'>): void
 }

@@ -26,15 +26,15 @@ export type { NodeOptions, SimulatedClusterOptions } from './simulated-cluster-o
 export { differences, type Staleness, staleness } from './views.js'
 /** Marble diagrams of what happens to a cluster and of what its streams emit. */
 export {
-  type Action,
-  type Actions,
   type ClusterStage,
   type ExpectOptions,
   type StreamExpectation,
   withCluster,
   type WithClusterOptions,
-} from './marbles/index.js'
+} from './marbles/with-cluster.js'
+export type { Action, Actions } from './marbles/actions.js'
 /** A simulated network without faults, by default in real time. */
 export { memoryNetwork, type MemoryNetworkOptions } from './memory-network.js'
 /** Conformance checks for custom transports. */
-export { type ConformanceCheck, transportConformance, type TransportHarness } from './conformance/index.js'
+export { type ConformanceCheck, transportConformance } from './conformance/transport-conformance.js'
+export type { TransportHarness } from './conformance/fixture.js'

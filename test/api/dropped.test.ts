@@ -5,21 +5,25 @@ import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 
-test('a host that is refused repeatedly for the same reason is reported once', async () => {
-  const node = createGossip({ cluster: 'test' }, { transport: nssocketTransport({ maxInboundConnections: 1 }) })
+test('a host whose connections are dropped repeatedly for the same reason is reported once', async () => {
+  const node = createGossip({ cluster: 'test' }, { transport: nssocketTransport({ maxUnprovenConnections: 1 }) })
   cleanUp(() => node.stop())
-  const told: Diagnostic[] = []
-  node.diagnostics$.subscribe((diagnostic) => told.push(diagnostic))
+  const diagnostics: Diagnostic[] = []
+  node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
   await node.start()
-  await rawClient(node.address) // takes the only place
-  for (let i = 0; i < 4; i++) await (await rawClient(node.address)).closed
-  await new Promise(setImmediate) // in which the last one is told of
-  expect(told).toMatchObject([
+  let older = await rawClient(node.address)
+  for (let i = 0; i < 4; i++) {
+    const newer = await rawClient(node.address)
+    await older.closed
+    older = newer
+  }
+  await new Promise(setImmediate) // the transport reports in a later turn
+  expect(diagnostics).toMatchObject([
     {
       kind: 'transport',
       address: expect.stringMatching(/^127\.0\.0\.1:\d+$/) as string,
       message: expect.stringContaining(
-        'too-many-connections: 1 connections are open already; raise the limit',
+        'too-many-connections: more than 1 connections have sent no valid message; find out',
       ) as string,
     },
   ])

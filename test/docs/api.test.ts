@@ -58,7 +58,7 @@ describe.each<[string, object]>([
   })
 })
 
-describe('what docs/api.md lists', () => {
+describe('docs/api.md lists', () => {
   const spans = new Set(codeSpans(api))
 
   it('diagnostics: every kind', () => {

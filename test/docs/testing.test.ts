@@ -10,7 +10,7 @@ describe('docs/testing.md', () => {
     expect(Object.keys(testing).filter((name) => !named.includes(name))).toEqual([])
   })
 
-  it('says of a simulated cluster what it has', () => {
+  it('matches the members of SimulatedCluster', () => {
     const members = Object.getOwnPropertyNames(testing.SimulatedCluster.prototype).filter(
       (name) => name !== 'constructor',
     )

@@ -10,7 +10,7 @@ import {
 } from '../../src/core/evidence/phi.js'
 import { IntervalsOfOne } from '../core/support/intervals-of-one.js'
 
-const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100, acceptablePauseMs: 0 }
+const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }
 const assumed: AssumedIntervals = { meanMs: 1000, deviationMs: 800, weight: 4 }
 
@@ -90,11 +90,6 @@ describe('phi of a peer', () => {
     expect(phiAt(1)).toBeCloseTo(normalPhi(3000, 1000, 750), 5)
   })
 
-  it.each([settings, exponential])('subtracts `acceptablePauseMs` from the silence: $distribution', (base) => {
-    const window = beating(100, 950, 1050)
-    expect(phi(window, 4200, { ...base, acceptablePauseMs: 3000 })).toBeCloseTo(phi(window, 1200, base), 8)
-  })
-
   it.each([settings, exponential])('stays between 0 and `maxPhi`: $distribution', (base) => {
     expect(phi(beating(100, 1000), 1e9, base)).toBe(maxPhi)
     expect(phi(beating(100, 1000), 0, base)).toBeGreaterThanOrEqual(0)
@@ -106,7 +101,7 @@ describe.each(['normal', 'exponential'] as const)('silenceReaching with the %s d
 
   it('is the inverse of phi', () => {
     const rhythm = fc.record({ meanMs: ms(20_000), deviationMs: ms(20_000) })
-    const some = fc.record({ minDeviationMs: ms(2000), acceptablePauseMs: ms(3000) })
+    const some = fc.record({ minDeviationMs: ms(2000) })
     const threshold = fc.double({ min: 0.01, max: 99, noNaN: true })
     fc.assert(
       fc.property(rhythm, some, threshold, ms(200_000), (of, more, above, silentMs) => {

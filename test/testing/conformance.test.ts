@@ -1,7 +1,7 @@
 import { asapScheduler, asyncScheduler } from 'rxjs'
 import { seededRandom } from '../../src/lib/random.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
-import { transportConformance, type TransportHarness } from '../../src/testing/conformance/index.js'
+import { transportConformance, type TransportHarness } from '../../src/testing/index.js'
 
 const common: Omit<TransportHarness, 'create'> = {
   bind: { host: '127.0.0.1', port: 0 },

@@ -1,7 +1,7 @@
 import { Moments } from '../../src/testing/moments.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
 
-test('keeps the last time of each key', () => {
+test('Moments keeps the last time of each key', () => {
   const moments = new Moments(new VirtualScheduler())
   expect(moments.of('a')).toBe(-Infinity)
   moments.set('a', 20)
@@ -10,7 +10,7 @@ test('keeps the last time of each key', () => {
   expect([moments.of('a'), moments.of('b'), moments.size]).toEqual([10, 30, 2])
 })
 
-test('removes past times, and keeps future ones', () => {
+test('Moments removes past times, and keeps future ones', () => {
   const scheduler = new VirtualScheduler()
   const moments = new Moments(scheduler)
   moments.set('last', 1e9)

@@ -9,7 +9,7 @@ const make = (originMs = 0) => {
 }
 
 describe('the clocks', () => {
-  it('start where they are told, and run with the simulation', () => {
+  it('start at the given times, and advance with the simulation', () => {
     const { scheduler, time } = make(5000)
     scheduler.advanceTo(250)
     expect(time.clock()).toEqual({ monotonicMs: 5250, wallMs: simulationEpochMs + 250 })
@@ -75,7 +75,7 @@ describe('timers', () => {
 })
 
 describe('a pause', () => {
-  it('holds everything back and lets it happen at once, in order, while the clocks go on', () => {
+  it('delays all work until its end and keeps the order, while the clocks advance', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     const tell = (what: string) => (): void => void log.push(`${time.now()} ${what}`)
@@ -95,7 +95,7 @@ describe('a pause', () => {
     expect(log.at(-1)).toBe('200 after')
   })
 
-  it('swallows the ticks of an interval but one, as a process that was stopped does', () => {
+  it('drops all ticks of an interval but one, as SIGSTOP does', () => {
     const { scheduler, time } = make()
     const log: number[] = []
     interval(100, time).subscribe(() => log.push(time.now()))
@@ -107,7 +107,7 @@ describe('a pause', () => {
     expect(log).toEqual([100, 200, 1050, 1150])
   })
 
-  it('may begin again in the middle of what was late', () => {
+  it('can begin while the delayed work of an earlier pause runs', () => {
     const { scheduler, time } = make()
     const log: string[] = []
     time.pause()

@@ -27,7 +27,7 @@ const eventsOf = (gossip: Node): string[] => {
 }
 
 describe('starting', () => {
-  it('makes nodes that find each other by the first of them', () => {
+  it('uses the first node as the seed of the others', () => {
     const { cluster, nodes } = settled()
     expect(cluster.names).toEqual(['a', 'b', 'c', 'd'])
     for (const node of nodes) expect(node.peers.size).toBe(3)
@@ -47,7 +47,7 @@ describe('starting', () => {
     expect([a.peers.size, b.peers.size]).toEqual([1, 1])
   })
 
-  it('may begin with nodes that know each other, and what each holds', () => {
+  it('with introduce() gives each node all peers and their values', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
     const nodes = cluster.startMany(['a', 'b', 'c'])
     const events = nodes.map(eventsOf)
@@ -71,7 +71,7 @@ describe('starting', () => {
     expect(diagnostics).toEqual([])
   })
 
-  it('is a start: an application that starts its node finds it running', async () => {
+  it('lets the application call start() on a node that already runs', async () => {
     const { cluster, nodes } = settled()
     await nodes[0].start()
     cluster.advanceBy(60_000)
@@ -80,7 +80,7 @@ describe('starting', () => {
     await expect(nodes[0].start()).rejects.toThrow(LifecycleError)
   })
 
-  it('may be done in two steps, so that nothing is missed', () => {
+  it('in two steps lets a subscriber see the first events', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
     cluster.start('a')
     const events = eventsOf(cluster.prepare('b'))
@@ -94,7 +94,7 @@ describe('starting', () => {
     expect(() => cluster.run('c')).toThrow('c is not prepared')
   })
 
-  it('takes options for all and for one, and refuses impossible ones', () => {
+  it('applies the options of the cluster and of the node, and refuses invalid ones', () => {
     const cluster = new SimulatedCluster({ options: { tuning: { fanout: 2 }, name: 'twins' } })
     cluster.start('a', { options: { name: 'own name' } })
     expect(cluster.node('a').own.name).toBe('own name')
@@ -103,7 +103,7 @@ describe('starting', () => {
     expect(cluster.node('b').own.name).toBe('twins')
   })
 
-  it('sets the wall clock as far off as it is told, and a monotonic one of its own', () => {
+  it('gives a node its wall-clock offset and its own monotonic clock', () => {
     const cluster = new SimulatedCluster()
     cluster.start('a')
     cluster.start('b', { clockOffsetMs: -5000 })
@@ -113,7 +113,7 @@ describe('starting', () => {
   })
 })
 
-describe('what happens to a node', () => {
+describe('a simulated node', () => {
   it.each(['stop', 'leave'] as const)('after its own %s it can be started again', (end) => {
     const { cluster, nodes } = settled()
     void nodes[0][end]()
@@ -124,7 +124,7 @@ describe('what happens to a node', () => {
     expect(cluster.names).toEqual(['b', 'c', 'd', 'a'])
   })
 
-  it('one that is stopped before it runs does not start', () => {
+  it('does not start if it was stopped before', () => {
     const cluster = new SimulatedCluster()
     void cluster.prepare('a').stop()
     expect(() => cluster.run('a')).toThrow('a is not prepared')
@@ -143,7 +143,7 @@ describe('what happens to a node', () => {
     expect(differences(cluster)).toEqual([])
   })
 
-  it('restart: a later run with an empty map, with the seeds it had, alive or dead before', () => {
+  it('restarts with a later generation, an empty map and the same seeds, also after a crash', () => {
     const { cluster, nodes } = settled()
     nodes[2].set('k', 1)
     cluster.advanceBy(3000)
@@ -193,7 +193,7 @@ describe('what happens to a node', () => {
 })
 
 describe('two processes of one name', () => {
-  it('end with one: the other stops by itself, is no longer among those that run, and may be started again', () => {
+  it('conflict: one stops, leaves the list of running nodes, and can be started again', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
     const [, , old] = cluster.startMany(['a', 'b', 'old'], { options: {} })
     cluster.advanceBy(5000)
@@ -216,7 +216,7 @@ describe('two processes of one name', () => {
 })
 
 describe('runUntil', () => {
-  it('says how long it took, or that it did not happen', () => {
+  it('returns the time until the condition holds, or reports the timeout', () => {
     const cluster = new SimulatedCluster()
     const at = (ms: number) => () => cluster.scheduler.now() >= ms
     expect(cluster.runUntil(at(0), 1000)).toBe(0)
@@ -236,7 +236,7 @@ describe('runUntil', () => {
 })
 
 describe('the views', () => {
-  it('say in words what keeps a cluster from having converged', () => {
+  it('describe each difference between the nodes', () => {
     const { cluster, nodes } = settled()
     nodes[0].set('k', 1)
     expect(differences(cluster)).toEqual(['b', 'c', 'd'].map((name) => `${name}: a:7000.k is absent, not 1`))
@@ -260,7 +260,7 @@ describe('the views', () => {
     expect(cluster.runUntil(() => differences(cluster).length === 0, 60_000)).toBeDefined()
   })
 
-  it('see ghosts, values that should be gone, and former generations', () => {
+  it('find stopped peers that count as alive, outdated values, and former generations', () => {
     const { cluster, nodes } = settled()
     nodes[0].set('k', 1)
     cluster.advanceBy(3000)
@@ -312,7 +312,7 @@ describe('the same seed', () => {
     return log.join('\n')
   }
 
-  it('makes the same run, and another one another', () => {
+  it('repeats a simulation, and another seed changes it', () => {
     expect(run(4, false)).toBe(run(4, false))
     expect(run(4, true)).toBe(run(4, true))
     expect(run(4, false)).not.toBe(run(5, false))

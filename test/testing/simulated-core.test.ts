@@ -10,14 +10,14 @@ const make = (costMs?: number) => {
 }
 
 describe('a core', () => {
-  it('on which everything is instant does all of it at once', () => {
+  it('without a cost runs all work at once', () => {
     const { core, work, log } = make()
     for (const what of ['a', 'b', 'c']) work(what)
     expect(log).toEqual(['0 a', '0 b', '0 c'])
     expect([core.busyMs, core.lateMs]).toEqual([0, 0])
   })
 
-  it('does one thing after the other, each when the one before it is done', () => {
+  it('starts each task when the previous one ends', () => {
     const { scheduler, core, work, log } = make(10)
     work('a')
     work('b')

@@ -64,7 +64,7 @@ describe('a link', () => {
     expect(network.traffic.overtaken).toBeGreaterThan(50)
   })
 
-  it('loses messages, as often as it says', () => {
+  it('loses messages at its loss rate', () => {
     const { told, sendMany, network, problems } = make({ loss: 0.3 })
     sendMany(1000)
     expect(told).toHaveLength(1000 - network.traffic.lost)
@@ -130,7 +130,7 @@ describe('a link', () => {
     expect(all()).toEqual([10, 10, 10])
   })
 
-  it('does not change for what is under way', () => {
+  it('keeps its former rule for messages in transit', () => {
     const { scheduler, network, told, send } = make({ latencyMs: 10 })
     send('a', 'b')
     network.setLinks({ latencyMs: 500 })
@@ -170,7 +170,7 @@ describe('a connection', () => {
     expect(problems).toMatchObject([{ atMs: 101, kind: 'disconnected', address: 'b:7000' }])
   })
 
-  it('takes messages for a while after its link was cut, and nobody is told', () => {
+  it('accepts messages for a while after its link is cut, and reports no problem', () => {
     const { scheduler, network, problems, send } = make()
     send('a', 'b')
     scheduler.advanceTo(100)
@@ -233,7 +233,7 @@ describe('a partition', () => {
 })
 
 describe('an address', () => {
-  it('that nobody listens at refuses', () => {
+  it('without a listener refuses messages', () => {
     const { scheduler, problems, send, ends } = make()
     send('a', 'nobody')
     ends.get('b')!.crash()
@@ -282,7 +282,7 @@ describe('an address', () => {
 })
 
 describe('the counters', () => {
-  it('count what was really encoded', () => {
+  it('count the encoded bytes', () => {
     const { scheduler, network, send } = make()
     const padded = [0, 10, 300].map((padding) => message(1, 'ü€'.repeat(padding)))
     for (const each of padded) send('a', 'b', each)
@@ -326,7 +326,7 @@ describe('the counters', () => {
     expect(largestBytes).toBeLessThanOrEqual(2048)
   })
 
-  it('see nothing more once the tap is taken away', () => {
+  it('stop calling a tap that was removed', () => {
     const { network, send } = make()
     const seen: string[] = []
     network.tap((_, from, to) => seen.push(`${from.host}>${to.host}`))

@@ -43,7 +43,7 @@ test('time does not go back', () => {
   expect(scheduler.now()).toBe(100)
 })
 
-test('what is scheduled with delay 0 runs in the same advance, after what waits already', () => {
+test('work with delay 0 runs in the same advance, after the work that is already due', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   scheduler.schedule(() => {
@@ -93,7 +93,7 @@ test('rescheduling replaces the timer, and unsubscribing cancels it', () => {
   expect(runs(ours, () => ours.advanceBy(100))).toEqual(expected)
 })
 
-test('what is unsubscribed does not run, whether before its time, inside other work or inside itself', () => {
+test('unsubscribed work does not run, also if other work or the work itself unsubscribes', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const before = scheduler.schedule(() => void log.push('before'), 10)
@@ -111,7 +111,7 @@ test('what is unsubscribed does not run, whether before its time, inside other w
   expect(log).toEqual(['later', 'itself'])
 })
 
-test('operators of rxjs run on it', () => {
+test('operators of RxJS run on the virtual scheduler', () => {
   const scheduler = new VirtualScheduler()
   const log: string[] = []
   const tell = (name: string) => (value: unknown) => log.push(`${scheduler.now()} ${name} ${String(value)}`)
@@ -184,7 +184,7 @@ test('100,000 timers run in the same order as on the scheduler of rxjs', () => {
   expect(many.findIndex((i, at) => at > 0 && due[many[at - 1]!]! > due[i]!)).toBe(-1)
 })
 
-test('the values of a stream on it come as an ordinary array', () => {
+test('the values of a stream on the virtual scheduler can be collected synchronously', () => {
   const scheduler = new VirtualScheduler()
   let all: number[] = []
   interval(1, scheduler)

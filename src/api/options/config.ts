@@ -73,7 +73,6 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
     phi: {
       distribution: all.phiDistribution,
       minDeviationMs: all.phiMinDeviationMs,
-      acceptablePauseMs: 0,
     },
     isObserver: all.observer ?? false,
   },

@@ -13,8 +13,6 @@ export interface PhiSettings {
   readonly distribution: 'normal' | 'exponential'
   /** Least standard deviation assumed, so that one late heartbeat of a very regular peer is not suspicious. */
   readonly minDeviationMs: number
-  /** Silence beyond the mean that is ignored. */
-  readonly acceptablePauseMs: number
 }
 
 /**
@@ -34,11 +32,11 @@ const deviationOf = ({ meanMs, deviationMs }: IntervalEstimate, minDeviationMs: 
  * in ten, 8 one in a hundred million.
  */
 export const phi = (intervals: IntervalEstimate, silentMs: number, settings: PhiSettings): number => {
-  const { distribution, minDeviationMs, acceptablePauseMs } = settings
+  const { distribution, minDeviationMs } = settings
   const value =
     distribution === 'normal'
-      ? normalPhi(silentMs, intervals.meanMs + acceptablePauseMs, deviationOf(intervals, minDeviationMs))
-      : exponentialPhi(silentMs - acceptablePauseMs, intervals.meanMs)
+      ? normalPhi(silentMs, intervals.meanMs, deviationOf(intervals, minDeviationMs))
+      : exponentialPhi(silentMs, intervals.meanMs)
   return Math.min(maxPhi, value)
 }
 
@@ -48,14 +46,14 @@ export const phi = (intervals: IntervalEstimate, silentMs: number, settings: Phi
  */
 export const silenceReaching = (
   threshold: number,
-  { distribution, minDeviationMs, acceptablePauseMs }: PhiSettings,
+  { distribution, minDeviationMs }: PhiSettings,
 ): ((intervals: IntervalEstimate) => number) => {
   if (distribution === 'exponential') {
     const means = threshold * Math.LN10
-    return ({ meanMs }) => acceptablePauseMs + means * meanMs
+    return ({ meanMs }) => means * meanMs
   }
   const deviations = deviationsReaching(threshold)
-  return (intervals) => acceptablePauseMs + intervals.meanMs + deviations * deviationOf(intervals, minDeviationMs)
+  return (intervals) => intervals.meanMs + deviations * deviationOf(intervals, minDeviationMs)
 }
 
 /** The number of standard deviations at which phi reaches `threshold`. Uses bisection, because the tail has no simple inverse. */

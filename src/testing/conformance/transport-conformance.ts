@@ -1,7 +1,12 @@
 import { deliveryChecks } from './delivery.js'
-import type { ConformanceCheck, TransportHarness } from './harness.js'
 import { lifecycleChecks } from './lifecycle.js'
-import { Fixture } from './fixture.js'
+import { Fixture, type TransportHarness } from './fixture.js'
+
+/** One requirement for transports. `run` rejects with an error that describes the violation. */
+export interface ConformanceCheck {
+  readonly name: string
+  readonly run: () => Promise<void>
+}
 
 /**
  * What every transport must do, as checks that any test runner can run.

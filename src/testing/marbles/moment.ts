@@ -1,5 +1,3 @@
-import { isAlike } from './alike.js'
-
 /** One event of a marble diagram or a stream. */
 export interface Moment {
   /** Since the beginning of the diagram. */
@@ -20,3 +18,47 @@ export const isSame = (expected: Moment, received: Moment): boolean => {
 
 /** 350ms, 5s, 8.35s. */
 export const time = (ms: number): string => (ms < 1000 && ms > 0 ? `${ms}ms` : `${ms / 1000}s`)
+
+/** A matcher of a test runner, such as `expect.any(Number)`. */
+interface AsymmetricMatcher {
+  readonly asymmetricMatch: (received: unknown) => boolean
+}
+
+/**
+ * Whether a received value matches the expected one. Plain objects may have additional properties. Arrays, maps and
+ * sets must match completely. Asymmetric matchers of Jest and Vitest work, too.
+ *
+ * @example
+ * isAlike({ peer: 'a:7000' }, failure) // whatever its phi
+ */
+export const isAlike = (expected: unknown, received: unknown): boolean => {
+  if (Object.is(expected, received)) return true
+  if (isMatcher(expected)) return expected.asymmetricMatch(received)
+  if (!isObject(expected) || !isObject(received)) return false
+  if (Array.isArray(expected)) {
+    return Array.isArray(received) && expected.length === received.length && isAlikeIn(expected, received)
+  }
+  if (expected instanceof Map) return received instanceof Map && isAlikeMap(expected, received)
+  if (expected instanceof Set) {
+    return (
+      received instanceof Set && expected.size === received.size && [...expected].every((item) => received.has(item))
+    )
+  }
+  if (expected instanceof Date) return received instanceof Date && expected.getTime() === received.getTime()
+  if (expected instanceof Error) return received instanceof Error && expected.message === received.message
+  return !Array.isArray(received) && isAlikeIn(expected as Fields, received as Fields)
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+const isAlikeIn = (expected: Fields | readonly unknown[], received: Fields | readonly unknown[]): boolean =>
+  Object.entries(expected).every(([key, value]) => isAlike(value, (received as Fields)[key]))
+
+const isAlikeMap = (expected: ReadonlyMap<unknown, unknown>, received: ReadonlyMap<unknown, unknown>): boolean =>
+  expected.size === received.size &&
+  [...expected].every(([key, value]) => received.has(key) && isAlike(value, received.get(key)))
+
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
+
+const isMatcher = (value: unknown): value is AsymmetricMatcher =>
+  isObject(value) && typeof (value as Partial<AsymmetricMatcher>).asymmetricMatch === 'function'

@@ -1,5 +1,5 @@
 import { memoryNetwork } from '../../../src/testing/memory-network.js'
-import { transportConformance, type TransportHarness } from '../../../src/testing/conformance/index.js'
+import { transportConformance, type TransportHarness } from '../../../src/testing/index.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
 import { udpTransport } from '../../../src/network/transport/udp/transport.js'

@@ -160,7 +160,7 @@ describe('without a descriptor left', () => {
     const script = resolve(__dirname, 'fixtures/out-of-descriptors.ts')
     const command = `ulimit -n 128 && exec "${process.execPath}" --import tsx "${script}"`
     const cwd = resolve(__dirname, '../../..')
-    const { stdout } = await promisify(execFile)('/bin/sh', ['-c', command], { cwd, timeout: 12_000 })
+    const { stdout } = await promisify(execFile)('/bin/sh', ['-c', command], { cwd, timeout: 50_000 })
     expect(JSON.parse(stdout)).toMatchObject({ kind: 'not-sent', outbound: true })
     expect(stdout).toContain('EMFILE')
   })

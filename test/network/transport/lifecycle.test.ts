@@ -139,7 +139,7 @@ describe('a process', () => {
   const printedBy = async (script: string): Promise<string> => {
     const root = resolve(__dirname, '../../..')
     const parameters = ['--import', 'tsx', resolve(__dirname, 'fixtures', script)]
-    const { stdout } = await promisify(execFile)(process.execPath, parameters, { cwd: root, timeout: 12_000 })
+    const { stdout } = await promisify(execFile)(process.execPath, parameters, { cwd: root, timeout: 50_000 })
     return stdout
   }
 

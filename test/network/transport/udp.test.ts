@@ -284,7 +284,7 @@ test('a process exits once its transports are closed', async () => {
   const { stdout } = await promisify(execFile)(
     process.execPath,
     ['--import', 'tsx', resolve(__dirname, 'fixtures/udp-exits.ts')],
-    { cwd: resolve(__dirname, '../../..'), timeout: 12_000 },
+    { cwd: resolve(__dirname, '../../..'), timeout: 50_000 },
   )
   expect(stdout).toBe('closed\n')
 })

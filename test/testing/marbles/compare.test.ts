@@ -35,7 +35,7 @@ failures of b: at 8.35s came { peer: 'x:7000', phi: 9 } where "g" was expected
     )
   })
 
-  test('groups what happens at once', () => {
+  test('groups simultaneous events', () => {
     const expected = drawn('(fg)', { f: a, g: c })
     const received = [next(0, a), next(0, a), next(40, c)]
     expect(compare({ label, expected, received, withinMs: 0 })).toBe(
@@ -76,7 +76,7 @@ failures of b: at 0s came { peer: 'a:7000' } where "g" was expected
     expect(compare({ label, expected: drawn(marbles, { f: a }), received, withinMs: 999 })).toContain(message)
   })
 
-  test('says nothing when all is as drawn', () => {
+  test('is absent if the stream matches the diagram', () => {
     const received = [next(1500, { ...a, phi: 9 }), { atMs: 2000, kind: 'complete', value: undefined } as const]
     expect(compare({ label, expected: drawn('-f|', { f: a }), received, withinMs: 999 })).toBeUndefined()
   })

@@ -10,7 +10,7 @@ const both = { 'bob:7000': 'busy', 'cid:7000': 'free' }
 const noBob = { 'bob:7000': 'unreachable', 'cid:7000': 'free' }
 
 describe('presence', () => {
-  test('shows what the others publish, and who left', () => {
+  test('shows the values of peers, and their departure', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, leave }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
       timeline('                   -b-c-l-', {
@@ -22,7 +22,7 @@ describe('presence', () => {
     })
   })
 
-  test('a short partition: unreachable, and back as before', () => {
+  test('a peer is unreachable during a short partition, and returns with its values', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, partition, heal }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
       timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })
@@ -32,7 +32,7 @@ describe('presence', () => {
     })
   })
 
-  test('a long partition: taken off the list after the grace', () => {
+  test('a long partition removes a peer after the grace period', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, partition }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
       timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })

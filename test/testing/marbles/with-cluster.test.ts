@@ -14,7 +14,7 @@ const failureOf = (options: WithClusterOptions, draw: (stage: ClusterStage) => v
 }
 
 describe('withCluster', () => {
-  test('a value reaches the others, a deleted one goes', () => {
+  test('a write and a deletion reach the peers', () => {
     withCluster(inSeconds, ({ cluster, timeline, expectStream, set, unset }) => {
       timeline('                                          -s---d---', {
         s: set('a', 'load', 0.3),
@@ -45,7 +45,7 @@ describe('withCluster', () => {
     })
   })
 
-  test('peers$ gives what is, then what changes; a crash completes the streams', () => {
+  test('peers$ emits the current peers, then each change, and completes at a crash', () => {
     withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream, start, crash }) => {
       const names$ = cluster.gossip('a').peers$.pipe(map((peers) => [...peers.keys()]))
       timeline('                     -----s-----x---', { s: start('c', { seeds: ['a'] }), x: crash('a') })
@@ -76,7 +76,7 @@ describe('withCluster', () => {
     })
   })
 
-  test('the same drawing gives the same run', () => {
+  test('the same diagram gives the same events', () => {
     const lossy = { ...inSeconds, link: { loss: 0.4 }, seed: 11 }
     const draw = ({ cluster, timeline, expectStream, crash }: ClusterStage): void => {
       timeline('-x', { x: crash('c') })

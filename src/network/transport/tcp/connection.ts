@@ -71,7 +71,7 @@ export class Connection implements Watched {
   #isMuted = false
   /** Whether something was sent since the other end was last heard. */
   #awaitsAnswer = false
-  /** When the incomplete frame reaches this size, its stall timeout starts anew. */
+  /** When the incomplete frame reaches this size, its stall timeout starts again. */
   #nextProgressBytes = 0
   dueMs = Infinity
 

@@ -2,8 +2,8 @@ import type { Exchange } from '../anti-entropy/exchange.js'
 import { type Address, formatAddress } from '../lib/address.js'
 import { pickOne } from '../lib/random.js'
 import type { Context } from '../step.js'
-import type { Seeds } from './seeds.js'
-import type { RumorSink } from './state-merger.js'
+import type { Seeds } from '../membership/seeds.js'
+import type { RumorSink } from '../membership/state-merger.js'
 
 /** For this many rounds after its move, a node assumes that peers which do not answer have moved as well. */
 const searchRounds = 5

@@ -1,2 +1,0 @@
-export type { ConformanceCheck, TransportHarness } from './harness.js'
-export { transportConformance } from './transport-conformance.js'

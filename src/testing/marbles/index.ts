@@ -1,8 +1,0 @@
-export type { Action, Actions } from './actions.js'
-export {
-  type ClusterStage,
-  type ExpectOptions,
-  type StreamExpectation,
-  withCluster,
-  type WithClusterOptions,
-} from './with-cluster.js'
