@@ -45,7 +45,7 @@ const binaryOf = (value: object): Uint8Array | undefined => {
   return value instanceof ArrayBuffer ? new Uint8Array(value) : undefined
 }
 
-/** An object with `toJSON`, such as a `Date`, is not searched for binary parts. */
+/** A value with `toJSON`, such as a `Date`, keeps its binary parts, because their places may not exist in its JSON. */
 const isWhole = (value: object): boolean => typeof (value as { toJSON?: unknown }).toJSON === 'function'
 
 const hasBinary = (value: unknown): boolean => {
@@ -66,7 +66,7 @@ const without = (value: unknown, path: Path, found: (path: Path, bytes: Uint8Arr
     found(path, bytes)
     return null
   }
-  if (Array.isArray(value)) return value.map((part, i) => without(part, [...path, i], found))
   if (isWhole(value)) return value
+  if (Array.isArray(value)) return value.map((part, i) => without(part, [...path, i], found))
   return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, without(part, [...path, key], found)]))
 }

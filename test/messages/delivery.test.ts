@@ -190,3 +190,20 @@ describe('queue limits', () => {
     expect(a.lost).toMatchObject([{ reason: 'gone' }])
   })
 })
+
+test.each(['a', 'b'] as const)(
+  'an array with toJSON and a binary part travels as JSON from a to %s, and blocks no later message',
+  async (to) => {
+    class Files extends Array<Buffer> {
+      toJSON(): unknown {
+        return { count: this.length }
+      }
+    }
+    const { cluster, ...members } = await startThree()
+    const { name, received } = members[to]
+    members.a.send(name, 'x', Files.of(Buffer.of(1)))
+    members.a.send(name, 'x', 'later')
+    cluster.advanceBy(1000)
+    expect(received).toEqual([{ count: 1 }, 'later'])
+  },
+)
