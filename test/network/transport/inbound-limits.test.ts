@@ -1,4 +1,7 @@
 import { left } from 'fp-ts/lib/Either.js'
+import { Socket } from 'node:net'
+import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
+import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
 import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, next, type Node, problem, rawClient, type RawSocket } from './sockets.js'
@@ -78,4 +81,26 @@ test('a replayed message does not prove a connection', async () => {
   const address = `127.0.0.1:${replaying.socket.localPort}`
   await rawClient(node.address)
   expect(await reported).toMatchObject({ address })
+})
+
+test('proven connections share 256 MiB, and the smallest incomplete frame gives way', () => {
+  const mebibyte = 1024 * 1024
+  const details: string[] = []
+  const limits = new InboundLimits(nssocketDefaults, (_address, _kind, detail) => details.push(detail))
+  const holding = (bytes: number): Socket => {
+    const socket = new Socket()
+    limits.add(socket)
+    limits.prove(socket)
+    limits.hold(socket, bytes)
+    return socket
+  }
+  const [idle, large, small] = [holding(0), holding(200 * mebibyte), holding(56 * mebibyte)]
+  expect(details).toEqual([])
+
+  limits.hold(large, 200 * mebibyte + 1)
+  expect([idle.destroyed, large.destroyed, small.destroyed]).toEqual([false, false, true])
+  expect(details).toEqual(['incomplete messages hold more than 268435456 bytes'])
+
+  limits.hold(large, 0)
+  expect(holding(256 * mebibyte).destroyed).toBe(false)
 })
