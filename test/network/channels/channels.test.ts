@@ -1,3 +1,4 @@
+import { Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
@@ -240,4 +241,18 @@ test('with gossip over UDP, a TCP port in use is a BindError that says why the p
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
   await expect(start('a', { port }, udpTransport())).rejects.toThrow(/messages need the TCP port.*in use/)
+})
+
+test('with gossip over UDP, port 0 skips a number that is in use for TCP', async () => {
+  const taken = await reservePorts()
+  await rawServer({ host: '127.0.0.1', port: taken })
+  // The system offers the taken number first.
+  let offered = taken
+  const bind = Reflect.get(UdpSocket.prototype, 'bind')
+  const spy = jest.spyOn(UdpSocket.prototype, 'bind').mockImplementation(function (this: UdpSocket, options) {
+    return bind.call(this, { ...options, port: offered++ })
+  })
+  cleanUp(() => spy.mockRestore())
+  const { gossip } = await start('a', { port: 0 }, udpTransport())
+  expect(gossip.address.port).toBe(taken + 1)
 })

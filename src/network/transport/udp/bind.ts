@@ -1,5 +1,5 @@
 import { createSocket, type Socket } from 'node:dgram'
-import { isIP, isIPv6 } from 'node:net'
+import { createServer, isIP, isIPv6 } from 'node:net'
 import type { Address } from '../../../core/lib/address.js'
 import { bindError } from '../../../lib/ports.js'
 import type { HostNames } from '../host-names.js'
@@ -11,13 +11,31 @@ import type { HostNames } from '../host-names.js'
 export const bindSocket = async (bind: Address, names: HostNames, receiveBufferBytes: number): Promise<Socket> => {
   try {
     const [ip = ''] = await names.resolve(bind.host)
-    const socket = await openSocket(ip, bind.port)
+    const socket = await (bind.port === 0 ? openOnAnyPort(ip) : openSocket(ip, bind.port))
     setReceiveBuffer(socket, receiveBufferBytes)
     return socket
   } catch (error) {
     throw bindError(bind, error as NodeJS.ErrnoException)
   }
 }
+
+const maxPortAttempts = 20
+
+/** Prefers a number that is free for TCP, too, because messages listen there. Gossip alone works with any number. */
+const openOnAnyPort = async (ip: string): Promise<Socket> => {
+  for (let attempt = 1; ; attempt++) {
+    const socket = await openSocket(ip, 0)
+    if (attempt === maxPortAttempts || !(await isInUseForTcp(ip, socket.address().port))) return socket
+    socket.close()
+  }
+}
+
+const isInUseForTcp = (host: string, port: number): Promise<boolean> =>
+  new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy())
+    server.on('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE'))
+    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(false)))
+  })
 
 /** Binds a socket to that IP address; port 0 takes a free one. */
 export const openSocket = (ip: string, port: number): Promise<Socket> =>
