@@ -8,7 +8,7 @@ import { startBrowser } from '../../support/browser.js'
 
 let browser: Browser
 beforeAll(async () => {
-  execFileSync(process.execPath, [join(__dirname, '../../../../scripts/build-dashboard.mjs')], { stdio: 'pipe' })
+  execFileSync(process.execPath, [join(__dirname, '../../../scripts/build-dashboard.mjs')], { stdio: 'pipe' })
   browser = await startBrowser()
 }, 300_000)
 afterAll(() => browser.close(), 60_000)
