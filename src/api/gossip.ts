@@ -158,6 +158,8 @@ export class GossipInstance<V extends object> implements Gossip<V> {
       updates$: gossip.#streams.allUpdates$,
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
       report: (diagnostic) => this.#lifecycle.report(diagnostic),
+      scheduler: this.environment.scheduler,
+      clock: this.environment.clock,
     })
   }
 

@@ -6,7 +6,7 @@ import { show } from '../lib/show.js'
 import type { AnyValues, Gossip, Namespace, Update } from './types.js'
 
 /** Access to all keys of a node by their full names. */
-interface AllKeys extends Pick<Namespace, 'report'> {
+interface AllKeys extends Pick<Namespace, 'report' | 'scheduler' | 'clock'> {
   readonly gossip: Pick<Gossip, 'set' | 'delete' | 'get' | 'value' | 'values$'>
   readonly updates$: Observable<Update<AnyValues>>
   readonly entries: (member: PeerName, isWanted: (key: string) => boolean) => ReadonlyMap<string, Json>
@@ -18,7 +18,7 @@ const reservedMark = '\0'
 export const isReserved = (key: string): boolean => key.startsWith(reservedMark)
 
 /** The keys that begin with a NUL character, the name and a slash. */
-export const createNamespace = (name: string, { gossip, updates$, entries, report }: AllKeys): Namespace => {
+export const createNamespace = (name: string, { gossip, updates$, entries, ...rest }: AllKeys): Namespace => {
   if (typeof name !== 'string' || name === '' || name.includes('/')) {
     throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
   }
@@ -36,6 +36,6 @@ export const createNamespace = (name: string, { gossip, updates$, entries, repor
       filter(({ key }) => isInside(key)),
       map((update) => ({ ...update, key: update.key.slice(prefix.length) })),
     ),
-    report,
+    ...rest,
   }
 }

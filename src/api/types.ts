@@ -1,5 +1,6 @@
-import type { Observable, Observer } from 'rxjs'
+import type { Observable, Observer, SchedulerLike } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
+import type { Clock } from '../core/lib/clock.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
 import type { Json } from '../core/lib/json.js'
 import type { PeerName, Status } from '../core/protocol/message.js'
@@ -240,4 +241,8 @@ export interface Namespace extends Pick<
 > {
   /** Emits a problem of the library on the node's `diagnostics$`. */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
+  /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */
+  readonly scheduler: SchedulerLike
+  /** Reads the monotonic clock and the wall clock of this node, in milliseconds. */
+  readonly clock: Clock
 }

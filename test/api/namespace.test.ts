@@ -41,3 +41,13 @@ test('a key in a namespace is hidden from the application, its schema and other 
 test.each(['', 'a/b', 7])('namespace refuses the name %p', (name) => {
   expect(() => startTwo().a.namespace(name as string)).toThrow(ValueError)
 })
+
+test('the timers and the clock of a namespace follow the virtual time of its node', () => {
+  const { cluster, a } = startTwo()
+  const { scheduler, clock } = a.namespace('rooms')
+  const startMs = clock().wallMs
+  const elapsedMs: number[] = []
+  scheduler.schedule(() => elapsedMs.push(clock().wallMs - startMs), 700)
+  cluster.advanceBy(1000)
+  expect(elapsedMs).toEqual([700])
+})
