@@ -14,9 +14,11 @@ export const defaults = {
     maxEntryBytes: 8192,
     maxKeyBytes: 512,
     maxDepth: 32,
-    maxKeysPerPeer: 10_000,
+    /** 100,000 keys, and room for the share of a node that fails. */
+    maxKeysPerPeer: 200_000,
     maxPeers: 16_384,
-    maxStateBytes: 67_108_864,
+    /** 300,000 entries of 400 bytes. */
+    maxStateBytes: 134_217_728,
     /** Holds about 160 peers with names, 1,000 in sections, or 2,000 by position. */
     maxDigestBytes: 8192,
     /** Up to this cluster size, every idle exchange compares all peers. */

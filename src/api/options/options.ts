@@ -139,7 +139,7 @@ export interface Limits {
   /**
    * The maximum size of the map of one node, including tombstones. In keys, from 1 to 10000000.
    *
-   * @defaultValue `10000`
+   * @defaultValue `200000`
    */
   readonly maxKeysPerPeer?: number | undefined
   /**
@@ -152,7 +152,7 @@ export interface Limits {
    * The maximum encoded size of the values of all peers. In bytes, from 1024 to 9007199254740991.
    * A node refuses further values and reports it on `diagnostics$`.
    *
-   * @defaultValue `67108864`
+   * @defaultValue `134217728`
    */
   readonly maxStateBytes?: number | undefined
   /**
