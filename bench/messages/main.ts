@@ -104,7 +104,7 @@ const compare = async (
 /** A real partition needs root, so `npm run test:hosts` makes that one. */
 const lostInPartition = async (ticks: number): Promise<number> => {
   const cluster = new SimulatedCluster()
-  const start = (name: string) => createMessages(cluster.start(name), {}, cluster.messaging(name))
+  const start = (name: string) => createMessages(cluster.start(name))
   const [a, b] = await Promise.all([start('a'), start('b'), start('c')])
   let missing = ticks
   b.of$('tick').subscribe(() => (missing -= 1))

@@ -6,7 +6,7 @@ import type { Connections } from '../network/channels/connections.js'
 import { type ChannelContext, PeerChannel } from '../network/channels/peer-channel.js'
 import { tcpConnections } from '../network/channels/tcp-connections.js'
 import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
-import type { TransportProblem } from '../network/transport/transport.js'
+import type { Transport, TransportProblem } from '../network/transport/transport.js'
 import type { Keyring } from '../network/security/keyring.js'
 import type { GossipEnvironment } from './environment.js'
 import type { Config } from './options/config.js'
@@ -23,6 +23,9 @@ export interface NodeNetwork {
   readonly reportProblem: (problem: TransportProblem) => void
 }
 
+/** A simulated transport also has the connections for channels. With any other, channels use TCP. */
+type ChannelTransport = Transport & { readonly connections?: Connections | undefined }
+
 interface ChannelOwner {
   readonly name: string
   readonly config: Config
@@ -34,23 +37,18 @@ interface ChannelOwner {
 /**
  * Lets a running node open and accept channels, with its own port, keys, certificates and `admit`.
  *
- * @param simulated Replaces TCP.
  * @throws `BindError` if the transport has no TCP port and the one of that number is in use; `ConfigError` if the channels would be
  *   less protected than the gossip; `LifecycleError` if the node does not run.
  */
-export const openChannels = async (
-  gossip: ChannelOwner,
-  options: ChannelOptions,
-  simulated?: Connections,
-): Promise<Channels> => {
+export const openChannels = async (gossip: ChannelOwner, options: ChannelOptions): Promise<Channels> => {
   const { config, environment, network } = gossip
   if (network === undefined) throw new LifecycleError('this node has been stopped')
   const { bound, keyring, trafficCounter, report, reportProblem } = network
   const isEncrypted = keyring !== undefined || sharedByTransport.get(bound)?.port?.isProtected === true
-  if (simulated === undefined && environment.transport.isProtected === true && !isEncrypted) {
+  const transport: ChannelTransport = environment.transport
+  if (transport.connections === undefined && transport.isProtected === true && !isEncrypted) {
     throw new ConfigError(
-      'messages cannot use the transport of this node and would not be encrypted: give createGossip the option ' +
-        '"encryptionKeys", or in a simulation pass cluster.messaging(name)',
+      'messages cannot use the transport of this node and would not be encrypted: give createGossip the option "encryptionKeys"',
     )
   }
   const context: ChannelContext = {
@@ -68,7 +66,7 @@ export const openChannels = async (
     count: (direction, bytes) => trafficCounter.count(direction, bytes),
     report,
   }
-  const connections = simulated ?? tcpConnections(bound, reportProblem)
+  const connections = transport.connections ?? tcpConnections(bound, reportProblem)
   const stopListening = await connections.listen(bound, (connection) => new PeerChannel(context).attach(connection))
   return {
     connect: (peer, at, events) => new PeerChannel(context, { peer, events }).dial(connections, at),

@@ -8,7 +8,7 @@ import type { ChannelOptions, Channels } from '../network/channels/channel.js'
 import type { Handler } from './answers.js'
 import { Directory } from './directory.js'
 import { maxEnvelopeBytes, maxFrameBytes } from './envelope.js'
-import { connectToSelf, type Context, type MessagesEnvironment, type Settings, turnScheduler } from './environment.js'
+import { connectToSelf, type Context, schedulerOf, type Settings } from './environment.js'
 import { Losses } from './losses.js'
 import { allPeers, MessageNode } from './node.js'
 import { anyNode } from './requests.js'
@@ -58,35 +58,26 @@ const inUse = new WeakSet<object>()
 export function createMessages<V extends object, const S extends MessageSchema>(
   gossip: Gossip<V>,
   options: MessagesOptions & { readonly schema: S },
-  environment?: Partial<MessagesEnvironment>,
 ): Promise<TypedMessages<S>>
-export function createMessages<V extends object>(
-  gossip: Gossip<V>,
-  options?: MessagesOptions,
-  environment?: Partial<MessagesEnvironment>,
-): Promise<Messages>
+export function createMessages<V extends object>(gossip: Gossip<V>, options?: MessagesOptions): Promise<Messages>
 export async function createMessages<V extends object>(
   gossip: Gossip<V>,
   options: MessagesOptions = {},
-  environment: Partial<MessagesEnvironment> = {},
 ): Promise<Messages> {
   if (inUse.has(gossip)) throw new LifecycleError('this node has messages already: share them, or close them first')
   inUse.add(gossip)
   try {
-    return await open(gossip as unknown as GossipInstance<AnyValues>, readOptions(options), environment)
+    return await open(gossip as unknown as GossipInstance<AnyValues>, readOptions(options))
   } catch (cause) {
     inUse.delete(gossip)
     throw cause
   }
 }
 
-const open = async (
-  gossip: GossipInstance<AnyValues>,
-  settings: Settings,
-  { connections, scheduler = turnScheduler }: Partial<MessagesEnvironment>,
-): Promise<Messages> => {
+const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Promise<Messages> => {
   await gossip.start()
   const keys = gossip.namespace('messages')
+  const scheduler = schedulerOf(keys)
   const report: Context['report'] = (diagnostic) => keys.report(diagnostic)
   const accept: ChannelOptions['accept'] = (channel) => node.inbox.accept(channel)
   const connect: Channels['connect'] = (peer, at, events) =>
@@ -94,7 +85,7 @@ const open = async (
   const directory = new Directory(gossip, keys, scheduler)
   const losses = new Losses(report, scheduler)
   const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
-  const channels = await openChannels(gossip, { maxFrameBytes, accept }, connections)
+  const channels = await openChannels(gossip, { maxFrameBytes, accept })
 
   const closed = new Promise<void>((resolve) => {
     // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.

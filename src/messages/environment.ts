@@ -1,5 +1,6 @@
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
+import { processScheduler } from '../lib/process-scheduler.js'
 import type {
   Channel,
   ChannelEvents,
@@ -7,18 +8,9 @@ import type {
   Channels,
   DialledChannelEvents,
 } from '../network/channels/channel.js'
-import type { Connections } from '../network/channels/connections.js'
 import type { Directory } from './directory.js'
 import type { Losses } from './losses.js'
 import type { Topics } from './topics.js'
-
-/** The network and the time that messages use. `SimulatedCluster.messaging` replaces both. */
-export interface MessagesEnvironment {
-  /** How processes connect. Default: TCP. */
-  readonly connections: Connections
-  /** Carries all timers. */
-  readonly scheduler: SchedulerLike
-}
 
 /** The options, checked and with their defaults. */
 export interface Settings {
@@ -45,7 +37,7 @@ export const maxTimeoutMs = 2 ** 31 - 1
  * Real time, in which work without a delay runs at the end of this turn of the event loop: everything written in one turn can leave
  * together. `asyncScheduler` would wait for a millisecond, `asapScheduler` for the current callback alone.
  */
-export const turnScheduler: SchedulerLike = {
+const turnScheduler: SchedulerLike = {
   now: () => performance.now(),
   schedule: <T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0) => {
     if (delayMs > 0) {
@@ -56,6 +48,10 @@ export const turnScheduler: SchedulerLike = {
     return new Subscription(() => clearImmediate(immediate))
   },
 }
+
+/** The scheduler for the messages of a node. They follow the node if it runs on another one than the default, as in a simulation. */
+export const schedulerOf = ({ scheduler }: Namespace): SchedulerLike =>
+  scheduler === processScheduler ? turnScheduler : scheduler
 
 /** A channel in memory, so that what a node sends to itself has the same order, limits and encoding as everything else. */
 export const connectToSelf = (

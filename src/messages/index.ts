@@ -5,7 +5,6 @@
  * @module
  */
 export { createMessages, type MessagesOptions } from './create-messages.js'
-export type { MessagesEnvironment } from './environment.js'
 export { RequestError } from './requests.js'
 export type { MessageSchema, TopicSchema } from './topics.js'
 export type {

@@ -1,4 +1,3 @@
-import type { SchedulerLike } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../api/options/parse.js'
 import type { Schema, ValuesOf } from '../api/options/schema.js'
@@ -11,8 +10,6 @@ import { seededRandom } from '../lib/random.js'
 import { introductionsAmong } from './introductions.js'
 import { NodeTime } from './node-time.js'
 import type { NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
-import type { Connections } from '../network/channels/connections.js'
-import { SimulatedMessaging } from './simulated-messaging.js'
 import { SimulatedCore } from './simulated-core.js'
 import { SimulatedNetwork } from './simulated-network.js'
 import type { SimulatedTransport } from './simulated-transport.js'
@@ -50,7 +47,6 @@ export class SimulatedCluster<S extends Schema = Schema> {
   readonly network: SimulatedNetwork
   /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
-  readonly #messaging: SimulatedMessaging
   readonly #running = new Map<string, Process<ValuesOf<S>>>()
   /** For each prepared node, the function that binds its transport. */
   readonly #binds = new Map<string, () => Address>()
@@ -62,7 +58,6 @@ export class SimulatedCluster<S extends Schema = Schema> {
     const { link = {}, encode = false, inputCostMs = 0 } = cluster
     this.core = new SimulatedCore(this.scheduler, inputCostMs)
     this.network = new SimulatedNetwork({ scheduler: this.scheduler, random: this.#derived(), link, encode })
-    this.#messaging = new SimulatedMessaging(this.network, this.scheduler)
   }
 
   /** The names of all running, paused and prepared nodes. */
@@ -82,18 +77,9 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return node
   }
 
-  /**
-   * The third parameter of `createMessages` for a node of this cluster: its messages travel in virtual time, over the same links.
-   *
-   * @example const messages = await createMessages(cluster.gossip('a'), {}, cluster.messaging('a'))
-   */
-  messaging(name: string): { readonly connections: Connections; readonly scheduler: SchedulerLike } {
-    return { connections: this.#messaging.of(name, this.time(name)), scheduler: this.time(name) }
-  }
-
   /** Resets all connections for messages from and to a node, as a restart of its proxy does. Frames in transit are lost. */
   resetConnections(name: string): void {
-    this.#messaging.reset(this.time(name))
+    this.network.messaging.reset(this.time(name))
   }
 
   /** The clocks of a running node. */
@@ -186,7 +172,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
   crash(name: string): void {
     const process = this.#process(name)
     process.transport.crash()
-    this.#messaging.crash(process.time)
+    this.network.messaging.crash(process.time)
     void process.gossip.stop()
     this.#ended(name, process)
   }

@@ -4,7 +4,6 @@ import { BindError } from '../lib/errors.js'
 import type { ChannelEvents } from '../network/channels/channel.js'
 import type { Attach, Connections, FrameConnection } from '../network/channels/connections.js'
 import type { NodeTime } from './node-time.js'
-import type { SimulatedNetwork } from './simulated-network.js'
 
 /** How often a connection across a partition tries again, as TCP does. */
 const retryMs = 100
@@ -15,6 +14,13 @@ const sourcePort = 50_000
 
 const wasReset = 'the connection was reset'
 const ignore = (): void => undefined
+
+/** What connections need of their network. */
+interface Links {
+  readonly connects: (from: string, to: string) => boolean
+  /** Does something after the usual latency. */
+  readonly later: (work: () => void) => void
+}
 
 /** One end of a connection. A process is identified by its `NodeTime`. */
 interface End {
@@ -39,7 +45,7 @@ export class SimulatedMessaging {
   readonly #crashed = new WeakSet<NodeTime>()
 
   constructor(
-    private readonly network: SimulatedNetwork,
+    private readonly network: Links,
     private readonly scheduler: SchedulerLike,
   ) {}
 

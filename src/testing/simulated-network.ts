@@ -9,6 +9,7 @@ import { arrivals, type LinkRule, perfectLink } from './link.js'
 import { Moments } from './moments.js'
 import { NodeTime } from './node-time.js'
 import { SimulatedConnections } from './simulated-connections.js'
+import { SimulatedMessaging } from './simulated-messaging.js'
 import { type Carrier, type Parcel, SimulatedTransport } from './simulated-transport.js'
 
 /** What a simulated network counts. */
@@ -62,6 +63,8 @@ export class SimulatedNetwork implements Carrier {
   readonly traffic: Traffic = emptyTraffic()
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */
   encodes: boolean
+  /** @internal The connections that carry `grapevine-rx/messages`. */
+  readonly messaging: SimulatedMessaging
   readonly #ends = new Map<string, SimulatedTransport>()
   readonly #links = new Map<string, Partial<LinkRule>>()
   readonly #cuts = new Set<string>()
@@ -75,6 +78,7 @@ export class SimulatedNetwork implements Carrier {
   constructor(private readonly options: SimulatedNetworkOptions) {
     this.#rule = { ...perfectLink, ...options.link }
     this.encodes = options.encode === true
+    this.messaging = new SimulatedMessaging(this, options.scheduler)
     this.#busyUntil = new Moments(options.scheduler)
     this.#latestArrival = new Moments(options.scheduler)
   }

@@ -3,6 +3,7 @@ import { Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import type { Message } from '../core/protocol/message.js'
 import { BindError } from '../lib/errors.js'
+import type { Connections } from '../network/channels/connections.js'
 import type {
   Codec,
   Encoded,
@@ -13,6 +14,7 @@ import type {
   WireError,
 } from '../network/transport/transport.js'
 import type { NodeTime } from './node-time.js'
+import type { SimulatedMessaging } from './simulated-messaging.js'
 
 /** A message in transit. */
 export interface Parcel {
@@ -31,6 +33,8 @@ export interface Parcel {
 export interface Carrier {
   /** Whether messages travel in their encoded form. */
   readonly encodes: boolean
+  /** @internal */
+  readonly messaging: SimulatedMessaging
   readonly bind: (address: Address, transport: SimulatedTransport) => Address
   readonly unbind: (bound: Address) => void
   readonly carry: (parcel: Parcel) => void
@@ -45,6 +49,8 @@ export class SimulatedTransport implements Transport {
   readonly #problems = new Subject<TransportProblem>()
   readonly received$ = this.#received.asObservable()
   readonly problems$ = this.#problems.asObservable()
+  /** @internal The connections for `grapevine-rx/messages`, once the transport is bound. */
+  connections: Connections | undefined
   #end: { readonly codec: Codec; readonly bound: Address } | undefined
   #closed = false
 
@@ -61,6 +67,7 @@ export class SimulatedTransport implements Transport {
     if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
     const bound = this.network.bind(address, this)
     this.#end = { codec, bound }
+    this.connections = this.network.messaging.of(bound.host, this.time)
     return bound
   }
 

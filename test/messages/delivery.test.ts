@@ -38,18 +38,20 @@ test('a minute of steady messages, some always unconfirmed, loses none and keeps
 
 test('a sender replaces a connection that silently drops everything, as after a NAT timeout', async () => {
   const { cluster, b } = await startThree()
-  cluster.start('d')
-  const { connections, scheduler } = cluster.messaging('d')
+  const { messaging } = cluster.network
+  const connectionsOf = messaging.of.bind(messaging)
   let epoch = 0
-  const dial: typeof connections.dial = (to, use, failed) => {
-    const dialledIn = epoch
-    return connections.dial(
-      to,
-      (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }),
-      failed,
-    )
-  }
-  jest.spyOn(cluster, 'messaging').mockReturnValue({ scheduler, connections: { ...connections, dial } })
+  jest.spyOn(messaging, 'of').mockImplementation((host, time) => {
+    const { listen, dial } = connectionsOf(host, time)
+    return {
+      listen,
+      dial: (to, use, failed) => {
+        const dialledIn = epoch
+        return dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
+      },
+    }
+  })
+  cluster.start('d')
   const d = await attach(cluster, 'd')
   for (; epoch < 2; epoch++) {
     d.send(b.name, 'x', epoch)

@@ -12,11 +12,7 @@ const startRawPeer = async () => {
   const { cluster, a } = three
   const gossip = cluster.start('d')
   if (!(gossip instanceof GossipInstance)) throw new Error('a simulated node is a GossipInstance')
-  const channels = await openChannels(
-    gossip,
-    { maxFrameBytes: 4096, accept: () => ignored },
-    cluster.messaging('d').connections,
-  )
+  const channels = await openChannels(gossip, { maxFrameBytes: 4096, accept: () => ignored })
   const { address } = cluster.gossip('a')
   const hello = ['hello', 'raw', cluster.gossip('a').namespace('messages').get('endpoint'), 1, 'd', address.port]
   /** Writes the frames on a new channel. Returns the replies, which continue to arrive. */

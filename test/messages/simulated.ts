@@ -6,7 +6,7 @@ import type { Observable } from 'rxjs'
 /** Adds messages to a simulated node. Records its messages about the topic `x` together with its gaps, its losses and their diagnostics. */
 export const attach = async (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
   const gossip = cluster.gossip(host)
-  const messages = await createMessages(gossip, options, cluster.messaging(host))
+  const messages = await createMessages(gossip, options)
   const received: unknown[] = []
   const lost: LostMessage[] = []
   messages.of$('x').subscribe(({ value }) => received.push(value))
