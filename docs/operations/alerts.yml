@@ -55,6 +55,15 @@ groups:
           summary: '{{ $labels.instance }} writes more than the cluster can carry'
           description: Its peers see old values of {{ $value }} keys. Write less often, or fewer keys.
 
+      - alert: GrapevineReplicaBehind
+        expr: grapevine_replication_lag_seconds > 30
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for the values of a peer'
+          description: It shows old values. The diagnostic replication-lag in its log names the peer.
+
       - alert: GrapevineErrors
         expr: increase(grapevine_problems_total{severity="error"}[10m]) > 0
         labels:

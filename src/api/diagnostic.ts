@@ -30,7 +30,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'name-conflict': 'error',
   'far-future-generation': 'warning',
   'own-pause': 'info',
-  'slow-resync': 'warning',
+  'replication-lag': 'warning',
   'too-many-peers': 'warning',
   'too-many-keys': 'warning',
   'large-entry': 'warning',

@@ -76,7 +76,7 @@ export interface Diagnostic {
     | 'name-conflict' // another process uses this name, and this one stops
     | 'far-future-generation' // a peer's generation is more than 100 years ahead; it is ignored
     | 'own-pause' // this node was suspended or overloaded; no peer fails because of that time
-    | 'slow-resync' // a resync takes longer than `tombstoneGraceMs`
+    | 'replication-lag' // this node has lacked writes of a live peer for 30 rounds
     | 'too-many-peers' // there are more than `maxPeers` peers
     | 'too-many-keys' // a peer has more than `maxKeysPerPeer` keys
     | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed

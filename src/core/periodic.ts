@@ -1,7 +1,8 @@
 import type { Contact, ContactReason } from './events.js'
 import type { ActiveView } from './membership/active-view.js'
-import { forgetGone, reportSlowResyncs } from './membership/lifecycle.js'
+import { forgetGone } from './membership/lifecycle.js'
 import type { PeerTable } from './membership/peer-table.js'
+import { reportLags } from './membership/replica-updates.js'
 import type { Seeds } from './membership/seeds.js'
 import type { Parts } from './parts.js'
 import type { Replica } from './state/replica.js'
@@ -46,7 +47,7 @@ export const beat = (parts: Parts): void => {
   advertisedAddress.heartbeat()
   for (const replica of silentPeers.next()) detector.probe(replica)
   for (const replica of parts.recoveryProbes.next()) exchange.initiator.probe(replica)
-  reportSlowResyncs(context, peers)
+  reportLags(context, peers)
   peers.store.recentChanges.forgetUntil(now.monotonicMs - recentRounds * settings.roundIntervalMs)
   emit({ kind: 'heartbeat', heartbeat: { generation: own.generation, heartbeat: own.heartbeat } })
 }

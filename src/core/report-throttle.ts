@@ -13,6 +13,7 @@ const reportKeys: {
   'too-many-keys': ({ peer }) => peer,
   'large-entry': ({ peer }) => peer,
   'state-full': ({ peer }) => peer,
+  'replication-lag': ({ peer }) => peer,
   'write-pressure': () => '',
   'other-key': ({ address = '' }) => hostOf(address),
   'not-admitted': ({ address = '' }) => hostOf(address),

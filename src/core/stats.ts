@@ -10,6 +10,8 @@ export interface Stats {
   readonly pauseSumMs: number
   /** The longest time for which this node has learned no newer heartbeat of a live peer. */
   readonly stalenessMs: number
+  /** The longest time for which this node has been waiting for writes of a live peer that it has heard of. */
+  readonly replicationLagMs: number
   /** The size of the state of all peers, which `maxStateBytes` limits. */
   readonly stateBytes: number
 }
@@ -19,6 +21,7 @@ export const statsBeforeStart: Stats = {
   roundTripSumMs: 0,
   pauseSumMs: 0,
   stalenessMs: 0,
+  replicationLagMs: 0,
   stateBytes: 0,
 }
 
@@ -50,6 +53,7 @@ export class StatsCollector {
       roundTripSumMs: roundTrips.sumMs,
       pauseSumMs: this.#pauseSumMs,
       stalenessMs: now.monotonicMs - oldestMs,
+      replicationLagMs: peers.behind().reduce((ms, peer) => Math.max(ms, peer.lagMs(now.monotonicMs)), 0),
       stateBytes: peers.bytes,
     }
   }

@@ -88,6 +88,9 @@ export const maxGaps = 1024
 /** The longest wait between two requests for the same gap, in timeouts. The first wait is one timeout. */
 export const maxGapTimeouts = 32
 
+/** A replica that waits this many rounds for a write is reported. Anti-entropy repairs a loss within a few rounds. */
+export const maxLagRounds = 30
+
 // Dissemination
 
 /**

@@ -26,6 +26,11 @@ export class BackPressure {
     this.#declined.delete(name)
   }
 
+  /** Whether the last delta of a peer did not fit. */
+  has(name: PeerName): boolean {
+    return this.#declined.has(name)
+  }
+
   declinedPeers(nowMs: number): readonly PeerName[] {
     return [...this.#declined].filter(([, backoff]) => backoff.isActive(nowMs)).map(([name]) => name)
   }

@@ -4,7 +4,7 @@ import { phi } from '../evidence/phi.js'
 import type { Diagnostic, MembershipEvent } from '../events.js'
 import type { PeerName } from '../protocol/message.js'
 import { type Change, changeBetween } from '../state/entry.js'
-import { Replica } from '../state/replica.js'
+import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import type { PeerTable } from './peer-table.js'
 import { phiOf } from './phi-of-peer.js'
@@ -151,21 +151,4 @@ export const forget = (context: Context, peers: PeerTable, replica: Replica): vo
   if (replica.announced) emitMembership(context, 'forgotten', replica)
   context.lastFailures.delete(replica.name)
   peers.forget(replica)
-}
-
-/** Reports each resync that takes longer than tombstones are kept. */
-export const reportSlowResyncs = (context: Context, { store }: PeerTable): void => {
-  for (const slot of store.unsettled) reportSlowResync(context, new Replica(store, slot))
-}
-
-const reportSlowResync = (context: Context, replica: Replica): void => {
-  const { resync } = replica
-  if (resync === undefined || resync.reported) return
-  const takesMs = context.now.monotonicMs - resync.startedMs
-  if (takesMs <= context.settings.tombstoneGraceMs) return
-  resync.reported = true
-  const message =
-    `copying ${replica.name} anew takes ${Math.round(takesMs)} ms, more than tombstoneGraceMs: ` +
-    'it may have to start over; raise tombstoneGraceMs or maxMessageBytes'
-  reportPeer(context, 'slow-resync', message, replica)
 }

@@ -174,6 +174,12 @@ export class PeerTable {
     return result
   }
 
+  /** The live peers of which another node has writes that this node lacks. The last writes of a peer that is gone may be lost. */
+  behind(): Replica[] {
+    const { store } = this
+    return [...store.lags.keys()].filter((slot) => store.isAlive(slot)).map((slot) => new Replica(store, slot))
+  }
+
   /** The gossiped peers that changed after `sinceMs`, the latest first. */
   gossipedSince(sinceMs: number): Replica[] {
     const changed = this.store.recentChanges.since(sinceMs).map((slot) => new Replica(this.store, slot))

@@ -1,9 +1,11 @@
+import { formatDuration } from '../lib/clock.js'
 import type { Delta } from '../protocol/message.js'
 import { backlogAgeMs } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
 import type { Applied, Replica } from '../state/replica.js'
 import { Resync } from '../state/resync.js'
 import type { Context } from '../step.js'
+import { maxLagRounds } from '../tuning.js'
 import { emitUpdates, evictGone, reportPeer } from './lifecycle.js'
 import type { PeerTable } from './peer-table.js'
 
@@ -22,10 +24,12 @@ export const applyDelta = (
   if (addedBytes > 0 && !makeRoom(context, peers, replica, addedBytes)) {
     const message = `${delta.name} has more than fits: all peers together may take maxStateBytes = ${maxStateBytes}; publish less, or raise it`
     reportPeer(context, 'state-full', message, replica)
+    replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
     return undefined
   }
   const { maxVersion } = replica
   const applied = peers.trackBytes(replica, () => replica.apply(delta, maxKeysPerPeer, now.monotonicMs))
+  replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
   if (replica.maxVersion > maxVersion) {
     replica.advanceCheckpoints(maxVersion, delta.senderMaxVersion, now.monotonicMs, backlogAgeMs(settings))
   }
@@ -67,6 +71,23 @@ const growthBytes = (replica: Replica, delta: Delta, maxKeys: number): number =>
   }
   const mayBeCut = (copy?.entries.size ?? 0) + delta.entries.length > maxKeys
   return (mayBeCut ? maxBytes : bytes) - replica.bytes
+}
+
+/** Reports each live peer whose copy stays behind, with the likely cause. */
+export const reportLags = (context: Context, peers: PeerTable): void => {
+  const { settings, now } = context
+  for (const replica of peers.behind()) {
+    const lagMs = replica.lagMs(now.monotonicMs)
+    if (lagMs < maxLagRounds * settings.roundIntervalMs) continue
+    const { name, maxVersion, heardVersion } = replica
+    const cause = peers.backPressure.has(name)
+      ? 'they exceed maxKeysPerPeer or maxStateBytes of this node; publish less, or raise the limit'
+      : 'they arrive too slowly or not at all; check that the network carries large messages, and that this process is not overloaded'
+    const message =
+      `this node shows old values of ${name}: it has waited ${formatDuration(lagMs)} for newer ones ` +
+      `(it has version ${maxVersion} of ${heardVersion}); ${cause}`
+    reportPeer(context, 'replication-lag', message, replica)
+  }
 }
 
 /** Replaces all expired entries by their tombstones. Each node does this for its own copies. */

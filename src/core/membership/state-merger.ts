@@ -54,8 +54,10 @@ export class StateMerger {
     const { peers } = this
     const replica = peers.get(row.name)
     if (row.generation === 0 || this.#admission.skipLongGone(row, replica, sender)) return replica
-    if (replica?.generation === row.generation) this.#mergeLifecycle(replica, row, sender)
-    else if (this.#admission.acceptRow(row, replica, sender)) peers.request(row.name)
+    if (replica?.generation === row.generation) {
+      this.#mergeLifecycle(replica, row, sender)
+      replica.heardOf(row.maxVersion, this.context.now.monotonicMs)
+    } else if (this.#admission.acceptRow(row, replica, sender)) peers.request(row.name)
     return replica
   }
 

@@ -7,6 +7,7 @@ import type { Sizes } from '../protocol/sizes.js'
 import type { Checkpoints } from './checkpoints.js'
 import type { PeerGeneration } from './fingerprint.js'
 import { HeartbeatIntervals, type IntervalSettings } from './heartbeat-intervals.js'
+import type { Lag } from './lag.js'
 import { MembershipList, ownSlot } from './membership-list.js'
 import type { OwnPeer } from './own-peer.js'
 import { field, PeerRecords, SlotGroup } from './peer-records.js'
@@ -73,6 +74,8 @@ export class PeerStore {
   readonly names: PeerName[] = []
   readonly optional: (OptionalState | undefined)[] = []
   readonly recentChanges = new RecentChanges()
+  /** The replicas that are behind, by slot. */
+  readonly lags = new Map<number, Lag>()
   readonly groups: Readonly<Record<Status, SlotGroup>>
   /** The peers that are gossiped. */
   readonly membershipList: MembershipList
@@ -219,6 +222,7 @@ export class PeerStore {
     this.recentChanges.forget(slot)
     this.optional[slot]?.entries.clear()
     this.optional[slot] = undefined
+    this.lags.delete(slot)
     this.#unsettled.delete(slot)
     this.#addresses.delete(slot)
     this.#free.push(slot)

@@ -2,6 +2,7 @@ import { FailedProbes } from '../evidence/probe-loss.js'
 import { Suspicion } from '../evidence/suspicion.js'
 import type { Delta, Status, SuspicionReport } from '../protocol/message.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
+import { Lag } from './lag.js'
 import { Resync } from './resync.js'
 import { ReplicaFields } from './replica-fields.js'
 import { Checkpoints } from './checkpoints.js'
@@ -91,6 +92,29 @@ export class Replica extends ReplicaFields {
     this.store.recentChanges.changed(this.slot, nowMs)
   }
 
+  /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
+  get heardVersion(): number {
+    return this.store.lags.get(this.slot)?.heardVersion ?? this.maxVersion
+  }
+
+  /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
+  heardOf(version: number, nowMs: number): void {
+    const { slot, maxVersion } = this
+    const { lags } = this.store
+    const lag = lags.get(slot)
+    if (lag === undefined) {
+      if (version > maxVersion) lags.set(slot, new Lag(version, nowMs))
+      return
+    }
+    lag.update(version, maxVersion, nowMs)
+    if (lag.heardVersion <= maxVersion) lags.delete(slot)
+  }
+
+  /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
+  lagMs(nowMs: number): number {
+    return Math.min(this.store.lags.get(this.slot)?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
   /** Whether a delta continues the copy, or starts a resync. */
   canApply(delta: Delta): boolean {
     const { resync } = this
@@ -102,7 +126,7 @@ export class Replica extends ReplicaFields {
   apply(delta: Delta, maxKeys: number, nowMs: number): Applied {
     const { resync } = this
     if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {
-      const begun = (this.keep().resync = new Resync(delta, nowMs))
+      const begun = (this.keep().resync = new Resync(delta))
       this.store.updateSettled(this.slot)
       this.store.digestChanged()
       return this.#advance(begun, delta, maxKeys, nowMs)

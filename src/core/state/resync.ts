@@ -11,19 +11,15 @@ import { VersionedMap } from './versioned-map.js'
  */
 export class Resync {
   readonly goal: number
-  readonly startedMs: number
   readonly entries = new VersionedMap()
   maxVersion = 0
   gcVersion: number
   /** Whether the limit of keys stopped the resync. Then it cannot end. */
   overKeyLimit = false
-  /** Whether it was reported that the resync takes too long. */
-  reported = false
 
-  constructor(first: Delta, nowMs: number) {
+  constructor(first: Delta) {
     this.goal = first.senderMaxVersion
     this.gcVersion = first.gcVersion
-    this.startedMs = nowMs
   }
 
   /** Whether a delta starts a resync of a copy at `maxVersion`. */

@@ -132,6 +132,13 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       read: one(() => gossip.stats.stalenessMs / 1000),
     },
     {
+      name: 'grapevine.replication.lag',
+      description: 'Longest wait for writes of a live peer that this node has heard of.',
+      kind: 'gauge',
+      unit: 's',
+      read: one(() => gossip.stats.replicationLagMs / 1000),
+    },
+    {
       name: 'grapevine.state.size',
       description: 'Size of the state of all peers.',
       kind: 'gauge',

@@ -122,16 +122,6 @@ describe('a resync', () => {
     lab.advance(550)
     expect(behind.updatesOf('owner').at(-1)).toBe('expired lease@3')
   })
-
-  it('is reported, once, when it takes longer than tombstones are kept', () => {
-    const { lab, owner, behind } = withOneBehind()
-    oneExchange(lab, behind, owner)
-    for (let seconds = 1; seconds <= 15; seconds++) {
-      lab.advance(1000)
-      lab.beat(behind)
-      expect(behind.reported('slow-resync')).toHaveLength(seconds > 10 ? 1 : 0)
-    }
-  })
 })
 
 describe('a newcomer', () => {

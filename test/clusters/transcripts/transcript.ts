@@ -44,7 +44,7 @@ export class Transcript extends Lab {
   }
 
   #writeMessage({ from, to, message, isAnswer = false }: Parcel): void {
-    const isLost = !to.up || to.paused || !this.reaches(from, to, isAnswer)
+    const isLost = !to.up || to.paused || !this.reaches(from, to, isAnswer, message)
     this.#write(`${hostOf(from.address)} -> ${hostOf(to.address)}`, `${messageText(message)}${isLost ? '  LOST' : ''}`)
   }
 

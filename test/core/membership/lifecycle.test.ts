@@ -1,14 +1,7 @@
-import {
-  heartbeatArrived,
-  declareFailed,
-  evictOneGone,
-  isStale,
-  reportSlowResyncs,
-} from '../../../src/core/membership/lifecycle.js'
+import { heartbeatArrived, declareFailed, evictOneGone, isStale } from '../../../src/core/membership/lifecycle.js'
 import { phiOf, silencePhi } from '../../../src/core/membership/phi-of-peer.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { Parts } from '../support/context.js'
-import { delta, set } from '../support/make.js'
 
 describe('the silence of a peer', () => {
   const silentFor = (parts: Parts, ms: number): number => {
@@ -50,20 +43,6 @@ test('a failure reports the silence in whole milliseconds', () => {
   peer.announced = true
   declareFailed(parts.context, peer, 12.5, 8499.600000023842)
   expect(parts.effects).toMatchObject([{ kind: 'membership', event: { kind: 'failed', phi: 12.5, silentForMs: 8500 } }])
-})
-
-test('a resync that takes longer than `tombstoneGraceMs` is reported once', () => {
-  const parts = new Parts()
-  const peer = parts.meet('peer', { entries: [set(1, 'a')] })
-  const piece = delta({ name: 'peer', gcVersion: 6, entries: [set(7, 'b')], senderMaxVersion: 9, toVersion: 7 })
-  peer.apply(piece, Infinity, 0)
-  const reportedBy = (ms: number): number => {
-    parts.nowMs = ms
-    reportSlowResyncs(parts.context, parts.peers)
-    return parts.diagnostics.filter(({ kind }) => kind === 'slow-resync').length
-  }
-  const { tombstoneGraceMs } = parts.context.settings
-  expect([0, 1, 2].map((ms) => reportedBy(tombstoneGraceMs + ms))).toEqual([0, 1, 1])
 })
 
 test('a peer that was introduced as failed becomes visible with its first new heartbeat', () => {

@@ -56,7 +56,7 @@ describe('a resync', () => {
     ['a gc version above the goal', { fromVersion: 3, gcVersion: 11, senderMaxVersion: 12 }, false],
     ['a gap', { fromVersion: 4, senderMaxVersion: 10 }, false],
   ])('applies a delta only if it continues the new copy: %s', (_, parts, isContinued) => {
-    const resync = new Resync(delta({ gcVersion: 6, toVersion: 3, senderMaxVersion: 10 }), 0)
+    const resync = new Resync(delta({ gcVersion: 6, toVersion: 3, senderMaxVersion: 10 }))
     resync.apply(delta({ gcVersion: 6, entries: [set(3, 'c')], toVersion: 3, senderMaxVersion: 10 }), 100, 0)
     const piece = delta({ gcVersion: 6, toVersion: 9, entries: [set(8, 'x')], ...parts })
     expect(resync.isContinuedBy(piece)).toBe(isContinued)
@@ -65,7 +65,7 @@ describe('a resync', () => {
   })
 
   it('stops at the limit of keys, but updates existing keys', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 20 }), 0)
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 20 }))
     const first = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 20 })
     expect([resync.apply(first, 2, 0), resync.overKeyLimit]).toEqual([true, false])
     const more = [set(8, 'a'), set(12, 'c'), set(13, 'b'), set(20, 'd')]
@@ -80,7 +80,7 @@ describe('a resync', () => {
   })
 
   it('ignores a late part', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }), 0)
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
     const piece = delta({ gcVersion: 6, entries: [set(3, 'a'), set(7, 'b')], toVersion: 7, senderMaxVersion: 12 })
     resync.apply(piece, 100, 0)
     resync.apply(
@@ -96,7 +96,7 @@ describe('a resync', () => {
   })
 
   it('continues after the limit with writes to existing keys', () => {
-    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }), 0)
+    const resync = new Resync(delta({ gcVersion: 6, senderMaxVersion: 12 }))
     const piece = delta({
       gcVersion: 6,
       entries: [set(3, 'a'), set(7, 'b'), set(9, 'c')],
@@ -110,7 +110,7 @@ describe('a resync', () => {
   })
 
   it('drops collected and expired entries to make room', () => {
-    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }), 0)
+    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
     const begun = [set(3, 'a'), deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }]
     resync.apply(delta({ gcVersion: 2, toVersion: 5, senderMaxVersion: 9, entries: begun }), 3, 0)
     const rest = delta({ fromVersion: 5, gcVersion: 5, senderMaxVersion: 9, entries: [set(6, 'd'), set(9, 'e')] })
@@ -120,7 +120,7 @@ describe('a resync', () => {
   })
 
   it('keeps uncollected tombstones and unexpired values', () => {
-    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }), 0)
+    const resync = new Resync(delta({ gcVersion: 2, senderMaxVersion: 9 }))
     const begun = [deleted(4, 'b'), { ...set(5, 'c'), remainingMs: 1000 }, deleted(6, 'd')]
     resync.apply(delta({ gcVersion: 2, toVersion: 6, senderMaxVersion: 9, entries: begun }), 3, 0)
     resync.collect(delta({ fromVersion: 6, gcVersion: 5, toVersion: 9, senderMaxVersion: 9 }), 999)

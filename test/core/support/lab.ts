@@ -45,7 +45,7 @@ export class Lab {
   readonly dialled = new Map<string, number>()
   nowMs = 0
   /** Whether a message arrives. Tests replace it to model one-way links, partitions and firewalls. */
-  reaches: (from: LabNode, to: LabNode, isAnswer: boolean) => boolean = () => true
+  reaches: (from: LabNode, to: LabNode, isAnswer: boolean, message: Message) => boolean = () => true
   readonly #codec
   #seed: number
 
@@ -136,7 +136,8 @@ export class Lab {
     if (parcel === undefined) return
     if (!keep) this.wire.splice(index, 1)
     const { from, to, message, isAnswer = false } = parcel
-    if (to.up && !to.paused && this.reaches(from, to, isAnswer)) this.say(from, to, this.#throughCodec(message))
+    if (to.up && !to.paused && this.reaches(from, to, isAnswer, message))
+      this.say(from, to, this.#throughCodec(message))
   }
 
   /** Delivers in order until nothing is under way. */

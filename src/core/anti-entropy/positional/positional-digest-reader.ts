@@ -176,6 +176,7 @@ export class PositionalDigestReader {
     if (needsNoRow && areVersionsSame) return
     const replica = new Replica(store, slot)
     const row = rowOf(replica, heartbeat, versions, position)
+    if (versions !== undefined) replica.heardOf(row.maxVersion, this.context.now.monotonicMs)
     if (needsNoRow) comparison.compareVersions(row, replica)
     else comparison.compareRow(row, replica)
   }
