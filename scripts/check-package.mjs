@@ -3,7 +3,7 @@
 //
 // Arguments are major versions of Node on which a small cluster must work, too: node scripts/check-package.mjs 22 24
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -173,6 +173,13 @@ function checkNode(major) {
   return run(node, ['--version']).trim()
 }
 
+/** Vitest loads the tests as ES modules and this package as CommonJS. Virtual time works only if both get the same RxJS. */
+function checkVitest() {
+  copyFileSync(join(root, 'test/testing/marbles/service.test.ts'), join(temp, 'service.test.ts'))
+  const report = run('npx', ['--yes', 'vitest@4.1.12', 'run', '--globals', '--reporter=json'])
+  return `${JSON.parse(report).numPassedTests} tests`
+}
+
 async function main() {
   let packed
   await step('pack', () => {
@@ -211,6 +218,7 @@ async function main() {
   )
 
   for (const entryPoint of entryPoints) await step(`load ${entryPoint.name}`, () => checkExports(entryPoint))
+  await step('marble tests under Vitest', checkVitest)
   await step('import cost', importCost)
   await step('run the command', () => {
     const said = run(process.execPath, [join(temp, 'node_modules/.bin/grapevine-rx'), '--version'])

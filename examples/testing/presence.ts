@@ -1,17 +1,6 @@
 import type { Gossip } from 'grapevine-rx'
 import * as t from 'io-ts'
-import {
-  asyncScheduler,
-  filter,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  scan,
-  type SchedulerLike,
-  takeUntil,
-  timer,
-} from 'rxjs'
+import { filter, map, merge, mergeMap, type Observable, scan, takeUntil, timer } from 'rxjs'
 
 /** What every node of the office tells the others. */
 export const officeSchema = { status: t.union([t.literal('free'), t.literal('busy')]), room: t.string }
@@ -33,7 +22,6 @@ export type Presence = Readonly<Record<string, OfficeValues['status'] | 'unreach
 export function presence(
   gossip: Pick<Gossip<OfficeValues>, 'updates$' | 'failures$' | 'membership$' | 'value'>,
   graceMs: number,
-  scheduler: SchedulerLike = asyncScheduler,
 ): Observable<Presence> {
   const back$ = gossip.membership$.pipe(filter(({ kind }) => kind === 'recovered' || kind === 'restarted'))
   const gone$ = gossip.membership$.pipe(filter(({ kind }) => kind === 'left'))
@@ -47,7 +35,7 @@ export function presence(
     gossip.failures$.pipe(map(({ peer }): Change => ({ peer, status: 'unreachable' }))),
     gossip.failures$.pipe(
       mergeMap(({ peer }) =>
-        timer(graceMs, scheduler).pipe(
+        timer(graceMs).pipe(
           map((): Change => ({ peer, status: undefined })),
           takeUntil(back$.pipe(filter((event) => event.peer === peer))),
         ),

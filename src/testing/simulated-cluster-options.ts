@@ -1,15 +1,18 @@
 import type { AllOptions } from '../api/options/options.js'
-import type { Schema } from '../api/options/schema.js'
+import type { Schema, ValuesOf } from '../api/options/schema.js'
 import type { FlatOptions } from '../api/options/config.js'
 import type { GossipEnvironment } from '../api/environment.js'
 import type { LinkRule } from './link.js'
 
+/** The values of the nodes. As with `createGossip`, the type argument is either a schema or the types of the values. */
+export type ValuesFor<S extends object> = S extends Schema ? ValuesOf<S> : S
+
 /** How a simulated cluster is made. */
-export interface SimulatedClusterOptions<S extends Schema = Schema> {
+export interface SimulatedClusterOptions<S extends object = Schema> {
   /** Seeds all random numbers, so the same seed repeats a run exactly. Default 1. */
   readonly seed?: number
-  /** The options of all nodes. The cluster fills in the addresses. */
-  readonly options?: Partial<AllOptions<S>>
+  /** The options of all nodes, as for `createGossip`. The cluster fills in the missing addresses. */
+  readonly options?: Partial<AllOptions<S extends Schema ? S : Schema>>
   /** The rule of all links. */
   readonly link?: Partial<LinkRule>
   /** Sends every message through the wire format. Slower by an order of magnitude. Always so if a node has `encryptionKeys`. */
@@ -23,13 +26,13 @@ export interface SimulatedClusterOptions<S extends Schema = Schema> {
 }
 
 /** The settings of one node. */
-export interface NodeOptions<S extends Schema = Schema> {
-  /** The names of its seeds. Default: the first node that was started. */
+export interface NodeOptions<S extends object = Schema> {
+  /** Its seeds, as names of nodes or as `host:port`. Default: the first node that was started. */
   readonly seeds?: readonly string[]
   /** By how much its wall clock is off at the start. */
   readonly clockOffsetMs?: number
   /** Overrides the cluster's options for this node. */
-  readonly options?: Partial<AllOptions<S>>
+  readonly options?: Partial<AllOptions<S extends Schema ? S : Schema>>
   /** @internal Overrides the cluster's `settings` for this node. */
   readonly settings?: FlatOptions
 }

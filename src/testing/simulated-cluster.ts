@@ -1,21 +1,25 @@
+import type { SchedulerLike, Subscription } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../api/options/parse.js'
-import type { Schema, ValuesOf } from '../api/options/schema.js'
-import type { Address } from '../core/lib/address.js'
+import type { Schema } from '../api/options/schema.js'
+import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
-import { ConfigError, GossipError } from '../lib/errors.js'
+import { BindError, ConfigError, GossipError } from '../lib/errors.js'
+import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { Gossip, NodeStatus } from '../api/types.js'
 import { seededRandom } from '../lib/random.js'
 import { introductionsAmong } from './introductions.js'
 import { NodeTime } from './node-time.js'
-import type { NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
+import type { NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
 import { SimulatedCore } from './simulated-core.js'
 import { SimulatedNetwork } from './simulated-network.js'
 import type { SimulatedTransport } from './simulated-transport.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
 
 interface Process<V extends object> {
+  /** The name that the test gave to `start`. */
+  readonly name: string
   readonly gossip: GossipInstance<V>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
@@ -24,12 +28,14 @@ interface Process<V extends object> {
 
 const clusterName = 'simulation'
 
-/** The port of every simulated node; its host is its name. */
+/** The port of a simulated node, unless its options set another. Its host is its name. */
 export const simulatedPort = 7000
 
 /**
  * A whole cluster in one process and in virtual time: real nodes over a simulated network. Time moves only by `advanceBy`
- * and `runUntil`.
+ * and `runUntil`, or with a marble test. The type argument is that of `createGossip`.
+ *
+ * A method finds a node by the name given to `start`, and by the name under which its peers know it.
  *
  * @example
  * const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 5, loss: 0.05 } })
@@ -38,7 +44,7 @@ export const simulatedPort = 7000
  * a.set('load', 0.3)
  * cluster.runUntil(() => b.value('a:7000', 'load') === 0.3, 10_000)
  */
-export class SimulatedCluster<S extends Schema = Schema> {
+export class SimulatedCluster<S extends object = Schema> {
   /** The virtual time of the cluster. `advanceBy` and `runUntil` advance it. */
   readonly scheduler = new VirtualScheduler()
   /** Seeded random numbers, which tests may use, too. */
@@ -47,17 +53,22 @@ export class SimulatedCluster<S extends Schema = Schema> {
   readonly network: SimulatedNetwork
   /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
-  readonly #running = new Map<string, Process<ValuesOf<S>>>()
+  readonly #running = new Map<string, Process<ValuesFor<S>>>()
   /** For each prepared node, the function that binds its transport. */
   readonly #binds = new Map<string, () => Address>()
   /** The options of stopped nodes, for `restart`. */
   readonly #gone = new Map<string, NodeOptions>()
+  /** The address of each node that has been prepared. */
+  readonly #addresses = new Map<string, Address>()
+  /** The name that the test gave to a node, by the name under which its peers know it. */
+  readonly #givenNames = new Map<string, string>()
 
   constructor(private readonly cluster: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(cluster.seed ?? 1)
     const { link = {}, encode = false, inputCostMs = 0 } = cluster
     this.core = new SimulatedCore(this.scheduler, inputCostMs)
-    this.network = new SimulatedNetwork({ scheduler: this.scheduler, random: this.#derived(), link, encode })
+    const hostOf = (name: string): string => this.#addressOf(name).host
+    this.network = new SimulatedNetwork({ scheduler: this.scheduler, random: this.#derived(), link, encode, hostOf })
   }
 
   /** The names of all running, paused and prepared nodes. */
@@ -66,12 +77,12 @@ export class SimulatedCluster<S extends Schema = Schema> {
   }
 
   /** The node of that name; throws if it does not run. */
-  gossip(name: string): Gossip<ValuesOf<S>> {
+  gossip(name: string): Gossip<ValuesFor<S>> {
     return this.#process(name).gossip
   }
 
   /** @internal The state machine of a running node, with its state. */
-  node(name: string): NonNullable<GossipInstance<ValuesOf<S>>['node']> {
+  node(name: string): NonNullable<GossipInstance<ValuesFor<S>>['node']> {
     const { node } = this.#process(name).gossip
     if (node === undefined) throw new Error(`${name} does not run yet: call run("${name}") first`)
     return node
@@ -90,28 +101,32 @@ export class SimulatedCluster<S extends Schema = Schema> {
   /**
    * Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them.
    */
-  prepare(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesOf<S>> {
+  prepare(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesFor<S>> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
     const { clockOffsetMs = 0 } = nodeOptions
     const time = new NodeTime(this.scheduler, Math.floor(this.random() * 1e9), this.core)
     time.step(clockOffsetMs)
     const transport = this.network.transport(time)
-    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map((seed) => `${seed}:${simulatedPort}`)
+    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map((seed) => this.#seedOf(seed))
     const place = { cluster: clusterName, host: name, port: simulatedPort, seeds }
     const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
+    // The simulated machine has one address, which is the name of the node.
+    if (isWildcard(options.host ?? name)) options.host = name
     const config = parseOptions(options, { ...this.cluster.settings, ...nodeOptions.settings })
     if (isLeft(config)) throw new ConfigError(config.left)
     if (config.right.keys !== undefined) this.network.encodes = true
     const watch = this.cluster.watch ?? (() => undefined)
     const environment = { transport, scheduler: time, clock: time.clock, random: this.#derived(), watch }
-    const gossip = new GossipInstance<ValuesOf<S>>(config.right, environment)
-    const process = { gossip, time, transport, nodeOptions }
+    const gossip = new GossipInstance<ValuesFor<S>>(config.right, environment)
+    const process = { name, gossip, time, transport, nodeOptions }
     this.#running.set(name, process)
     // the node may also stop through its own API, or after a name conflict
-    const ended = (): void => this.#ended(name, process)
+    const ended = (): void => this.#ended(process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
-    this.#binds.set(name, () => transport.bind(gossip.codec(), { host: name, port: simulatedPort }))
+    const { host, ports } = config.right
+    this.#addresses.set(name, { host, port: ports[0] ?? simulatedPort })
+    this.#binds.set(name, () => bindFirstFree(ports, (port) => transport.bind(gossip.codec(), { host, port })))
     return gossip
   }
 
@@ -121,7 +136,11 @@ export class SimulatedCluster<S extends Schema = Schema> {
     this.#binds.delete(name)
     if (bind === undefined) throw new Error(`${name} is not prepared, or runs already`)
     try {
-      this.#process(name).gossip.run(bind())
+      const { gossip } = this.#process(name)
+      const bound = bind()
+      this.#addresses.set(name, bound)
+      gossip.run(bound)
+      this.#givenNames.set(gossip.name, name)
     } catch (cause) {
       this.crash(name)
       throw cause
@@ -129,7 +148,7 @@ export class SimulatedCluster<S extends Schema = Schema> {
   }
 
   /** Starts a node: its first round follows at once. */
-  start(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesOf<S>> {
+  start(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesFor<S>> {
     const gossip = this.prepare(name, nodeOptions)
     this.run(name)
     return gossip
@@ -139,9 +158,9 @@ export class SimulatedCluster<S extends Schema = Schema> {
   startMany<const N extends readonly string[]>(
     names: N,
     nodeOptions: NodeOptions<S> = {},
-  ): { -readonly [I in keyof N]: Gossip<ValuesOf<S>> } {
+  ): { -readonly [I in keyof N]: Gossip<ValuesFor<S>> } {
     const gossips = names.map((name) => this.start(name, nodeOptions))
-    return gossips as { -readonly [I in keyof N]: Gossip<ValuesOf<S>> }
+    return gossips as { -readonly [I in keyof N]: Gossip<ValuesFor<S>> }
   }
 
   /**
@@ -174,21 +193,21 @@ export class SimulatedCluster<S extends Schema = Schema> {
     process.transport.crash()
     this.network.messaging.crash(process.time)
     void process.gossip.stop()
-    this.#ended(name, process)
+    this.#ended(process)
   }
 
   /** Lets a node say goodbye and stop. */
   leave(name: string): void {
     const process = this.#process(name)
     void process.gossip.leave()
-    this.#ended(name, process)
+    this.#ended(process)
   }
 
   /** Starts a node again under its name, as a new generation with an empty map. `clockOffsetMs`: how its wall clock is off now. */
-  restart(name: string, clockOffsetMs = 0): Gossip<ValuesOf<S>> {
-    if (this.#running.has(name)) this.crash(name)
-    const former = this.#gone.get(name) as NodeOptions<S> | undefined
-    return this.start(name, { ...former, clockOffsetMs })
+  restart(name: string, clockOffsetMs = 0): Gossip<ValuesFor<S>> {
+    const given = this.#givenName(name)
+    if (this.#running.has(given)) this.crash(given)
+    return this.start(given, { ...(this.#gone.get(given) as NodeOptions<S> | undefined), clockOffsetMs })
   }
 
   /** Pauses a process, like SIGSTOP. */
@@ -216,13 +235,57 @@ export class SimulatedCluster<S extends Schema = Schema> {
     return this.scheduler.now() - startMs
   }
 
-  #process(name: string): Process<ValuesOf<S>> {
-    const process = this.#running.get(name)
+  /** Like `advanceBy`, but lets promises settle between the timers. Use it if the code under test has `await`. */
+  advanceByAsync(ms: number): Promise<void> {
+    return this.scheduler.advanceByAsync(ms)
+  }
+
+  /** Like `runUntil`, but lets promises settle between the timers. */
+  async runUntilAsync(condition: () => boolean, withinMs: number, stepMs = 50): Promise<number | undefined> {
+    const startMs = this.scheduler.now()
+    while (!condition()) {
+      const leftMs = startMs + withinMs - this.scheduler.now()
+      if (leftMs <= 0) return undefined
+      await this.scheduler.advanceByAsync(Math.min(stepMs, leftMs))
+    }
+    return this.scheduler.now() - startMs
+  }
+
+  /**
+   * Lets the `TestScheduler` of `rxjs/testing` advance this cluster, so that the nodes and plain operators like `debounceTime` share
+   * one clock. The duration is needed because nodes always have a next timer, and `run` lasts until no timer is left.
+   *
+   * @example
+   * testScheduler.run(({ expectObservable }) => {
+   *   cluster.follow(testScheduler, 5000)
+   *   timer(1000).subscribe(() => a.set('load', 0.3))
+   *   expectObservable(b.updates$.pipe(sampleTime(300), map(() => 'x')), '^ 5s !').toBe('1200ms x')
+   * })
+   */
+  follow(testScheduler: SchedulerLike, durationMs: number): Subscription {
+    return this.scheduler.follow(testScheduler, durationMs)
+  }
+
+  #givenName(name: string): string {
+    return this.#addresses.has(name) ? name : (this.#givenNames.get(name) ?? name)
+  }
+
+  #addressOf(name: string): Address {
+    return this.#addresses.get(this.#givenName(name)) ?? { host: name, port: simulatedPort }
+  }
+
+  #seedOf(seed: string): string {
+    return seed.includes(':') ? seed : formatAddress(this.#addressOf(seed))
+  }
+
+  #process(name: string): Process<ValuesFor<S>> {
+    const process = this.#running.get(this.#givenName(name))
     if (process === undefined) throw new Error(`${name} does not run; running: ${this.names.join(', ')}`)
     return process
   }
 
-  #ended(name: string, process: Process<ValuesOf<S>>): void {
+  #ended(process: Process<ValuesFor<S>>): void {
+    const { name } = process
     if (this.#running.get(name) !== process) return
     this.#running.delete(name)
     this.#binds.delete(name)
@@ -231,6 +294,15 @@ export class SimulatedCluster<S extends Schema = Schema> {
 
   #derived(): Random {
     return seededRandom(Math.floor(this.random() * 2 ** 31))
+  }
+}
+
+const bindFirstFree = ([port = 0, ...others]: readonly number[], bind: (port: number) => Address): Address => {
+  try {
+    return bind(port)
+  } catch (cause) {
+    if (others.length === 0 || !(cause instanceof BindError)) throw cause
+    return bindFirstFree(others, bind)
   }
 }
 

@@ -46,6 +46,8 @@ export interface SimulatedNetworkOptions {
   readonly encode?: boolean
   /** After this time a connection through a cut link times out. Default 2000, as with the TCP transport. */
   readonly connectTimeoutMs?: number
+  /** @internal Lets the methods that take hosts take the names of nodes, too. */
+  readonly hostOf?: (name: string) => string
 }
 
 /** Receives every sent message, even if it is lost later. `encoded` is set if the network encodes messages. */
@@ -95,18 +97,21 @@ export class SimulatedNetwork implements Carrier {
 
   /** Sets the rule of the link from one host to another. `undefined` restores the default. */
   setLink(from: string, to: string, rule: Partial<LinkRule> | undefined): void {
-    if (rule === undefined) this.#links.delete(linkKey(from, to))
-    else this.#links.set(linkKey(from, to), rule)
+    const key = linkKey(this.#hostOf(from), this.#hostOf(to))
+    if (rule === undefined) this.#links.delete(key)
+    else this.#links.set(key, rule)
   }
 
   /** Splits the network: hosts reach those of their own group only. Hosts that are not named form one more group. */
   partition(...groups: readonly (readonly string[])[]): void {
-    this.#groups = new Map(groups.flatMap((hosts, group) => hosts.map((host) => [host, group + 1] as const)))
+    this.#groups = new Map(
+      groups.flatMap((hosts, group) => hosts.map((host) => [this.#hostOf(host), group + 1] as const)),
+    )
   }
 
   /** Cuts one direction of a link. */
   cut(from: string, to: string): void {
-    this.#cuts.add(linkKey(from, to))
+    this.#cuts.add(linkKey(this.#hostOf(from), this.#hostOf(to)))
   }
 
   /** Removes the partition, all cuts and all rules of single links. */
@@ -172,6 +177,10 @@ export class SimulatedNetwork implements Carrier {
   /** @internal */
   later(work: () => void, delayMs = this.#rule.latencyMs): void {
     this.options.scheduler.schedule(work, delayMs)
+  }
+
+  #hostOf(name: string): string {
+    return this.options.hostOf?.(name) ?? name
   }
 
   #noticeOvertaking(from: string, to: string, inMs: number): void {

@@ -19,7 +19,7 @@ const liveEntries = (node: Pick<PeerState, 'entries'>, nowMs: number): Map<strin
 }
 
 /** How far behind the running nodes' replicas of each other are. */
-export const staleness = (cluster: SimulatedCluster): Staleness => {
+export const staleness = <S extends object>(cluster: SimulatedCluster<S>): Staleness => {
   const nodes = cluster.names.map((name) => cluster.node(name))
   let stale = 0
   let greatest = 0
@@ -41,7 +41,7 @@ export const staleness = (cluster: SimulatedCluster): Staleness => {
  *
  * In a converged cluster, each node sees exactly the running nodes as alive, with their current generations and values.
  */
-export const differences = (cluster: SimulatedCluster, most = 10): string[] => {
+export const differences = <S extends object>(cluster: SimulatedCluster<S>, most = 10): string[] => {
   const found: string[] = []
   for (const observer of cluster.names) {
     const { peers, own: self } = cluster.node(observer)
@@ -62,7 +62,11 @@ export const differences = (cluster: SimulatedCluster, most = 10): string[] => {
 }
 
 /** The differences between an owner's live values and an observer's replica. Both arguments are host names. */
-export const mapDifferences = (cluster: SimulatedCluster, observer: string, owner: string): string[] => {
+export const mapDifferences = <S extends object>(
+  cluster: SimulatedCluster<S>,
+  observer: string,
+  owner: string,
+): string[] => {
   const { own } = cluster.node(owner)
   const replica = cluster.node(observer).peers.get(own.name)
   const held = replica === undefined ? new Map<string, string>() : liveEntries(replica, cluster.time(observer).now())

@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises'
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
 
@@ -15,10 +16,13 @@ export class VirtualScheduler implements SchedulerLike {
   readonly #queue = new LazyDeletionHeap<Timer>(sooner, isCurrent)
   #nowMs = 0
   #enqueued = 0
+  #leader: Leader | undefined
 
   /** Milliseconds since the scheduler was made. */
   now(): number {
-    return this.#nowMs
+    const leader = this.#leader
+    if (leader === undefined) return this.#nowMs
+    return Math.max(this.#nowMs, Math.min(leader.endMs, leader.scheduler.now() + leader.offsetMs))
   }
 
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
@@ -27,12 +31,8 @@ export class VirtualScheduler implements SchedulerLike {
 
   /** Runs everything that is due up to then, and sets the time to it. */
   advanceTo(ms: number): void {
-    for (let next = this.#queue.peek(); next !== undefined && next.dueMs <= ms; next = this.#queue.peek()) {
-      this.#queue.pop()
-      this.#nowMs = Math.max(this.#nowMs, next.dueMs)
-      next.action.run(next)
-    }
-    this.#nowMs = Math.max(this.#nowMs, ms)
+    this.#refuseWhileFollowing()
+    while (this.#runNext(ms));
   }
 
   /** Runs everything that is due within that time. */
@@ -40,13 +40,78 @@ export class VirtualScheduler implements SchedulerLike {
     this.advanceTo(this.#nowMs + ms)
   }
 
+  /** Like `advanceBy`, but lets promises settle before each timer and after the last one. */
+  async advanceByAsync(ms: number): Promise<void> {
+    this.#refuseWhileFollowing()
+    const endMs = this.#nowMs + ms
+    do await setImmediate()
+    while (this.#runNext(endMs))
+  }
+
+  /**
+   * Lets another scheduler advance this one, for `durationMs` or until the result is unsubscribed. Only the next timer waits in the
+   * queue of the other scheduler.
+   */
+  follow(scheduler: SchedulerLike, durationMs: number): Subscription {
+    this.#refuseWhileFollowing()
+    const leader: Leader = { scheduler, offsetMs: this.#nowMs - scheduler.now(), endMs: this.#nowMs + durationMs }
+    leader.following = new Subscription(() => {
+      this.#nowMs = this.now()
+      this.#leader = undefined
+      leader.alarm?.unsubscribe()
+    })
+    this.#leader = leader
+    this.#setAlarm(leader)
+    return leader.following
+  }
+
   /** @internal Queues an action. An earlier timer of the action stays in the queue and is ignored. */
   enqueue(action: VirtualAction<unknown>, delay: number): Timer {
     this.#enqueued += 1
-    const timer = { dueMs: this.#nowMs + Math.max(0, delay), order: this.#enqueued, action }
+    const timer = { dueMs: this.now() + Math.max(0, delay), order: this.#enqueued, action }
     this.#queue.push(timer)
+    if (this.#leader !== undefined && this.#queue.peek() === timer) this.#setAlarm(this.#leader)
     return timer
   }
+
+  /** Runs the next timer that is due up to `endMs`. If there is none, sets the time to `endMs` and returns false. */
+  #runNext(endMs: number): boolean {
+    const next = this.#queue.peek()
+    const isDue = next !== undefined && next.dueMs <= endMs
+    this.#nowMs = Math.max(this.#nowMs, isDue ? next.dueMs : endMs)
+    if (!isDue) return false
+    this.#queue.pop()
+    next.action.run(next)
+    return true
+  }
+
+  #setAlarm(leader: Leader): void {
+    leader.alarm?.unsubscribe()
+    const dueMs = Math.min(this.#queue.peek()?.dueMs ?? Infinity, leader.endMs)
+    const ring = (): void => {
+      if (!this.#runNext(dueMs) && dueMs === leader.endMs) leader.following?.unsubscribe()
+      if (this.#leader === leader) this.#setAlarm(leader)
+    }
+    if (dueMs === Infinity) return
+    leader.alarm = leader.scheduler.schedule(ring, Math.max(0, dueMs - leader.offsetMs - leader.scheduler.now()))
+  }
+
+  #refuseWhileFollowing(): void {
+    if (this.#leader === undefined) return
+    throw new Error('a marble test advances the time now: put this step into its diagram, or before the test')
+  }
+}
+
+/** The scheduler that a `VirtualScheduler` follows. */
+interface Leader {
+  readonly scheduler: SchedulerLike
+  /** The time of the follower minus that of the leader. */
+  readonly offsetMs: number
+  /** The time of the follower at which it stops following. */
+  readonly endMs: number
+  /** Waits on the leader for the next timer of the follower. */
+  alarm?: Subscription
+  following?: Subscription
 }
 
 /** When an action runs. `order` breaks ties. */

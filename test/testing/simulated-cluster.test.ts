@@ -337,3 +337,44 @@ test('stopped processes are released', async () => {
   cluster.advanceBy(5000)
   expect(cluster.gossip('passer-by-3').peers.get('a:7000')?.status).toBe('alive')
 })
+
+describe('names and addresses', () => {
+  test('nodes with the options of production find each other at those addresses', () => {
+    const cluster = new SimulatedCluster({ options: { host: '0.0.0.0', port: '9000', seeds: 'shop:9000' } })
+    const [shop, other] = [cluster.start('shop'), cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })]
+    cluster.advanceBy(5000)
+    expect([...other.peers.keys()]).toEqual(['shop:9000'])
+    expect(shop.peers.get('pod-2')?.address).toEqual({ host: '10.0.0.2', port: 9000 })
+  })
+
+  test('nodes on one host take the first free port of a range', () => {
+    const cluster = new SimulatedCluster({ options: { host: '127.0.0.1', port: '9000-9001' } })
+    const [, b] = cluster.startMany(['a', 'b'])
+    cluster.advanceBy(5000)
+    expect([...b.members.keys()]).toEqual(['127.0.0.1:9000', '127.0.0.1:9001'])
+    expect(() => cluster.start('c')).toThrow(/the port is in use/)
+  })
+
+  test('the cluster and its network take the name under which peers know a node', () => {
+    const cluster = new SimulatedCluster()
+    const [a, b] = [cluster.start('a'), cluster.start('b', { options: { name: 'pod-2', host: '10.0.0.2' } })]
+    cluster.network.partition([b.name])
+    expect(cluster.network.connects('a', '10.0.0.2')).toBe(false)
+    cluster.crash(a.name)
+    expect(cluster.names).toEqual(['b'])
+    expect(cluster.restart(a.name)).toBe(cluster.gossip('a'))
+  })
+})
+
+test('advanceByAsync lets a promise continue at the time of the timer that resolved it', async () => {
+  const cluster = new SimulatedCluster()
+  const sleep = (ms: number) => new Promise((resolve) => cluster.scheduler.schedule(resolve, ms))
+  const timesMs: number[] = []
+  void (async () => {
+    for (;;) await sleep(70).then(() => timesMs.push(cluster.scheduler.now()))
+  })()
+  await cluster.advanceByAsync(140)
+  expect(timesMs).toEqual([70, 140])
+  expect(await cluster.runUntilAsync(() => timesMs.length === 3, 1000)).toBe(100)
+  expect(await cluster.runUntilAsync(() => false, 100)).toBeUndefined()
+})

@@ -1,6 +1,7 @@
 // Compiled by `npm run typecheck`, never run.
+import * as t from 'io-ts'
 import type { Gossip, Json } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
+import { differences, SimulatedCluster, withCluster } from '../../src/testing/index.js'
 import type { Equal, Expect } from './expect.js'
 
 const cluster = new SimulatedCluster()
@@ -13,3 +14,23 @@ export type OneForEachName = [
   Expect<Equal<typeof pair, [AnyGossip, AnyGossip]>>,
   Expect<Equal<typeof some, AnyGossip[]>>,
 ]
+
+interface Values {
+  load: number
+}
+const schema = { load: t.number }
+export const byValues = new SimulatedCluster<Values>().start('a')
+export const bySchema = new SimulatedCluster({ options: { schema } }).start('a')
+export const byTypeOfSchema = new SimulatedCluster<typeof schema>().start('a')
+export type AsCreateGossip = [
+  Expect<Equal<typeof byValues, Gossip<Values>>>,
+  Expect<Equal<typeof bySchema, Gossip<{ readonly load: number }>>>,
+  Expect<Equal<typeof byTypeOfSchema, typeof bySchema>>,
+]
+
+differences(new SimulatedCluster<Values>({ options: { schema } }))
+withCluster<Values>({}, ({ set }) => {
+  set('a', 'load', 1)
+  // @ts-expect-error -- a load is a number
+  set('a', 'load', 'high')
+})

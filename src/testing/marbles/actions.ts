@@ -1,13 +1,13 @@
-import type { Schema, ValuesOf } from '../../api/options/schema.js'
+import type { Schema } from '../../api/options/schema.js'
 import type { LinkRule } from '../link.js'
 import type { SimulatedCluster } from '../simulated-cluster.js'
-import type { NodeOptions } from '../simulated-cluster-options.js'
+import type { NodeOptions, ValuesFor } from '../simulated-cluster-options.js'
 
 /** An event on the timeline of a cluster. */
-export type Action<S extends Schema = Schema> = (cluster: SimulatedCluster<S>) => void
+export type Action<S extends object = Schema> = (cluster: SimulatedCluster<S>) => void
 
 /** The events that a timeline can contain. */
-export interface Actions<S extends Schema = Schema> {
+export interface Actions<S extends object = Schema> {
   /** Splits the network: nodes reach those of their own group only. Nodes that are not named form one more group. */
   readonly partition: (...groups: readonly (readonly string[])[]) => Action<S>
   /** Ends the partition and every cut. */
@@ -28,18 +28,18 @@ export interface Actions<S extends Schema = Schema> {
   readonly pause: (node: string) => Action<S>
   readonly resume: (node: string) => Action<S>
   /** A node publishes a value, for a while if `forMs` is given. */
-  readonly set: <K extends keyof ValuesOf<S> & string>(
+  readonly set: <K extends keyof ValuesFor<S> & string>(
     node: string,
     key: K,
-    value: ValuesOf<S>[K],
+    value: ValuesFor<S>[K],
     forMs?: number,
   ) => Action<S>
   /** A node withdraws a value. */
-  readonly unset: (node: string, key: keyof ValuesOf<S> & string) => Action<S>
+  readonly unset: (node: string, key: keyof ValuesFor<S> & string) => Action<S>
 }
 
 /** The actions for clusters of one schema. */
-export const actionsFor = <S extends Schema>(): Actions<S> => ({
+export const actionsFor = <S extends object>(): Actions<S> => ({
   partition:
     (...groups) =>
     (cluster) =>

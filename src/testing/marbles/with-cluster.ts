@@ -1,4 +1,5 @@
 import type { Observable, Subscription } from 'rxjs'
+import { TestScheduler } from 'rxjs/testing'
 import type { Schema } from '../../api/options/schema.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
@@ -9,8 +10,10 @@ import { type Diagram, readDiagram } from './diagram.js'
 import type { Moment } from './moment.js'
 
 /** How a cluster is set up before its time line begins. */
-export interface WithClusterOptions<S extends Schema = Schema> extends SimulatedClusterOptions<S> {
-  /** The nodes that run from the beginning; the first is the seed of the others. Default `a`, `b` and `c`. */
+export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
+  /** A cluster that the test has prepared, for example with `await createMessages(node)`. Default: a new one with these options. */
+  readonly cluster?: SimulatedCluster<S>
+  /** The nodes to start; the first is the seed of the others. Default `a`, `b` and `c`, unless the cluster has nodes. */
   readonly nodes?: readonly string[]
   /** How much time one column of a diagram is. Default 1 ms, as in `TestScheduler.run`. */
   readonly columnMs?: number
@@ -36,7 +39,7 @@ export interface StreamExpectation {
 }
 
 /** The helpers that `withCluster` passes to its callback. */
-export interface ClusterStage<S extends Schema = Schema> extends Actions<S> {
+export interface ClusterStage<S extends object = Schema> extends Actions<S> {
   readonly cluster: SimulatedCluster<S>
   readonly network: SimulatedNetwork
   /** What happens when: each letter of the diagram is an action. May be called several times. */
@@ -64,7 +67,8 @@ const settleWithinMs = 120_000
  * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
  * advances to the end of the longest diagram. A mismatch throws an `Error` that shows both diagrams.
  *
- * It is synchronous and works with any test runner. At time 0 the nodes know each other.
+ * Operators like `debounceTime` run in the same virtual time, without a scheduler argument, as in `TestScheduler.run`. The function is
+ * synchronous and works with any test runner. At time 0 the nodes know each other.
  *
  * @example
  * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, partition, heal, expectStream }) => {
@@ -73,14 +77,36 @@ const settleWithinMs = 120_000
  *     .toBe('                                   ---f----------------------', { f: { peer: 'a:7000' } })
  * })
  */
-export const withCluster = <S extends Schema = Schema>(
+export const withCluster = <S extends object = Schema>(
   options: WithClusterOptions<S>,
   draw: (stage: ClusterStage<S>) => void,
 ): void => {
-  const { nodes = ['a', 'b', 'c'], columnMs = 1, settled = true } = options
-  const cluster = new SimulatedCluster<S>(options)
-  cluster.startMany(nodes)
+  const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
+  cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
   if (settled) settle(cluster)
+  const testScheduler = new TestScheduler(() => undefined) // `judge` compares the events
+  const failures = testScheduler.run(({ flush }) => {
+    const following = cluster.follow(testScheduler, Infinity)
+    try {
+      const { watched, lengthMs } = readStage(cluster, columnMs, draw)
+      testScheduler.maxFrames = lengthMs
+      testScheduler.schedule(() => undefined, lengthMs) // time passes even if no timer is left
+      flush()
+      for (const { subscription } of watched) subscription.unsubscribe()
+      return watched.flatMap((watch) => judge(watch, columnMs) ?? [])
+    } finally {
+      following.unsubscribe()
+    }
+  })
+  if (failures.length > 0) throw new Error(failures.join('\n\n'))
+}
+
+/** Calls the callback of a test. Returns its streams, and the length of its longest diagram. */
+const readStage = <S extends object>(
+  cluster: SimulatedCluster<S>,
+  columnMs: number,
+  draw: (stage: ClusterStage<S>) => void,
+): { readonly watched: readonly Watched[]; readonly lengthMs: number } => {
   const startMs = cluster.scheduler.now()
   const nowMs = (): number => cluster.scheduler.now() - startMs
   const watched: Watched[] = []
@@ -121,11 +147,10 @@ export const withCluster = <S extends Schema = Schema>(
     },
   })
   if (isPromise(drawn))
-    throw new TypeError('the callback of withCluster must not be async: expectations after an await would be ignored')
-  cluster.advanceBy(Math.max(...lengths))
-  for (const { subscription } of watched) subscription.unsubscribe()
-  const failures = watched.flatMap((watch) => judge(watch, columnMs) ?? [])
-  if (failures.length > 0) throw new Error(failures.join('\n\n'))
+    throw new TypeError(
+      'the callback of withCluster must not be async: await before the test, and pass the option "cluster"',
+    )
+  return { watched, lengthMs: Math.max(...lengths) }
 }
 
 const isPromise = (value: unknown): boolean =>

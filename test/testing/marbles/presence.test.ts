@@ -12,7 +12,7 @@ const noBob = { 'bob:7000': 'unreachable', 'cid:7000': 'free' }
 describe('presence', () => {
   test('shows the values of peers, and their departure', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, leave }) => {
-      const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
+      const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('                   -b-c-l-', {
         b: set('bob', 'status', 'busy'),
         c: set('cid', 'status', 'free'),
@@ -24,7 +24,7 @@ describe('presence', () => {
 
   test('a peer is unreachable during a short partition, and returns with its values', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, partition, heal }) => {
-      const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
+      const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })
       timeline('   ------p--------------h------------', { p: partition(['ann', 'cid'], ['bob']), h: heal() })
       expectStream(page$, { withinMs: 12_000, label: "Ann's page" }) //
@@ -34,7 +34,7 @@ describe('presence', () => {
 
   test('a long partition removes a peer after the grace period', () => {
     withCluster(office, ({ cluster, timeline, expectStream, set, partition }) => {
-      const page$ = presence(cluster.gossip('ann'), graceMs, cluster.time('ann'))
+      const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })
       timeline('   ------p--------------------------------------', { p: partition(['ann', 'cid'], ['bob']) })
       expectStream(page$, { withinMs: 12_000, label: "Ann's page" }) //

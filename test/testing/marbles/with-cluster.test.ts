@@ -71,8 +71,8 @@ describe('withCluster', () => {
 
   test('the last column lasts as long as any other, also where the stream ends in it', () => {
     withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
-      expectStream(timer(3200, cluster.scheduler)).toBe('---(v|)', { v: 0 })
-      expectStream(NEVER.pipe(takeUntil(timer(3999, cluster.scheduler)))).toBe('---|')
+      expectStream(timer(3200)).toBe('---(v|)', { v: 0 })
+      expectStream(NEVER.pipe(takeUntil(timer(3999)))).toBe('---|')
     })
   })
 

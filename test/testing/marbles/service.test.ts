@@ -1,0 +1,96 @@
+// An application's tests of its own service. `scripts/check-package.mjs` also runs this file under Vitest, against the packed package,
+// so it imports nothing but packages.
+import type { Gossip } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
+import { debounceTime, interval, map, of, sampleTime, timeInterval, timeout, timer } from 'rxjs'
+import { TestScheduler } from 'rxjs/testing'
+
+interface Values {
+  load: number
+}
+
+const calmLoad$ = (gossip: Gossip<Values>) =>
+  gossip.updates$.pipe(
+    debounceTime(1000),
+    map(({ value }) => value),
+  )
+
+const publishLoad = (gossip: Gossip<Values>) => interval(2000).subscribe((load) => gossip.set('load', load))
+
+describe('inside withCluster', () => {
+  const inSeconds = { nodes: ['a', 'b'], columnMs: 1000 }
+
+  test('debounceTime runs in the time of the cluster', () => {
+    withCluster<Values>(inSeconds, ({ cluster, timeline, set, expectStream }) => {
+      timeline('                                             -s--t---', {
+        s: set('a', 'load', 1),
+        t: set('a', 'load', 2),
+      })
+      expectStream(calmLoad$(cluster.gossip('b'))).toBe('    --a--b--', { a: 1, b: 2 })
+    })
+  })
+
+  test('an endless interval drives writes and ends with the diagram, and timeout notices the silence', () => {
+    withCluster<Values>(inSeconds, ({ cluster, timeline, partition, expectStream }) => {
+      publishLoad(cluster.gossip('a'))
+      const load$ = calmLoad$(cluster.gossip('b')).pipe(timeout({ each: 4000, with: () => of('silent') }))
+      timeline('                    -----p-----', { p: partition(['a']) })
+      expectStream(load$).toBe('    ---a-b---(s|)', { a: 0, b: 1, s: 'silent' })
+    })
+  })
+
+  test('a failed test leaves the operators in real time', async () => {
+    const wrong = () => withCluster(inSeconds, ({ expectStream }) => expectStream(timer(1000)).toBe('---'))
+    expect(wrong).toThrow(/nothing more was expected/)
+    await new Promise((resolve) => timer(1).subscribe(resolve))
+  })
+
+  test('a prepared cluster brings its messages along, and can be advanced again afterwards', async () => {
+    const cluster = new SimulatedCluster()
+    const [a, b] = await Promise.all([createMessages(cluster.start('a')), createMessages(cluster.start('b'))])
+    cluster.advanceBy(5000)
+    withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
+      timeline('                                                   -m---', { m: () => a.broadcast('chat', 'hello') })
+      expectStream(b.of$('chat').pipe(debounceTime(2000))).toBe('  ---m-', { m: { value: 'hello' } })
+    })
+    cluster.advanceBy(1000)
+    expect(cluster.scheduler.now()).toBe(11_000)
+  })
+
+  test('advancing the cluster by hand throws', () => {
+    expect(() => withCluster(inSeconds, ({ cluster }) => cluster.advanceBy(1))).toThrow(
+      /a marble test advances the time/,
+    )
+  })
+})
+
+describe('inside TestScheduler.run', () => {
+  const prepare = () => {
+    const cluster = new SimulatedCluster<Values>()
+    const [a, b] = cluster.startMany(['a', 'b'])
+    cluster.advanceBy(5000)
+    return { cluster, a, b, testScheduler: new TestScheduler((actual, expected) => expect(actual).toEqual(expected)) }
+  }
+
+  test('hot observables, operators and nodes share one clock', () => {
+    const { cluster, a, b, testScheduler } = prepare()
+    testScheduler.run(({ hot, expectObservable }) => {
+      cluster.follow(testScheduler, 10_000)
+      hot('1s a 499ms b 1999ms c', { a: 1, b: 2, c: 3 }).subscribe(a.sink('load'))
+      // Sampling hides the few milliseconds that a write travels.
+      expectObservable(calmLoad$(b).pipe(sampleTime(100)), '^ 10s !').toBe('2600ms b 1999ms c', { b: 2, c: 3 })
+    })
+  })
+
+  test('the nodes run for the given duration, and no longer', () => {
+    const { cluster, a, testScheduler } = prepare()
+    const gapsMs: number[] = []
+    testScheduler.run(() => {
+      cluster.follow(testScheduler, 3000)
+      a.heartbeats$.pipe(timeInterval()).subscribe((heartbeat) => gapsMs.push(heartbeat.interval))
+      timer(60_000).subscribe()
+    })
+    expect([gapsMs, cluster.scheduler.now()]).toEqual([[1000, 1000, 1000], 8000])
+  })
+})
