@@ -66,27 +66,20 @@ export class Answers {
       throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
     }
     const registration = new Subscription(() => this.#handlers.delete(topic))
-    if (kind === 'request') registration.add(this.context.directory.offer(topic))
+    registration.add(this.context.directory.offer(topic))
     this.#handlers.set(topic, { kind, handler })
     this.#registrations.add(registration)
+    this.context.startup.handlerAdded(topic)
     return registration
   }
 
   start(peer: PeerName, [kind, id, topic, [value], timeoutMs]: Question): void {
-    const { topics, scheduler } = this.context
+    const { startup, scheduler } = this.context
     const run = new Run(peer, id, topic, kind)
     const calls = this.#callsOf(peer)
     calls.lastId = id
-    const registered = this.#handlers.get(topic)
-    if (registered?.kind !== kind) {
-      const method = kind === 'request' ? 'answer' : 'answerStream'
-      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic`)
-    }
-    try {
-      this.#follow(run, registered.handler(topics.decode(topic, value), run))
-    } catch (cause) {
-      this.#refuse(run, cause)
-    }
+    if (startup.isOver || this.#handlers.has(topic)) this.#callHandler(run, value)
+    else run.release = startup.waitForHandler(topic, () => this.#callHandler(run, value))
     if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
     if (run.isOver) return
     calls.runs.set(id, run)
@@ -133,6 +126,19 @@ export class Answers {
       this.outbox.open(peer) // the outbox reports the caller's end
     }
     return calls
+  }
+
+  #callHandler(run: Run, value: unknown): void {
+    const registered = this.#handlers.get(run.topic)
+    if (registered?.kind !== run.kind) {
+      const method = run.kind === 'request' ? 'answer' : 'answerStream'
+      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic`)
+    }
+    try {
+      this.#follow(run, registered.handler(this.context.topics.decode(run.topic, value), run))
+    } catch (cause) {
+      this.#refuse(run, cause)
+    }
   }
 
   /** Sends the result of a handler, whatever its form. */

@@ -12,6 +12,7 @@ import { connectToSelf, type Context, schedulerOf, type Settings } from './envir
 import { Losses } from './losses.js'
 import { allPeers, MessageNode } from './node.js'
 import { anyNode } from './requests.js'
+import { Startup } from './startup.js'
 import { type MessageSchema, Topics } from './topics.js'
 import type { Messages, TypedMessages } from './types.js'
 
@@ -38,6 +39,11 @@ export interface MessagesOptions {
    * @defaultValue 8 times `maxQueuedBytes`
    */
   readonly maxTotalQueuedBytes?: number | undefined
+  /**
+   * Settles when the application has added its subscribers and handlers. Until then, `of$` gives a new subscriber the earlier messages
+   * first (of at most 10,000), and a call waits for its handler. By default, such a message is discarded, and such a call fails.
+   */
+  readonly startup?: PromiseLike<unknown> | undefined
 }
 
 /** The gossip nodes whose messages are open. A node has one endpoint only. */
@@ -84,7 +90,8 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
     peer === gossip.name ? connectToSelf(peer, events, accept, scheduler) : channels.connect(peer, at, events)
   const directory = new Directory(gossip, keys, scheduler)
   const losses = new Losses(report, scheduler)
-  const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
+  const startup = new Startup(settings.startupEnd, report)
+  const node = new MessageNode({ ...settings, gossip, directory, losses, startup, report, connect, scheduler })
   const channels = await openChannels(gossip, { maxFrameBytes, accept })
 
   const closed = new Promise<void>((resolve) => {
@@ -119,6 +126,7 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
     requestAny: (topic, value, options) =>
       requests.request(anyNode, topic, value, options?.timeoutMs) as Observable<never>,
     stream: (peer, topic, value) => requests.stream(peer, topic, value) as Observable<never>,
+    streamAny: (topic, value) => requests.stream(anyNode, topic, value) as Observable<never>,
     answer: (topic, handler) => answers.add('request', topic, handler as Handler),
     answerStream: (topic, handler) => answers.add('stream', topic, handler as Handler),
     close,
@@ -134,6 +142,7 @@ const readOptions = ({
   maxMessageBytes = defaultBytes,
   maxQueuedBytes = defaultBytes,
   maxTotalQueuedBytes = 8 * maxQueuedBytes,
+  startup,
   ...others
 }: MessagesOptions): Settings => {
   const [unknown] = Object.keys(others)
@@ -149,5 +158,8 @@ const readOptions = ({
   if (maxMessageBytes > maxEnvelopeBytes) {
     throw new ConfigError(`option "maxMessageBytes" must be at most ${maxEnvelopeBytes}: send larger data as a stream`)
   }
-  return { topics: new Topics(schema), ...limits }
+  if (startup !== undefined && typeof startup.then !== 'function') {
+    throw new ConfigError(`option "startup" must be a promise, not ${show(startup)}`)
+  }
+  return { topics: new Topics(schema), startupEnd: startup, ...limits }
 }

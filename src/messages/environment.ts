@@ -10,11 +10,13 @@ import type {
 } from '../network/channels/channel.js'
 import type { Directory } from './directory.js'
 import type { Losses } from './losses.js'
+import type { Startup } from './startup.js'
 import type { Topics } from './topics.js'
 
 /** The options, checked and with their defaults. */
 export interface Settings {
   readonly topics: Topics
+  readonly startupEnd: PromiseLike<unknown> | undefined
   readonly maxMessageBytes: number
   readonly maxQueuedBytes: number
   readonly maxTotalQueuedBytes: number
@@ -25,6 +27,7 @@ export interface Context extends Settings {
   readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect'>
   readonly directory: Directory
   readonly losses: Losses
+  readonly startup: Startup
   readonly report: Namespace['report']
   readonly connect: Channels['connect']
   readonly scheduler: SchedulerLike

@@ -1,4 +1,4 @@
-import { Observable, Subject } from 'rxjs'
+import { Observable, type Observer, Subject } from 'rxjs'
 import type { PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { Answers } from './answers.js'
@@ -65,6 +65,7 @@ export class MessageNode {
       messages.subscribe(subscriber).add(() => {
         if (!messages.observed) this.#subscribed.delete(topic)
       })
+      for (const { peer, value } of this.context.startup.keptAbout(topic)) this.#emit(subscriber, peer, topic, value)
     })
   }
 
@@ -115,7 +116,8 @@ export class MessageNode {
   #take(peer: PeerName, content: Content): void {
     switch (content[0]) {
       case 'message':
-        return this.#emit(peer, content[1], content[2][0])
+        this.context.startup.keep(peer, content[1], content[2][0])
+        return this.#emit(this.#subscribed.get(content[1]), peer, content[1], content[2][0])
       case 'request':
       case 'stream':
         return this.answers.start(peer, content)
@@ -131,10 +133,10 @@ export class MessageNode {
     }
   }
 
-  #emit(peer: PeerName, topic: string, value: unknown): void {
+  #emit(to: Observer<Received<unknown>> | undefined, peer: PeerName, topic: string, value: unknown): void {
     const { topics, losses } = this.context
     try {
-      this.#subscribed.get(topic)?.next({ peer, value: topics.decode(topic, value) })
+      to?.next({ peer, value: topics.decode(topic, value) })
     } catch (cause) {
       losses.invalid(peer, topic, messageOf(cause))
     }

@@ -24,7 +24,7 @@ export class RequestError extends GossipError {
   }
 }
 
-/** The target of `requestAny`. */
+/** The target of `requestAny` and `streamAny`. */
 export const anyNode = Symbol('any node')
 
 type Target = PeerName | undefined | typeof anyNode
@@ -42,6 +42,8 @@ interface Call {
   tried: PeerName[] | undefined
   /** Schedules the next search of `requestAny`. */
   timer: Subscription | undefined
+  /** How long it has searched so far. */
+  searchedMs: number
 }
 
 /** A question that is on its way to a peer, or whose handler runs there. */
@@ -136,6 +138,7 @@ export class Requests {
         attempt: undefined,
         tried: undefined,
         timer: undefined,
+        searchedMs: 0,
       }
       const timeout =
         timeoutMs === undefined ? undefined : scheduler.schedule(() => this.#timeOut(call, timeoutMs), timeoutMs)
@@ -154,7 +157,11 @@ export class Requests {
     try {
       const peer = call.target === anyNode ? this.#choose(call) : call.target
       if (peer !== undefined) return this.#ask(call, peer)
+      // A stream has no timeout of its own.
+      if (call.timeoutMs === undefined && call.searchedMs >= defaultTimeoutMs)
+        return this.#timeOut(call, defaultTimeoutMs)
       call.tried = undefined
+      call.searchedMs += searchIntervalMs
       call.timer = this.context.scheduler.schedule(() => this.#start(call), searchIntervalMs)
     } catch (cause) {
       this.#failWith(call, cause)

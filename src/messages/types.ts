@@ -126,6 +126,8 @@ export interface Messages {
    * @example symbol$.pipe(switchMap((symbol) => messages.stream<number>(peer, 'ticks', symbol)))
    */
   stream<A = unknown>(peer: PeerName | undefined, topic: string, value?: unknown): Observable<A>
+  /** Like `stream`, from a node that is chosen as for `requestAny`. While no node is available, it waits up to 10 s. */
+  streamAny<A = unknown>(topic: string, value?: unknown): Observable<A>
   /**
    * Like `answer`, for streams. A slow receiver pauses an async iterable. An Observable cannot pause, so its stream ends with `OVERFLOW`
    * when the queue is full.
@@ -162,6 +164,7 @@ export interface TypedMessages<S extends MessageSchema> extends Pick<Messages, '
     topic: K,
     value: QuestionOf<S[K]>,
   ): Observable<AnswerOf<S[K]>>
+  streamAny<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): Observable<AnswerOf<S[K]>>
   answerStream<K extends keyof S & string>(
     topic: K,
     handler: StreamHandler<QuestionOf<S[K]>, AnswerOf<S[K]>>,

@@ -157,3 +157,57 @@ describe('unusual input', () => {
     }
   })
 })
+
+describe('an application that passes the option "startup"', () => {
+  const startLate = async () => {
+    const { cluster, a } = await startThree()
+    let finish = (): void => undefined
+    const startup = new Promise<void>((resolve) => (finish = resolve))
+    cluster.start('d')
+    const d = await attach(cluster, 'd', { startup })
+    cluster.advanceBy(5000)
+    const endStartup = (): Promise<void> => {
+      finish()
+      return startup
+    }
+    return { cluster, a, d, endStartup }
+  }
+
+  test('gives a subscriber the earlier messages first, until the startup ends', async () => {
+    const { cluster, a, d, endStartup } = await startLate()
+    const subscribe = () => outcomeOf(d.of$('late').pipe(map(({ value }) => value)))
+    a.broadcast('late', 1)
+    a.broadcast('other', 0)
+    cluster.advanceBy(100)
+    const during = subscribe()
+    await endStartup()
+    const after = subscribe()
+    a.broadcast('late', 2)
+    cluster.advanceBy(100)
+    expect({ during, after }).toEqual({ during: [1, 2], after: [2] })
+  })
+
+  test('lets a call wait for its handler, unless the caller gives up or the startup ends', async () => {
+    const { cluster, a, d, endStartup } = await startLate()
+    const outcomes = [
+      a.request(d.name, 'echo', 'waits'),
+      a.request(d.name, 'echo', 'gives up', { timeoutMs: 50 }),
+      a.request(d.name, 'unknown'),
+    ].map(outcomeOf)
+    cluster.advanceBy(100)
+    const echo = jest.fn((value: unknown) => value)
+    d.answer('echo', echo)
+    await endStartup()
+    cluster.advanceBy(100)
+    expect(outcomes).toEqual([['waits'], ['TIMEOUT'], ['NO_HANDLER']])
+    expect(echo).toHaveBeenCalledTimes(1)
+  })
+
+  test('keeps 10,000 messages, and reports once that more have arrived', async () => {
+    const { cluster, a, d } = await startLate()
+    for (let i = 0; i < 10_002; i++) a.send(d.name, 'late')
+    cluster.advanceBy(1000)
+    expect(outcomeOf(d.of$('late'))).toHaveLength(10_000)
+    expect(d.diagnostics.map(({ kind }) => kind)).toEqual(['messages-missed'])
+  })
+})

@@ -1,6 +1,7 @@
 import {
   catchError,
   finalize,
+  map,
   NEVER,
   type Observable,
   range,
@@ -163,4 +164,16 @@ test('a stream fails if its topic has a request handler, or its handler returns 
   const outcomes = ['request', 'text'].map((topic) => outcomeOf(a.stream(b.name, topic)))
   cluster.advanceBy(20)
   expect(outcomes).toEqual([['NO_HANDLER'], ['REFUSED']])
+})
+
+test('streamAny spreads streams over the nodes that answer, and fails after 10 s without one', async () => {
+  const { cluster, a, b, c } = await startThree()
+  for (const member of [b, c]) member.answerStream('name', () => range(0, 2).pipe(map(() => member.name)))
+  const outcomes = ['name', 'unknown'].map((topic) => outcomeOf(a.streamAny(topic)))
+  cluster.advanceBy(5000)
+  outcomes.push(outcomeOf(a.streamAny('name')))
+  cluster.advanceBy(4900)
+  expect(outcomes[1]).toEqual([])
+  cluster.advanceBy(200)
+  expect(outcomes.sort()).toEqual([['NO_HANDLER'], [b.name, b.name], [c.name, c.name]])
 })
