@@ -48,10 +48,10 @@ describe('peers$', () => {
 describe('values$', () => {
   test('includes this node, so all nodes emit the same map in the same order', async () => {
     const { a, b, c } = await three()
-    const seen = [a, b, c].map((node) => record(node.values$('load'), (map) => [...map].join(' ')))
+    const seen = [a, b, c].map((node) => record(node.values$('load'), (map) => JSON.stringify([...map])))
     for (const [load, node] of [c, a, b].entries()) node.set('load', load)
     cluster.run(5000)
-    expect(seen.map((maps) => maps.at(-1))).toEqual(Array(3).fill('a,1 b,2 c,0'))
+    expect(seen.map((maps) => maps.at(-1))).toEqual(Array(3).fill('[["a",1],["b",2],["c",0]]'))
   })
 
   test('emits when this node publishes, deletes or loses its own value', async () => {
