@@ -34,7 +34,9 @@ export class OwnValues<V extends object> {
     const { wallMs } = this.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
     if (this.#exceedsMaxKeys(key)) {
-      throw new ValueError(`cannot publish "${key}": this node has maxKeysPerPeer = ${this.maxKeys} keys already`)
+      throw new ValueError(`cannot publish "${key}": this node has maxKeysPerPeer = ${this.maxKeys} keys already`, {
+        limit: { name: 'maxKeysPerPeer', max: this.maxKeys },
+      })
     }
     this.#beforeStart.delete(key)
     if (this.#running === undefined) this.#beforeStart.set(key, { value: json, expiresAt: wallMs + inMs })

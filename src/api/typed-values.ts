@@ -4,7 +4,7 @@ import { type Json, jsonFault } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import type { Sizes } from '../core/protocol/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
-import { messageOf, show } from '../lib/show.js'
+import { reasonOf, show } from '../lib/show.js'
 import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
@@ -41,6 +41,7 @@ export class TypedValues<V extends object> {
       throw new ValueError(
         `cannot publish ${show(key)}: it takes ${bytes} bytes, more than maxEntryBytes = ${limit}; ` +
           'publish a reference to it, or raise the limit on all nodes',
+        { limit: { name: 'maxEntryBytes', max: limit } },
       )
     }
     return json
@@ -57,7 +58,10 @@ export class TypedValues<V extends object> {
       )
     }
     if (Buffer.byteLength(key) > maxKeyBytes) {
-      throw new ValueError(`a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${maxKeyBytes} are allowed`)
+      throw new ValueError(
+        `a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${maxKeyBytes} are allowed`,
+        { limit: { name: 'maxKeyBytes', max: maxKeyBytes } },
+      )
     }
   }
 
@@ -112,8 +116,6 @@ export class TypedValues<V extends object> {
     }
   }
 }
-
-const reasonOf = (cause: unknown): string => messageOf(cause).replace(/^Error: /, '')
 
 /** A separate copy, so that later changes to the application's object are not published. Drops properties that are `undefined`. */
 const copy = (json: Json): Json =>

@@ -21,6 +21,14 @@ export class BindError extends GossipError {
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
+  /** The option in `limits` that the write exceeds, with its value. `undefined` if the write is invalid for another reason. */
+  readonly limit:
+    { readonly name: 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer'; readonly max: number } | undefined
+
+  constructor(message: string, options?: ErrorOptions & { readonly limit?: ValueError['limit'] }) {
+    super(message, options)
+    this.limit = options?.limit
+  }
 }
 
 /** The key is not in the schema, or is not a string. */

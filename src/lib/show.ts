@@ -13,6 +13,9 @@ export const show = (value: unknown): string => {
 export const messageOf = (cause: unknown): string =>
   orTypeOf(cause, () => (isError(cause) ? String(cause) : show(cause)))
 
+/** Like `messageOf`, without the name of a plain `Error`, for use inside a sentence. */
+export const reasonOf = (cause: unknown): string => messageOf(cause).replace(/^Error: /, '')
+
 /** A thrown value of any type with its stack trace, for a log. */
 export const stackOf = (cause: unknown): string => orTypeOf(cause, () => inspect(cause))
 

@@ -40,6 +40,10 @@ const said: Record<string, readonly RegExp[]> = {
     /^peer-20: updater expired lease$/m,
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,
   ],
+  presence: [
+    /^ada sees: ada is online\n(.*\n)*ada sees: bob is online\n(.*\n)*ada sees: bob is offline$/m,
+    /^a name of 600 letters: 400 .*too long \(limits\.maxKeyBytes = 512\)$/m,
+  ],
   sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
   'scheduled-jobs': [/^node-cron at /m, /^croner at /m, /^nest at /m, /^\d+ runs, 0 of them twice$/m],
   'cache-invalidation': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(

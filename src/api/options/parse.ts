@@ -9,7 +9,7 @@ import { derivedSettings, fixedSettings } from './defaults.js'
 import type { AllOptions } from './options.js'
 import { addressFault } from './addresses.js'
 import { readKeys } from '../../network/security/keyring.js'
-import { isStandardSchema, type Schema } from './schema.js'
+import { isCodec, type Schema } from './schema.js'
 
 /**
  * Checks the options and adds the defaults. A `Left` names the wrong option, its valid values, and the given value.
@@ -75,12 +75,6 @@ const checkEntrySize = (config: Config): Either<string, Config> => {
     `option "limits.maxEntryBytes" (${config.maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,
   )
 }
-
-const isCodec = (input: unknown): boolean =>
-  isStandardSchema(input) ||
-  (typeof input === 'object' &&
-    input !== null &&
-    ['is', 'encode', 'decode'].every((method) => typeof (input as Record<string, unknown>)[method] === 'function'))
 
 const schemaFault = (schema: Schema = {}): string | undefined => {
   const bad = Object.entries(schema).find(([, codec]) => !isCodec(codec))

@@ -19,6 +19,13 @@ export const isStandardSchema = (entry: unknown): entry is StandardSchema => {
   return typeof standard === 'object' && standard !== null && 'validate' in standard
 }
 
+/** Whether an option is an io-ts codec or a Standard Schema validator. */
+export const isCodec = (input: unknown): boolean =>
+  isStandardSchema(input) ||
+  (typeof input === 'object' &&
+    input !== null &&
+    ['is', 'encode', 'decode'].every((method) => typeof (input as Record<string, unknown>)[method] === 'function'))
+
 /** An io-ts codec or a Standard Schema validator for each key. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }

@@ -1,0 +1,35 @@
+import { Observable, Subject } from 'rxjs'
+
+/**
+ * One stream for each key. An emission costs nothing for the subscribers of other keys, unlike a `filter` on a common stream. A key
+ * takes memory only while it has a subscriber.
+ */
+export class KeyedSubject<T> {
+  readonly #subjects = new Map<string, Subject<T>>()
+  #isComplete = false
+
+  of$(key: string): Observable<T> {
+    return new Observable<T>((subscriber) => {
+      if (this.#isComplete) return subscriber.complete()
+      const subject = this.#subjects.get(key) ?? new Subject<T>()
+      this.#subjects.set(key, subject)
+      const subscription = subject.subscribe(subscriber)
+      subscription.add(() => {
+        if (!subject.observed && this.#subjects.get(key) === subject) this.#subjects.delete(key)
+      })
+    })
+  }
+
+  isObserved(key: string): boolean {
+    return this.#subjects.has(key)
+  }
+
+  next(key: string, value: T): void {
+    this.#subjects.get(key)?.next(value)
+  }
+
+  complete(): void {
+    this.#isComplete = true
+    for (const subject of this.#subjects.values()) subject.complete()
+  }
+}

@@ -1,0 +1,264 @@
+import { inspect } from 'node:util'
+import fc from 'fast-check'
+import { ConfigError, type GossipOptions, LifecycleError, ValueError } from 'grapevine-rx'
+import { createPresence, type PresenceChange } from 'grapevine-rx/presence'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { map, merge, type Observable, take } from 'rxjs'
+import { SortedMap } from '../../src/lib/sorted-map.js'
+import { read } from '../docs/support.js'
+
+const record = <T>(stream$: Observable<T>): T[] => {
+  const values: T[] = []
+  stream$.subscribe((value) => values.push(value))
+  return values
+}
+
+const told = (changes$: Observable<PresenceChange<unknown>>): string[] =>
+  record(changes$.pipe(map(({ kind, id, meta }) => `${kind} ${id} ${String(meta)}`)))
+
+const startTwo = (options: Pick<GossipOptions, 'limits'> = {}) => {
+  const cluster = new SimulatedCluster({ options })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  cluster.advanceBy(3000)
+  const schema = t.string
+  return { cluster, a, b, onA: createPresence(a, { schema }), onB: createPresence(b, { schema }) }
+}
+
+const refusalOf = (call: () => unknown): ValueError => {
+  try {
+    call()
+  } catch (error) {
+    if (error instanceof ValueError) return error
+  }
+  throw new Error('the call threw no ValueError')
+}
+
+test('a node lists its own entries at once, and then both nodes show the same list in the same order', () => {
+  const { cluster, onA, onB } = startTwo()
+  onB.track('room', 'zoe', 'phone')
+  onB.track('room', 'ada', 'tablet')
+  onA.track('room', 'ada', 'desktop')
+  onA.track('other room', 'bob', 'phone')
+  expect([...onA.list('room')]).toEqual([['ada', ['desktop']]])
+  cluster.advanceBy(1000)
+  for (const presence of [onA, onB]) {
+    expect([...presence.list('room')]).toEqual([
+      ['ada', ['desktop', 'tablet']],
+      ['zoe', ['phone']],
+    ])
+  }
+})
+
+test('changes$ begins with the current entries, and marks the first and the last entry of an id', () => {
+  const { cluster, onA, onB } = startTwo()
+  const first = onA.track('room', 'ada', 'idle')
+  cluster.advanceBy(1000)
+  const changes = record(onB.changes$('room'))
+  const second = onB.track('room', 'ada', 'idle')
+  first.update('typing')
+  cluster.advanceBy(1000)
+  first.unsubscribe()
+  cluster.advanceBy(1000)
+  second.unsubscribe()
+  expect(changes).toMatchObject([
+    { kind: 'joined', topic: 'room', id: 'ada', peer: 'a:7000', meta: 'idle', isFirst: true },
+    { kind: 'joined', peer: 'b:7000', isFirst: false },
+    { kind: 'updated', ref: changes[0]?.ref, meta: 'typing', previous: 'idle' },
+    { kind: 'left', ref: changes[0]?.ref, meta: 'typing', isLast: false },
+    { kind: 'left', ref: changes[1]?.ref, isLast: true },
+  ])
+})
+
+test('equal metadata, an update of an ended entry and a second unsubscribe change nothing', () => {
+  const { onA } = startTwo()
+  const changes = told(onA.changes$('room'))
+  const tracked = onA.track('room', 'ada', 'idle')
+  tracked.update('idle')
+  tracked.unsubscribe()
+  tracked.update('typing')
+  tracked.unsubscribe()
+  expect(changes).toEqual(['joined ada idle', 'left ada idle'])
+})
+
+test.each(['crash', 'leave', 'restart'] as const)('after a %s, all entries of the peer leave in one list', (end) => {
+  const { cluster, onA, onB } = startTwo()
+  for (const id of ['ada', 'bob', 'cem']) onB.track('room', id, '')
+  onA.track('room', 'dan', '')
+  cluster.advanceBy(1000)
+  const lists = record(onA.list$('room'))
+  cluster[end]('b')
+  cluster.advanceBy(15_000)
+  expect(lists.map((list) => [...list.keys()].join())).toEqual(['ada,bob,cem,dan', 'dan'])
+})
+
+test('the current entries of a failed peer return when it recovers', () => {
+  const { cluster, onA, onB } = startTwo()
+  onB.track('room', 'ada', 'idle')
+  const bob = onB.track('room', 'bob', 'idle')
+  cluster.network.partition(['a'], ['b'])
+  cluster.advanceBy(15_000)
+  expect(onA.list('room').size).toBe(0)
+  bob.unsubscribe()
+  cluster.network.heal()
+  cluster.advanceBy(15_000)
+  expect([...onA.list('room')]).toEqual([['ada', ['idle']]])
+})
+
+test('a presence that is created late lists the entries of live peers, and none of a peer that has left', () => {
+  const { cluster, onA, onB } = startTwo()
+  const c = cluster.start('c')
+  onA.track('room', 'ada', '')
+  onB.track('room', 'bob', '')
+  cluster.advanceBy(3000)
+  cluster.leave('b')
+  cluster.advanceBy(1000)
+  expect([...createPresence(c).list('room').keys()]).toEqual(['ada'])
+})
+
+test('entries that are tracked before the start join at the start', () => {
+  const { cluster, onA } = startTwo()
+  const onC = createPresence(cluster.prepare('c'))
+  const changes = told(onC.changes$('room'))
+  onC.track('room', 'ada', 'idle').update('typing')
+  onC.track('room', 'bob', 'idle').unsubscribe()
+  cluster.run('c')
+  expect(changes).toEqual(['joined ada typing'])
+  cluster.advanceBy(3000)
+  expect([...onA.list('room')]).toEqual([['ada', ['typing']]])
+})
+
+test('when the node stops, the streams complete, and later calls neither throw nor report', () => {
+  const { cluster, a, onA } = startTwo()
+  const tracked = onA.track('room', 'ada', 'idle')
+  const complete = jest.fn()
+  onA.changes$('room').subscribe({ complete })
+  cluster.leave('a')
+  cluster.advanceBy(1000)
+  const diagnostics = record(a.diagnostics$)
+  tracked.unsubscribe()
+  onA.track('room', 'bob', 'idle').update('typing')
+  onA.list$('room').subscribe({ complete })
+  expect([complete.mock.calls.length, diagnostics]).toEqual([2, []])
+})
+
+test('subscribers that track and subscribe during a change all get each change once, in the same order', () => {
+  const { onA } = startTwo()
+  let late: string[] = []
+  onA
+    .changes$('room')
+    .pipe(take(1))
+    .subscribe(() => {
+      const bob = onA.track('room', 'bob', 'idle')
+      late = told(onA.changes$('room'))
+      bob.update('typing')
+    })
+  const early = told(onA.changes$('room'))
+  onA.track('room', 'ada', 'idle')
+  expect(early).toEqual(['joined ada idle', 'joined bob idle', 'updated bob typing'])
+  expect(late).toEqual(early)
+})
+
+test('topics and ids with any characters stay apart, and are hidden from the application', () => {
+  const { cluster, b, onA, onB } = startTwo()
+  const updates = record(b.updates$)
+  const texts = ['', '1', '1:', ':1', '/', '\0', '__proto__', '😀', '\ud83d', '\ude00']
+  for (const topic of texts) for (const id of texts) onA.track(topic, id, topic)
+  cluster.advanceBy(3000)
+  for (const topic of texts) expect(new Map(onB.list(topic))).toEqual(new Map(texts.map((id) => [id, [topic]])))
+  expect(updates).toEqual([])
+})
+
+test.each<[string, unknown[], ValueError['limit'], RegExp]>([
+  ['a long id', ['room', 'x'.repeat(600), ''], { name: 'maxKeyBytes', max: 512 }, /too long.*maxKeyBytes = 512/],
+  ['a long topic', ['ü'.repeat(300), 'ada', ''], { name: 'maxKeyBytes', max: 512 }, /too long.*maxKeyBytes = 512/],
+  ['large metadata', ['room', 'ada', 'x'.repeat(9000)], { name: 'maxEntryBytes', max: 8192 }, /maxEntryBytes = 8192/],
+  ['invalid metadata', ['room', 'ada', 7], undefined, /^cannot track "ada" in "room": .*wants string, not 7$/],
+  ['a number as id', ['room', 7, ''], undefined, /id must be a string, not 7/],
+  ['an array as topic', [['room'], 'ada', ''], undefined, /topic must be a string/],
+])('track refuses %s with a ValueError, and changes nothing', (_, parameters, limit, message) => {
+  const { a, onA } = startTwo()
+  const error = refusalOf(() => onA.track(...(parameters as [string, string, string])))
+  expect(error.limit).toEqual(limit)
+  expect(error.message).toMatch(message)
+  expect([onA.list('room').size, a.namespace('presence').entries(a.name).size]).toEqual([0, 0])
+})
+
+test('topic and id may have 489 bytes together, as the guide says', () => {
+  const { onA } = startTwo()
+  expect(() => onA.track('t'.repeat(400), 'i'.repeat(89), '')).not.toThrow()
+  expect(() => onA.track('t'.repeat(400), 'i'.repeat(90), '')).toThrow(ValueError)
+})
+
+test('a full node refuses a new entry and names the limit, but updates its entries', () => {
+  const { onA } = startTwo({ limits: { maxKeysPerPeer: 20 } })
+  const ada = onA.track('room', 'ada', 'idle')
+  const error = refusalOf(() => Array.from({ length: 20 }, (_, i) => onA.track('crowd', `user-${i}`, '')))
+  expect(error.limit).toEqual({ name: 'maxKeysPerPeer', max: 20 })
+  expect(error.message).toMatch(/this node is full \(limits.maxKeysPerPeer = 20\)/)
+  ada.update('typing')
+  expect(onA.list('room').get('ada')).toEqual(['typing'])
+})
+
+test('a refused update keeps the metadata, and a later change of the tracked object has no effect', () => {
+  const presence = createPresence<{ n: number }>(new SimulatedCluster().start('a'))
+  const meta = { n: 1 }
+  const tracked = presence.track('room', 'ada', meta)
+  meta.n = NaN
+  expect(() => tracked.update(meta)).toThrow(/the metadata is invalid: the value.n is NaN/)
+  expect(inspect(presence.list('room'))).toBe("Map(1) { 'ada' => [ { n: 1 } ] }")
+})
+
+test('entries of a peer with another schema or a malformed key are hidden, and reported once', () => {
+  const { cluster, a, onA } = startTwo()
+  const c = cluster.start('c')
+  const onC = createPresence(c)
+  const ada = onC.track('room', 'ada', 'idle')
+  cluster.advanceBy(3000)
+  const events = record(merge(onA.changes$('room'), a.diagnostics$))
+  ada.update(7)
+  onC.track('room', 'bob', 7)
+  c.namespace('presence').set('00000000099:room', 'idle')
+  cluster.advanceBy(1000)
+  expect(events).toMatchObject([{ kind: 'joined' }, { kind: 'left' }, { kind: 'value-refused', peer: 'c:7000' }])
+})
+
+test('createPresence refuses an object of codecs as schema, and a second presence on a node', () => {
+  const { a } = startTwo()
+  expect(() => createPresence(a, { schema: { typing: t.boolean } as never })).toThrow(ConfigError)
+  expect(() => createPresence(a)).toThrow(LifecycleError)
+})
+
+test('the handler in the guide is that of the example', () => {
+  const block = /```ts\n(const schema[^]*?)```/.exec(read('docs/presence.md'))?.[1]
+  expect(read('examples/presence.ts')).toContain(block)
+})
+
+describe('SortedMap', () => {
+  test('every version equals a sorted copy of a Map with the same changes', () => {
+    const changes = fc.array(fc.tuple(fc.nat(40).map(String), fc.option(fc.nat(), { freq: 3 })), { size: 'medium' })
+    fc.assert(
+      fc.property(changes, (list) => {
+        const model = new Map<string, number>()
+        let sorted = SortedMap.empty<number>()
+        const versions = list.map(([key, value]) => {
+          sorted = value === null ? sorted.without(key) : sorted.with(key, value)
+          if (value === null) model.delete(key)
+          else model.set(key, value)
+          return { sorted, entries: [...model].sort(([x], [y]) => (x < y ? -1 : 1)), seven: model.get('7') }
+        })
+        return versions.every(
+          ({ sorted, entries, seven }) =>
+            String([...sorted]) === String(entries) && sorted.size === entries.length && sorted.get('7') === seven,
+        )
+      }),
+      { numRuns: 30 },
+    )
+  })
+
+  test.each([1, -1])('20,000 keys in order %i do not overflow the stack, because the tree stays balanced', (step) => {
+    let sorted = SortedMap.empty<number>()
+    for (let i = 0; i < 20_000; i++) sorted = sorted.with(String(500_000 + step * i), i)
+    expect(sorted.size).toBe(20_000)
+  })
+})
