@@ -42,6 +42,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'messages-lost': 'warning',
   'messages-missed': 'warning',
   'handler-failed': 'warning',
+  'leave-timeout': 'warning',
   stopped: 'info',
   'internal-error': 'error',
   sink: 'warning',

@@ -1,15 +1,14 @@
-import { distinctUntilChanged, filter, map, merge, type Observable, type Observer } from 'rxjs'
+import { distinctUntilChanged, filter, map, merge, type Observable, type Observer, type Unsubscribable } from 'rxjs'
 import type { Config } from './options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
 import { initialWritesPerSecond } from '../core/tuning.js'
 import type { Codec } from '../core/protocol/codec.js'
 import type { PeerName } from '../core/protocol/message.js'
-import { LifecycleError, ValueError } from '../lib/errors.js'
-import { highestScoring } from '../lib/rendezvous.js'
-import { show } from '../lib/show.js'
+import { LifecycleError } from '../lib/errors.js'
 import type { NodeNetwork } from './channels.js'
 import { jsonSizes } from '../network/wire/sizes.js'
+import { inOrder } from '../runtime/in-order.js'
 import type { Diagnostic } from './diagnostic.js'
 import type { GossipEnvironment } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
@@ -17,11 +16,24 @@ import type { GossipNode } from '../core/node.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { createNamespace } from './namespace.js'
 import { OwnValues, sinkInto } from './own-values.js'
+import { Ownership } from './ownership.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
 import { currentState, phiSamples, Streams } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
-import type { AnyValues, Expiry, Gossip, Namespace, NodeStatus, Peer, PhiSample, Update, Writable } from './types.js'
+import type {
+  AnyValues,
+  Expiry,
+  Gossip,
+  LeaveOptions,
+  Namespace,
+  NodeStatus,
+  OwnerOptions,
+  Peer,
+  PhiSample,
+  Update,
+  Writable,
+} from './types.js'
 import type { Json } from '../core/lib/json.js'
 
 /** Before the start. */
@@ -47,6 +59,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   readonly #own: OwnValues<V>
   readonly #lifecycle: Lifecycle<V>
   readonly #views: PeerViews<V>
+  readonly #ownership: Ownership
   #hasReportedLateWrite = false
 
   constructor(
@@ -70,6 +83,8 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     this.heartbeats$ = streams.heartbeats$
     this.peers$ = streams.peerChanges$.pipe(currentState(() => this.peers))
     this.members$ = merge(streams.peerChanges$, streams.selfChanges$).pipe(currentState(() => this.members))
+    const ownerChanges$ = merge(streams.peerChanges$, streams.selfChanges$, this.status$)
+    this.#ownership = new Ownership(this.#lifecycle, ownerChanges$.pipe(inOrder()))
     this.pressure$ = streams.pressure$.pipe(
       currentState((changed) => changed ?? this.node?.writes.pressure ?? noPressure),
     )
@@ -107,8 +122,16 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.#lifecycle.joined()
   }
 
-  leave(): Promise<void> {
-    return this.#lifecycle.leave()
+  drain(): Promise<void> {
+    return this.#lifecycle.drain()
+  }
+
+  leave(options?: LeaveOptions): Promise<void> {
+    return this.#lifecycle.leave(options)
+  }
+
+  delayLeave(name: string, isRunning: () => boolean): Unsubscribable {
+    return this.#lifecycle.work.add(name, isRunning)
   }
 
   stop(): Promise<void> {
@@ -167,18 +190,16 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.#views.peers()
   }
 
-  owner(key: string): PeerName | undefined {
-    if (typeof key !== 'string') throw new ValueError(`the key of an owner must be a string, not ${show(key)}`)
-    if (this.status.kind !== 'joined' || this.#lifecycle.isStopping) return undefined
-    return highestScoring(key, [this.name, ...this.#views.liveNames()])
+  owner(key: string, options?: OwnerOptions): PeerName | undefined {
+    return this.#ownership.owner(key, options)
   }
 
-  owner$(key: string): Observable<PeerName> {
-    return merge(this.members$, this.status$).pipe(
-      map(() => this.owner(key)),
-      filter((owner) => owner !== undefined),
-      distinctUntilChanged(),
-    )
+  owners(key: string, options?: OwnerOptions): readonly PeerName[] {
+    return this.#ownership.owners(key, options)
+  }
+
+  owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined> {
+    return this.#ownership.owner$(key, options)
   }
 
   suspect(peer: PeerName): void {

@@ -1,12 +1,16 @@
 import {
+  AsyncSubject,
   auditTime,
   defer,
+  EMPTY,
   filter,
   firstValueFrom,
   interval,
   merge,
   queueScheduler,
   ReplaySubject,
+  Subject,
+  switchMap,
   takeUntil,
   tap,
   throwIfEmpty,
@@ -16,8 +20,10 @@ import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
 import type { Diagnostic as Reported } from '../core/events.js'
 import type { Codec } from '../core/protocol/codec.js'
+import type { GossipNode } from '../core/node.js'
+import { rolesKey } from '../core/state/member-entries.js'
 import type { Effect } from '../core/step.js'
-import { LifecycleError, NameConflictError } from '../lib/errors.js'
+import { LifecycleError, NameConflictError, ValueError } from '../lib/errors.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import type { NodeNetwork } from './channels.js'
@@ -29,11 +35,13 @@ import { followSeeds } from './follow-seeds.js'
 import { NodeKeys } from './security/node-keys.js'
 import { type OwnValues } from './own-values.js'
 import { Running } from './running.js'
+import { RunningWork } from './running-work.js'
+import { inOrder } from '../runtime/in-order.js'
 import { type Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
-import type { NodeStatus } from './types.js'
+import type { LeaveOptions, NodeStatus } from './types.js'
 import type { Transport } from '../network/transport/transport.js'
-import { messageOf, stackOf } from '../lib/show.js'
+import { messageOf, show, stackOf } from '../lib/show.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
@@ -45,7 +53,13 @@ const nameCheckMs = 1000
 const addressCheckMs = 5000
 const promptCheckMs = 100
 
-const isSettled = ({ kind }: NodeStatus): boolean => kind === 'joined' || kind === 'stopped'
+/** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
+const leaveTimeoutMs = 8000
+
+/** A node may skip a status, but never returns to one. */
+const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined', 'draining', 'stopped']
+
+const isSettled = ({ kind }: NodeStatus): boolean => kind !== 'idle' && kind !== 'joining'
 
 const asError = (cause: unknown): Error => (cause instanceof Error ? cause : new Error(messageOf(cause), { cause }))
 
@@ -56,19 +70,29 @@ const transportOwners = new WeakMap<Transport, object>()
 
 /** Starts and stops a node. While the node runs, this class subscribes to the protocol and carries out its effects. */
 export class Lifecycle<V extends object> {
-  readonly #statuses = new ReplaySubject<NodeStatus>(1)
-  readonly status$ = this.#statuses.asObservable()
+  readonly #statuses = new Subject<NodeStatus>()
+  readonly #latestStatus = new ReplaySubject<NodeStatus>(1)
+  readonly status$ = this.#latestStatus.asObservable()
+  /** Each emits once, also to later subscribers, after the subscribers of `status$` have been told. */
+  readonly #joined = new AsyncSubject<void>()
+  readonly #draining = new AsyncSubject<void>()
   readonly #stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
   readonly keys: NodeKeys
+  readonly work: RunningWork
   readonly trafficCounter = new TrafficCounter()
   #status: NodeStatus = { kind: 'idle' }
   #running: Running | undefined
   #bound: Address | undefined
   #starting: Promise<void> | undefined
-  #stopping: Promise<void> | undefined
+  #isDraining = false
+  #drained: Promise<void> | undefined
+  #isStopping = false
   /** Why the node stops, unless the application asked for it. */
   #reason: Error | undefined
   #close: (() => void) | undefined
+  readonly #closed = new Promise<void>((resolve, reject) => {
+    this.#close = () => void this.#closeTransport().then(resolve, reject)
+  })
 
   constructor(
     private readonly config: Config,
@@ -77,6 +101,8 @@ export class Lifecycle<V extends object> {
     private readonly own: OwnValues<V>,
   ) {
     this.keys = new NodeKeys(config, streams.peerChanges$, environment.clock, (diagnostic) => this.report(diagnostic))
+    this.work = new RunningWork(environment.scheduler, (diagnostic) => this.report(diagnostic))
+    this.#statuses.pipe(inOrder()).subscribe(this.#latestStatus) // a subscriber may call `drain`
     this.#statuses.next(this.#status)
   }
 
@@ -103,11 +129,20 @@ export class Lifecycle<V extends object> {
 
   /** True from the first call of `stop` on. */
   get isStopping(): boolean {
-    return this.#stopping !== undefined
+    return this.#isStopping
+  }
+
+  get joinedNode(): GossipNode | undefined {
+    const node = this.#running?.node
+    return node?.hasJoined === true && !this.isStopping ? node : undefined
+  }
+
+  get takesWork(): boolean {
+    return !this.#isDraining && !this.config.settings.isObserver
   }
 
   start(): Promise<void> {
-    if (this.#stopping !== undefined) {
+    if (this.isStopping) {
       const message = 'this node has been stopped, or failed to start: make a new one with createGossip()'
       return Promise.reject(new LifecycleError(message))
     }
@@ -119,24 +154,50 @@ export class Lifecycle<V extends object> {
   }
 
   async joined(): Promise<void> {
-    const { kind, reason } = await firstValueFrom(this.status$.pipe(filter(isSettled)), { defaultValue: this.#status })
-    if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+    await firstValueFrom(this.#joined.pipe(takeUntil(this.#stopped$)), { defaultValue: undefined })
+    if (this.#status.kind === 'stopped') throw this.#status.reason ?? new LifecycleError('this node has been stopped')
   }
 
-  leave(): Promise<void> {
-    if (this.#stopping === undefined) this.#running?.command({ kind: 'leave' })
-    return this.stop()
+  drain(): Promise<void> {
+    this.#beginDraining()
+    if (this.#drained !== undefined) return this.#drained
+    const node = this.#running?.node
+    const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
+    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, this.environment.scheduler) : EMPTY
+    this.#drained = noticed$.pipe(takeUntil(this.#stopped$)).forEach(() => undefined)
+    return this.#drained
+  }
+
+  leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
+    if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) {
+      return Promise.reject(new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`))
+    }
+    const running = this.#running
+    if (running === undefined || this.isStopping) return this.stop()
+    this.#beginDraining()
+    // The subscribers of the status may begin a handover, so the wait begins after them.
+    this.#draining
+      .pipe(
+        switchMap(() => this.work.wait$(timeoutMs)),
+        takeUntil(this.#stopped$),
+      )
+      .subscribe({
+        error: (cause: unknown) => this.#abort(cause),
+        complete: () => {
+          if (!this.isStopping) running.command({ kind: 'leave' })
+          void this.stop()
+        },
+      })
+    return this.#closed
   }
 
   stop(): Promise<void> {
-    if (this.#stopping === undefined) {
-      this.#stopping = new Promise((resolve, reject) => {
-        this.#close = () => void this.#closeTransport().then(resolve, reject)
-      })
+    if (!this.#isStopping) {
+      this.#isStopping = true
       if (this.#running === undefined) queueScheduler.schedule(() => this.#end())
       else this.#running.stop()
     }
-    return this.#stopping
+    return this.#closed
   }
 
   /** Begins to gossip over a transport that is bound already. `start` calls this after binding. */
@@ -154,7 +215,11 @@ export class Lifecycle<V extends object> {
       .effects$()
       .pipe(tap((effect) => this.#carryOut(running, effect)))
       .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
-    this.#setStatus({ kind: running.node.hasJoined ? 'joined' : 'joining' })
+    const { roles } = config
+    if (roles.length > 0) running.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+    if (this.#isDraining) running.command({ kind: 'drain' })
+    if (running.node.hasJoined) this.#reach('joined', this.#joined)
+    else this.#setStatus({ kind: 'joining' })
     this.streams.changeSelf()
     this.keys.run(running)
     this.own.start(running, now)
@@ -175,7 +240,7 @@ export class Lifecycle<V extends object> {
 
   /** Reports in order: after all subscribers have received the event that caused the report. */
   report(diagnostic: Reported): void {
-    if (this.#running === undefined || this.#stopping !== undefined) {
+    if (this.#running === undefined || this.isStopping) {
       queueScheduler.schedule(() => this.streams.report(diagnostic))
     } else this.#running.report(diagnostic)
   }
@@ -230,19 +295,34 @@ export class Lifecycle<V extends object> {
     running.perform(effect)
     this.streams.emit(effect)
     this.keys.take(effect)
-    if (effect.kind === 'joined') this.#setStatus({ kind: 'joined' })
+    if (effect.kind === 'joined') this.#reach('joined', this.#joined)
+    if (effect.kind === 'draining') this.#reach('draining', this.#draining)
     if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
   }
 
+  #beginDraining(): void {
+    if (this.#isDraining || this.isStopping) return
+    this.#isDraining = true
+    if (this.#running === undefined) this.#setStatus({ kind: 'draining' })
+    else this.#running.command({ kind: 'drain' })
+  }
+
+  #reach(kind: 'joined' | 'draining', reached: AsyncSubject<void>): void {
+    this.#setStatus({ kind })
+    if (kind === 'draining' || this.#isDraining) this.streams.changeSelf()
+    reached.next()
+    reached.complete()
+  }
+
   #setStatus(status: NodeStatus): void {
-    if (status.kind === this.#status.kind || this.#status.kind === 'stopped') return
+    if (statusOrder.indexOf(status.kind) <= statusOrder.indexOf(this.#status.kind)) return
     this.#status = status
     this.#statuses.next(status)
   }
 
   /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
   #stopBecause(cause: unknown): Promise<void> {
-    if (this.#stopping === undefined) this.#reason = asError(cause)
+    if (!this.isStopping) this.#reason = asError(cause)
     return this.stop().catch(() => undefined)
   }
 

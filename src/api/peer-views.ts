@@ -2,6 +2,7 @@ import type { Clock } from '../core/lib/clock.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import type { GossipNode } from '../core/node.js'
+import { isDraining, rolesOf } from '../core/state/member-entries.js'
 import type { PeerState } from '../core/state/peer-state.js'
 import { isReserved } from './namespace.js'
 import type { TypedValues } from './typed-values.js'
@@ -36,16 +37,14 @@ export class PeerViews<V extends object> {
     return new Map(members.sort(byName))
   }
 
-  #peerOf({ name, address, generation, status, statusSinceMs }: PeerState): Peer {
+  #peerOf(state: PeerState): Peer {
+    const { name, address, generation, status, statusSinceMs } = state
     const { monotonicMs, wallMs } = this.clock()
-    const peer = { name, address, generation, status, since: Math.round(wallMs - (monotonicMs - statusSinceMs)) }
+    const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
+    const work = { roles: rolesOf(state), isDraining: status === 'alive' && isDraining(state) }
+    const peer = { name, address, generation, status, since, ...work }
     const lastFailure = this.node()?.lastFailures.get(name)
     return lastFailure === undefined ? peer : { ...peer, lastFailure }
-  }
-
-  /** The names of the live peers. */
-  *liveNames(): Generator<PeerName> {
-    for (const { name, announced } of this.node()?.peers.live ?? []) if (announced) yield name
   }
 
   /** A member's value. */

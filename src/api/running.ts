@@ -75,7 +75,7 @@ export class Running implements Stepper {
   }
 
   command(command: Command): void {
-    if (command.kind !== 'leave') this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
+    if ('key' in command) this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
     this.#commands.next(command)
   }
 
@@ -130,7 +130,7 @@ export class Running implements Stepper {
   step(input: Input, now: Instant): readonly Effect[] {
     const { node, environment, queued } = this
     const effects = node.step(input, now)
-    if (input.kind === 'command' && input.command.kind !== 'leave') queued.taken()
+    if (input.kind === 'command' && 'key' in input.command) queued.taken()
     if (input.kind === 'evaluation') this.#evaluations.next()
     environment.watch(node, input, effects)
     return effects

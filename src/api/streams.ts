@@ -45,7 +45,7 @@ export class Streams<V extends object> {
   readonly failures$ = this.#membership.pipe(filter((event): event is Failure => event.kind === 'failed'))
   /** Emits after each change of the peer table. */
   readonly peerChanges$ = this.#peerChanges.asObservable()
-  /** Emits when this node gets its address, and when the address changes. */
+  /** Emits when this node gets its address, when the address changes, and when the node drains. */
   readonly selfChanges$ = this.#selfChanges.asObservable()
   readonly diagnostics$ = this.#diagnostics.asObservable()
   readonly rounds$ = this.#rounds.asObservable()
@@ -83,7 +83,8 @@ export class Streams<V extends object> {
       case 'send':
       case 'reply':
       case 'joined':
-      case 'yielded': // the application sees these two in the status
+      case 'draining':
+      case 'yielded': // the application sees these three in the status
     }
   }
 

@@ -1,4 +1,4 @@
-import type { Observable, Observer, SchedulerLike } from 'rxjs'
+import type { Observable, Observer, SchedulerLike, Unsubscribable } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { Clock } from '../core/lib/clock.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
@@ -19,6 +19,10 @@ export interface Peer {
   readonly status: Status
   /** Since when the peer has this status, in Unix ms by this node's clock. */
   readonly since: number
+  /** Its option `roles`. */
+  readonly roles: readonly string[]
+  /** Whether it is alive and has called `drain` or `leave`. It still communicates, but should get no new work. */
+  readonly isDraining: boolean
   /** The last failure of this peer that this node reported, with its evidence. It stays after the peer has recovered. */
   readonly lastFailure?: Failure
 }
@@ -29,11 +33,33 @@ export interface NodeStatus {
    * - `idle`: `start` has not been called.
    * - `joining`: the node looks for the cluster.
    * - `joined`: the node has found the cluster, or knows that it is the first node.
+   * - `draining`: the node takes no new work, and still communicates. It may follow any status above.
    * - `stopped`: the application stopped the node, the start failed, or the node stopped on its own.
    */
-  readonly kind: 'idle' | 'joining' | 'joined' | 'stopped'
+  readonly kind: 'idle' | 'joining' | 'joined' | 'draining' | 'stopped'
   /** Why the node could not start, or stopped on its own. Absent if the application stopped it. */
   readonly reason?: Error
+}
+
+/** Restricts the candidates for the owner of a key. */
+export interface OwnerOptions {
+  /**
+   * Only members with this role are candidates.
+   *
+   * @defaultValue All members except those with the role `'tool'`.
+   */
+  readonly role?: string | undefined
+}
+
+/** How a node leaves. */
+export interface LeaveOptions {
+  /**
+   * How long to wait for running work. In milliseconds, 0 or more. Keep it below the time after which the platform kills the
+   * process: 10 s in Docker, 30 s in Kubernetes.
+   *
+   * @defaultValue `8000`
+   */
+  readonly timeoutMs?: number | undefined
 }
 
 /** When a value expires: Unix ms, a `Date`, or the time from now on in milliseconds. */
@@ -115,8 +141,37 @@ export interface Gossip<V extends object = AnyValues> {
    * Rejects if the node stops before, with the reason.
    */
   joined(): Promise<void>
-  /** Sends the latest values and a goodbye, then stops. The other nodes see `left`, not `failed`. Idempotent. */
-  leave(): Promise<void>
+  /**
+   * Gives up ownership and readiness for good. The node keeps all communication: values, messages and requests. Its status becomes
+   * `draining`, and its peers see `isDraining`. Idempotent.
+   *
+   * Resolves when the peers have had time to learn of it: after 250 ms, later on a slow network, and at once without a live peer.
+   *
+   * @example
+   * await gossip.drain()
+   * await closeHttpServer() // running requests can still use the cluster
+   * await gossip.leave()
+   */
+  drain(): Promise<void>
+  /**
+   * Drains, waits for running work, sends the latest values and a goodbye, and stops. The other nodes see `left`, not `failed`.
+   *
+   * The entry points of this package register their work, and `delayLeave` adds yours. Work that outlasts the timeout is reported as
+   * `leave-timeout` on `diagnostics$`. Of several calls, the one whose timeout ends first counts.
+   *
+   * Rejects with a `ValueError` for an invalid timeout.
+   */
+  leave(options?: LeaveOptions): Promise<void>
+  /**
+   * Makes `leave` wait while `isRunning` returns true. Unsubscribing removes the condition.
+   *
+   * `leave` first emits `draining` on `status$`, which is the moment to begin a handover. Then it calls all these functions every
+   * 10 ms, until all return false at once.
+   *
+   * @param name Names the work in the diagnostic after a timeout.
+   * @example gossip.delayLeave('uploads', () => uploads.size > 0)
+   */
+  delayLeave(name: string, isRunning: () => boolean): Unsubscribable
   /**
    * Stops without a goodbye, so the other nodes see a failure. Values that were `set` just before may not be sent. Nothing keeps the
    * process alive afterwards. Idempotent.
@@ -170,19 +225,30 @@ export interface Gossip<V extends object = AnyValues> {
   readonly members: ReadonlyMap<PeerName, Peer>
 
   /**
-   * The live node that is responsible for a key: this one or a peer. Nodes that see the same live peers give the same answer,
-   * without a message. A node that joins takes over its share of the keys, a node that leaves or fails gives up its keys, and no other key
-   * moves.
+   * The member that is responsible for a key: this node or a peer. Nodes that see the same members give the same answer, without a
+   * message. A node that joins takes over its share of the keys. A node that drains, leaves or fails gives up its keys, and no other
+   * key moves.
    *
-   * `undefined` while this node does not take part: before it has joined, and after `leave` or `stop`.
+   * `undefined` if there is no candidate, before this node has joined, and after it has stopped.
    *
    * This is not a lock. While two nodes see different peers, a key may have two owners or none that is alive.
    *
-   * @example cron.schedule('0 3 * * *', () => gossip.owner('nightly-report') === gossip.name && sendReport())
+   * @throws `ValueError` if the key or the role is not a string.
+   * @example messages.request(gossip.owner(sku, { role: 'worker' }), 'price', sku)
    */
-  owner(key: string): PeerName | undefined
-  /** The owner of a key: the current one to a new subscriber, then one for each change. Completes on `stop`. */
-  owner$(key: string): Observable<PeerName>
+  owner(key: string, options?: OwnerOptions): PeerName | undefined
+  /**
+   * All candidates for a key in their order of succession: first the owner, then the member that would take over, and so on. Empty
+   * where `owner` is `undefined`. Filter the list for a rule of your own, or take the first few for replicas.
+   *
+   * @example gossip.owners('report').find((name) => gossip.value(name, 'hasPrinter'))
+   */
+  owners(key: string, options?: OwnerOptions): readonly PeerName[]
+  /**
+   * The owner of a key, as soon as there is one, and then each change. Emits `undefined` when there is no owner any more, also before
+   * it completes on `stop`.
+   */
+  owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined>
   /**
    * Reports that a peer could not be reached, for example because its HTTP port refuses connections. This node then probes the peer
    * at once, so that a crash is noticed earlier. A peer that answers the probe stays alive. Unknown names are ignored.

@@ -86,7 +86,8 @@ export interface Diagnostic {
     | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`
     | 'messages-lost' // this node gave up messages for a peer
     | 'messages-missed' // this node did not get messages of a peer, or could not use them
-    | 'handler-failed' // a handler of messages threw an error that no caller can receive
+    | 'handler-failed' // a function of the application threw an error that no caller can receive
+    | 'leave-timeout' // the node leaves although work still runs
     | 'stopped' // the application writes to a node that has stopped
     | 'internal-error' // the library or a part of its environment threw, and this node stops
     | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses

@@ -11,6 +11,7 @@ import { makeParts, type NodeIdentity, type Parts } from './parts.js'
 import { Observer } from './observer/observer.js'
 import { askNextSeed, beat, startRound } from './periodic.js'
 import { receiveMessage } from './receive.js'
+import { drainingKey, isMemberKey } from './state/member-entries.js'
 import type { OwnPeer } from './state/own-peer.js'
 import { StatsCollector } from './stats.js'
 import type { Command, Effect, Environment, Input, StateMachine } from './step.js'
@@ -20,6 +21,11 @@ import type { Command, Effect, Environment, Input, StateMachine } from './step.j
  * that is overwritten in the same call is never sent.
  */
 const isFromApplication = ({ kind }: Input): boolean => kind === 'command' || kind === 'sample' || kind === 'reported'
+
+const changesPeers = (effect: Effect): boolean =>
+  effect.kind === 'peers' ||
+  effect.kind === 'membership' ||
+  (effect.kind === 'update' && isMemberKey(effect.update.key))
 
 /**
  * A node as a deterministic state machine.
@@ -42,12 +48,12 @@ export class GossipNode implements StateMachine {
   readonly #suspendedTime: SuspendedTime
   #effects: Effect[] = []
   #hasJoined: boolean
-  /** Whether this step changed the peers or their addresses. */
+  /** Whether this step changed the peers, their addresses or their roles. */
   #havePeersChanged = false
 
   constructor(environment: Environment, identity: NodeIdentity, now: Instant) {
     const parts = makeParts(environment, identity, now, (effect) => {
-      if (effect.kind === 'peers' || effect.kind === 'membership') this.#havePeersChanged = true
+      if (changesPeers(effect)) this.#havePeersChanged = true
       if (effect.kind !== 'peers') this.#effects.push(effect)
     })
     this.#parts = parts
@@ -79,10 +85,16 @@ export class GossipNode implements StateMachine {
     return this.#observer?.hasView ?? this.#hasJoined
   }
 
+  /** How long a reply of a peer may take, by the measured round-trip times. */
+  get replyTimeoutMs(): number {
+    return this.#parts.context.roundTrips.timeoutMs
+  }
+
   /** Handles one input and returns its effects. */
   step(input: Input, now: Instant): readonly Effect[] {
     const { context, identity, claim, localHealth, deadlines, evaluations, dissemination } = this.#parts
     context.now = now
+    if (input.kind === 'command' && input.command.kind === 'drain') context.emit({ kind: 'draining' })
     if (this.#observer !== undefined) this.#observer.handle(input)
     else if (!identity.yielded) {
       const suspendedMs = this.#suspendedTime.take(now)
@@ -198,6 +210,10 @@ export class GossipNode implements StateMachine {
       case 'delete': {
         const { key } = command
         return this.writes.write({ key, value: undefined, deadlineMs: Infinity, bytes: sizes.entry(key, null) })
+      }
+      case 'drain': {
+        const bytes = sizes.entry(drainingKey, true)
+        return this.writes.writeAtOnce({ key: drainingKey, value: true, deadlineMs: Infinity, bytes })
       }
       case 'leave':
         return this.#leave()

@@ -27,6 +27,7 @@ export interface Channel {
 export type Command =
   | { readonly kind: 'set'; readonly key: string; readonly value: Json; readonly expiresInMs: number }
   | { readonly kind: 'delete'; readonly key: string }
+  | { readonly kind: 'drain' }
   | { readonly kind: 'leave' }
 
 /** Everything that can happen to a node. */
@@ -80,6 +81,8 @@ export type Effect =
   | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
   /** The node has found the cluster, or knows that it is the first node. Emitted once at most. */
   | { readonly kind: 'joined' }
+  /** The node has handled a `drain` command. */
+  | { readonly kind: 'draining' }
   /** Another process keeps the name of this node, so this node has to stop. `rival`: where that process is, if known. */
   | { readonly kind: 'yielded'; readonly message: string; readonly rival: Address | undefined }
 

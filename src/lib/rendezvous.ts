@@ -16,6 +16,15 @@ export const highestScoring = (key: string, names: Iterable<string>): string | u
   return best
 }
 
+/** All names by falling score. The first is that of `highestScoring`, and each would be it without the names before it. */
+export const rankedByScore = (key: string, names: readonly string[]): string[] => {
+  const keyHash = hash(firstHash, key)
+  return names
+    .map((name) => ({ name, score: mixed(hash(keyHash, name)) }))
+    .sort((a, b) => b.score - a.score || (a.name < b.name ? -1 : 1))
+    .map(({ name }) => name)
+}
+
 const firstHash = 0x811c9dc5
 
 /** FNV-1a over UTF-16 units, continued from another hash. */

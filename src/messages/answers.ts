@@ -59,6 +59,15 @@ export class Answers {
     private readonly outbox: Outbox,
   ) {}
 
+  get hasHandlers(): boolean {
+    return this.#handlers.size > 0
+  }
+
+  /** Whether the handler of a request runs. Streams do not count, because they may never end. */
+  get isAnswering(): boolean {
+    return [...this.#callers.values()].some(({ runs }) => [...runs.values()].some(({ kind }) => kind === 'request'))
+  }
+
   add(kind: Kind, topic: string, handler: Handler): Subscription {
     this.context.topics.check(topic)
     if (this.#registrations.closed) return Subscription.EMPTY

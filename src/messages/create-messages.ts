@@ -103,6 +103,7 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
     return closed
   }
   try {
+    node.delayLeave()
     directory.start(() => node.close())
     if (!node.isOpen) throw new LifecycleError('the node stopped while its messages were starting')
   } catch (cause) {

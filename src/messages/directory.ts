@@ -48,7 +48,7 @@ export class Directory {
   readonly changes$ = this.#changes.asObservable()
 
   constructor(
-    private readonly gossip: Pick<Gossip, 'name' | 'address' | 'peers' | 'peers$'>,
+    private readonly gossip: Pick<Gossip, 'name' | 'address' | 'status' | 'peers' | 'members$'>,
     private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {}
@@ -66,12 +66,16 @@ export class Directory {
       this.#isPublished = false
       stopped()
     }
-    this.#subscriptions.add(this.gossip.peers$.subscribe({ next: () => this.#update(), complete }))
+    this.#subscriptions.add(this.gossip.members$.subscribe({ next: () => this.#update(), complete }))
   }
 
   /** The receivers of a broadcast. They include failed peers. */
   get listed(): Iterable<PeerName> {
     return this.#listed.keys()
+  }
+
+  get hasLivePeers(): boolean {
+    return this.#live.value.size > 0
   }
 
   find(peer: PeerName): Endpoint | undefined {
@@ -87,13 +91,15 @@ export class Directory {
     return (this.#peers.get(peer)?.status ?? 'alive') !== 'alive' || this.keys.value(peer, endpointKey) === null
   }
 
-  /** The live nodes that answer requests about a topic, including this one. */
+  /** The live nodes that answer requests about a topic and do not drain, including this one. */
   answerers(topic: string): readonly PeerName[] {
     const cached = this.#answerersByTopic.get(topic)
     if (cached !== undefined) return cached
     const key = topicKey(topic)
-    const names = [...this.#live.value].filter((peer) => this.keys.value(peer, key) === true)
-    if (this.keys.get(key) === true) names.push(this.gossip.name)
+    const names = [...this.#live.value].filter(
+      (peer) => this.keys.value(peer, key) === true && this.#peers.get(peer)?.isDraining !== true,
+    )
+    if (this.keys.get(key) === true && this.gossip.status.kind !== 'draining') names.push(this.gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
   }

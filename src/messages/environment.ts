@@ -24,7 +24,7 @@ export interface Settings {
 
 /** What all parts of one node's messages share. */
 export interface Context extends Settings {
-  readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect'>
+  readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect' | 'status$' | 'delayLeave'>
   readonly directory: Directory
   readonly losses: Losses
   readonly startup: Startup

@@ -1,4 +1,4 @@
-import { Observable, type Observer, Subject } from 'rxjs'
+import { filter, Observable, type Observer, Subject, Subscription } from 'rxjs'
 import type { PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { Answers } from './answers.js'
@@ -17,6 +17,9 @@ type Target = PeerName | typeof allPeers
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
 
+/** Peers may send new requests until gossip has told them that this node drains. That takes a few `rumorDelayMs`. */
+const drainNoticeMs = 250
+
 /** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
 export class MessageNode {
   readonly inbox: Inbox
@@ -25,6 +28,11 @@ export class MessageNode {
   readonly #outbox: Outbox
   readonly #subscribed = new Map<string, Subject<Received<unknown>>>()
   readonly #closed = new Subject<never>()
+  readonly #subscriptions = new Subscription()
+  /** From when on the peers know that this node drains. */
+  #noticedMs = Infinity
+  /** Whether the messages for which `leave` waits are confirmed. */
+  #isConfirmed: (() => boolean) | undefined
   #state: 'open' | 'closing' | 'closed' = 'open'
 
   /** Completes when the node has released everything. */
@@ -50,6 +58,15 @@ export class MessageNode {
     })
     this.requests = new Requests(context, this.#outbox)
     this.answers = new Answers(context, this.#outbox)
+  }
+
+  /** Makes `leave` wait for running requests in both directions, and for unconfirmed messages. */
+  delayLeave(): void {
+    const { gossip, scheduler } = this.context
+    const draining$ = gossip.status$.pipe(filter(({ kind }) => kind === 'draining'))
+    this.#subscriptions.add(draining$.subscribe(() => (this.#noticedMs = scheduler.now() + drainNoticeMs)))
+    this.#subscriptions.add(gossip.delayLeave('requests', () => this.#hasRequests()))
+    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', () => this.#hasUnconfirmed()))
   }
 
   get isOpen(): boolean {
@@ -90,6 +107,7 @@ export class MessageNode {
   close(): void {
     if (!this.isOpen) return
     this.#state = 'closing'
+    this.#subscriptions.unsubscribe()
     const { scheduler, directory, losses } = this.context
     const finish = (): void => {
       if (this.#state === 'closed') return
@@ -107,6 +125,22 @@ export class MessageNode {
     this.answers.close()
     this.inbox.confirmAll()
     this.#outbox.when(() => this.#outbox.isFlushed, finish)
+  }
+
+  #hasRequests(): boolean {
+    const { scheduler, directory } = this.context
+    const mayGetMore = this.answers.hasHandlers && directory.hasLivePeers && scheduler.now() < this.#noticedMs
+    return mayGetMore || this.answers.isAnswering || this.requests.isWaiting
+  }
+
+  /** In a steady flow, the last messages are never confirmed. So the node waits only for those queued before the last request ended. */
+  #hasUnconfirmed(): boolean {
+    if (this.#outbox.isFlushed || this.#hasRequests()) {
+      this.#isConfirmed = undefined
+      return false
+    }
+    this.#isConfirmed ??= this.#outbox.mark()
+    return !this.#isConfirmed()
   }
 
   #peersOf(target: Target): Iterable<PeerName> {

@@ -50,6 +50,15 @@ export class Outbox {
     return [...this.#senders.values()].every(({ queue, endpoint }) => queue.isSettled || endpoint?.isAlive === false)
   }
 
+  /** Returns a function that tells whether no live peer has anything left to confirm of what is queued now. */
+  mark(): () => boolean {
+    const marks = [...this.#senders.values()].map((sender) => ({ sender, isConfirmed: sender.queue.mark() }))
+    return () =>
+      marks.every(
+        ({ sender, isConfirmed }) => isConfirmed() || sender.isSuspended || sender.endpoint?.isAlive === false,
+      )
+  }
+
   isFull(peer: PeerName): boolean {
     return this.#isFilledTo(1, this.#senders.get(peer))
   }

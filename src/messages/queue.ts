@@ -48,6 +48,12 @@ export class Queue {
     return this.#confirmedNumber === this.#nextNumber
   }
 
+  /** Returns a function that tells whether the receiver has confirmed all that is queued now. */
+  mark(): () => boolean {
+    const number = this.#nextNumber
+    return () => this.#confirmedNumber >= number
+  }
+
   add(parcel: Parcel): Entry {
     const entry = { queue: this, number: this.#nextNumber++, messagesBefore: this.#messages, parcel, wasWritten: false }
     const bytes = parcel.encoded.bytes + overheadBytes

@@ -65,12 +65,18 @@ export class Requests {
   /** For each topic, the index of the node that `requestAny` chose last. */
   readonly #lastChoices = new BoundedMap<string, { index: number }>(1000)
   #lastId = 0
+  #openRequests = 0
   #isClosed = false
 
   constructor(
     private readonly context: Context,
     private readonly outbox: Outbox,
   ) {}
+
+  /** Whether a request waits for its answer. Streams do not count, because they may never end. */
+  get isWaiting(): boolean {
+    return this.#openRequests > 0
+  }
 
   request(target: Target, topic: string, value: unknown, timeoutMs = defaultTimeoutMs): Observable<unknown> {
     if (timeoutMs >= 0 && timeoutMs <= maxTimeoutMs) return this.#call(target, topic, value, Math.ceil(timeoutMs))
@@ -142,8 +148,10 @@ export class Requests {
       }
       const timeout =
         timeoutMs === undefined ? undefined : scheduler.schedule(() => this.#timeOut(call, timeoutMs), timeoutMs)
+      if (timeout !== undefined) this.#openRequests += 1
       this.#start(call)
       return () => {
+        if (timeout !== undefined) this.#openRequests -= 1
         timeout?.unsubscribe()
         this.#cancel(call)
       }

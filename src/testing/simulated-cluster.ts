@@ -196,11 +196,9 @@ export class SimulatedCluster<S extends object = Schema> {
     this.#ended(process)
   }
 
-  /** Lets a node say goodbye and stop. */
+  /** Lets a node drain, say goodbye and stop. A node with running work stays in `names` until it has stopped. */
   leave(name: string): void {
-    const process = this.#process(name)
-    void process.gossip.leave()
-    this.#ended(process)
+    void this.#process(name).gossip.leave()
   }
 
   /** Starts a node again under its name, as a new generation with an empty map. `clockOffsetMs`: how its wall clock is off now. */

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check'
 import type { GossipEnvironment } from '../../src/api/environment.js'
-import { highestScoring } from '../../src/lib/rendezvous.js'
+import { highestScoring, rankedByScore } from '../../src/lib/rendezvous.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 const keys = Array.from({ length: 200 }, (_, i) => `job-${i}`)
@@ -21,6 +21,15 @@ describe('rendezvous hashing', () => {
       fc.property(fc.string(), names, (key, [gone, ...others]) => {
         const before = highestScoring(key, [gone as string, ...others])
         if (before !== gone) expect(highestScoring(key, others)).toBe(before)
+      }),
+    )
+  })
+
+  test('each name of the ranking has the highest score once the names before it are removed', () => {
+    fc.assert(
+      fc.property(fc.string(), names, (key, some) => {
+        const ranked = rankedByScore(key, some)
+        expect(some.map((_, rank) => highestScoring(key, ranked.slice(rank)))).toEqual(ranked)
       }),
     )
   })
@@ -88,7 +97,7 @@ describe('owner', () => {
     await a.start()
     expect([a.owner('job'), owners]).toEqual(['a', ['a']])
     await a.leave()
-    expect([a.owner('job'), owners]).toEqual([undefined, ['a', 'end']])
+    expect([a.owner('job'), owners]).toEqual([undefined, ['a', undefined, 'end']])
   })
 
   test('owner$ emits the current owner, then each change, and completes on stop', async () => {
@@ -98,7 +107,45 @@ describe('owner', () => {
     await b.leave()
     cluster.run(5000)
     await a.stop()
-    expect(owners).toEqual(['b', a.owner(key) ?? expect.stringMatching(/^[ac]$/), 'end'])
+    expect(owners).toEqual(['b', a.owner(key) ?? expect.stringMatching(/^[ac]$/), undefined, 'end'])
+  })
+
+  test('all nodes choose the owner for a role among the members with that role, and never choose a tool without a role', async () => {
+    const a = await cluster.start('a', { roles: ['worker'] })
+    const b = await cluster.start('b', { seeds: ['a:9000'], roles: ['api', 'worker'] })
+    const c = await cluster.start('c', { seeds: ['a:9000'] })
+    const tool = await cluster.start('tool', { seeds: ['a:9000'], roles: ['tool'] })
+    cluster.run(3000)
+    for (const node of [a, b, c, tool]) {
+      const ownersFor = (role?: string) => [...new Set(keys.map((key) => node.owner(key, { role })))].sort()
+      expect([undefined, 'worker', 'tool', 'other'].map(ownersFor)).toEqual([
+        ['a', 'b', 'c'],
+        ['a', 'b'],
+        ['tool'],
+        [undefined],
+      ])
+      expect([...node.members.values()].map(({ roles }) => roles)).toEqual([
+        ['worker'],
+        ['api', 'worker'],
+        [],
+        ['tool'],
+      ])
+    }
+  })
+
+  test('a draining node gives its keys to the next in owners, and still names their owner', async () => {
+    const { a, b, c } = await three()
+    const successors = keys.map((key) => a.owners(key).find((name) => name !== 'b'))
+    const drained = b.drain()
+    expect(keys.map((key) => b.owner(key))).toEqual(successors)
+    cluster.run(250)
+    await drained
+    for (const node of [a, c]) expect(keys.map((key) => node.owner(key))).toEqual(successors)
+  })
+
+  test('throws if the role is given without its options object', async () => {
+    const a = await cluster.start('a')
+    expect(() => a.owner('job', 'worker' as never)).toThrow("must be like { role: 'worker' }")
   })
 
   test('throws if the key is not a string', async () => {

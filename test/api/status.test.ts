@@ -13,7 +13,7 @@ describe('status$', () => {
     await a.start()
     expect(a.status).toEqual({ kind: 'joined' })
     await a.leave()
-    expect(kinds).toEqual(['idle', 'joining', 'joined', 'stopped', 'end'])
+    expect(kinds).toEqual(['idle', 'joining', 'joined', 'draining', 'stopped', 'end'])
   })
 
   test('replays the last status, also after the end', async () => {
@@ -57,6 +57,80 @@ describe('joined', () => {
     expect(await started).toBeInstanceOf(LifecycleError)
     await expect(joined).rejects.toThrow(LifecycleError)
     await expect(a.joined()).rejects.toThrow('this node has been stopped')
+  })
+})
+
+describe('drain', () => {
+  test('shows on the node and at its peers, and the node still exchanges values', async () => {
+    const { a, b } = await cluster.pair()
+    const seen = record(a.peers$, (peers) => peers.get('b')?.isDraining)
+    await cluster.until(b.drain())
+    a.set('load', 1)
+    b.set('load', 2)
+    cluster.run(100)
+    expect([b.status.kind, b.members.get('b')?.isDraining, seen]).toEqual(['draining', true, [false, true]])
+    expect([b.value('a', 'load'), a.value('b', 'load')]).toEqual([1, 2])
+  })
+
+  test('reaches the peers although the map of the node is full', async () => {
+    const limits = { maxKeysPerPeer: 1 }
+    const a = await cluster.start('a', { limits })
+    const b = await cluster.start('b', { limits, seeds: ['a:9000'] })
+    const diagnostics = record(a.diagnostics$)
+    b.set('only', 1)
+    await cluster.until(b.drain())
+    expect([a.peers.get('b')?.isDraining, diagnostics]).toEqual([true, []])
+  })
+
+  test('before the start lets the node join without ever owning a key', async () => {
+    const a = await cluster.start('a')
+    const b = cluster.make('b', { seeds: ['a:9000'] })
+    const kinds = record(b.status$, ({ kind }) => kind)
+    await b.drain()
+    await cluster.until(Promise.all([b.start(), b.joined()]))
+    cluster.run(100)
+    expect([kinds, a.owners('job'), b.owners('job')]).toEqual([['idle', 'draining'], ['a'], ['a']])
+  })
+})
+
+describe('leave', () => {
+  test('waits for a handover that begins when the node drains, and publishes its writes', async () => {
+    const { a, b } = await cluster.pair()
+    let isHandingOver = false
+    b.status$.subscribe(({ kind }) => (isHandingOver = kind === 'draining'))
+    b.delayLeave('handover', () => isHandingOver)
+    b.delayLeave('removed', () => true).unsubscribe()
+    const left = b.leave()
+    cluster.run(3000)
+    expect(a.peers.get('b')).toMatchObject({ status: 'alive', isDraining: true })
+    b.set('result', 1)
+    isHandingOver = false
+    cluster.run(100)
+    await left
+    expect([a.peers.get('b')?.status, a.value('b', 'result')]).toEqual(['left', 1])
+  })
+
+  test('ends at the earliest timeout of its calls, and names the work that still runs or that threw', async () => {
+    const a = await cluster.start('a')
+    const diagnostics = record(a.diagnostics$, ({ kind, message }) => `${kind}: ${message}`)
+    a.delayLeave('uploads', () => true)
+    a.delayLeave('broken', () => JSON.parse('') as boolean)
+    void a.leave()
+    void a.leave({ timeoutMs: 500 })
+    cluster.run(490)
+    expect(a.status.kind).toBe('draining')
+    cluster.run(10)
+    expect(a.status.kind).toBe('stopped')
+    expect(diagnostics).toEqual([
+      expect.stringMatching(/^handler-failed: .*"broken"/),
+      expect.stringMatching(/^leave-timeout: .* 500 ms .*: uploads;/),
+    ])
+  })
+
+  test('rejects an invalid timeout, and the node keeps running', async () => {
+    const a = await cluster.start('a')
+    await expect(a.leave({ timeoutMs: NaN })).rejects.toThrow('"timeoutMs" must be 0 or more milliseconds, not NaN')
+    expect(a.status.kind).toBe('joined')
   })
 })
 

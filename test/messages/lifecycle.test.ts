@@ -1,6 +1,6 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { isEmpty, map, of, throwError, timer } from 'rxjs'
+import { interval, isEmpty, map, NEVER, of, throwError, timer } from 'rxjs'
 import { attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
@@ -60,6 +60,68 @@ test('a peer that publishes an invalid endpoint id is ignored', async () => {
   cluster.start('d').namespace('messages').set('endpoint', 7)
   cluster.advanceBy(3000)
   expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
+})
+
+describe('a node that drains or leaves', () => {
+  test.each(['a', 'b'])('completes the running requests of a to b, and then stops: %s leaves', async (leaver) => {
+    const { cluster, a, b } = await startThree()
+    b.answer('charge', (value) => timer(700, cluster.scheduler).pipe(map(() => value)))
+    const outcomes = [1, 2].map((value) => outcomeOf(a.request(b.name, 'charge', value)))
+    cluster.advanceBy(10)
+    cluster.leave(leaver)
+    expect(cluster.runUntil(() => !cluster.names.includes(leaver), 5000, 10)).toBeLessThan(800)
+    expect(outcomes).toEqual([[1], [2]])
+  })
+
+  test('gets no new requestAny, not even its own, and still answers a direct request', async () => {
+    const { cluster, a, b, c } = await startThree()
+    for (const member of [b, c]) member.answer('who', () => member.name)
+    cluster.advanceBy(1000)
+    void cluster.gossip('b').drain()
+    cluster.advanceBy(250)
+    const outcomes = [...[a, a, b, b].map((member) => member.requestAny('who')), a.request(b.name, 'who')].map(
+      outcomeOf,
+    )
+    cluster.advanceBy(100)
+    expect(outcomes.flat()).toEqual([c.name, c.name, c.name, c.name, b.name])
+  })
+
+  test('loses none of a steady flow of requestAny', async () => {
+    const { cluster, a, b, c } = await startThree({}, { link: { latencyMs: 10 } })
+    for (const member of [b, c]) member.answer('ping', () => 'pong')
+    const outcomes: unknown[][] = []
+    const flow = interval(2, cluster.scheduler).subscribe(() => outcomes.push(outcomeOf(a.requestAny('ping'))))
+    cluster.advanceBy(300)
+    cluster.leave('b')
+    cluster.advanceBy(500)
+    flow.unsubscribe()
+    cluster.advanceBy(100)
+    expect([cluster.names, new Set(outcomes.map(String))]).toEqual([['a', 'c'], new Set(['pong'])])
+  })
+
+  test('waits until a paused peer has confirmed its messages', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.pause('b')
+    a.broadcast('x', 1)
+    cluster.leave('a')
+    cluster.advanceBy(2000)
+    cluster.resume('b')
+    cluster.advanceBy(200)
+    expect([cluster.names, b.received, a.lost]).toEqual([['b', 'c'], [1], []])
+  })
+
+  test('does not wait for a stream that never ends, and gives up a request at the timeout', async () => {
+    const { cluster, a, b, c } = await startThree()
+    b.answerStream('ticks', () => interval(5, cluster.scheduler))
+    c.answer('never', () => NEVER)
+    const outcomes = [a.stream(b.name, 'ticks'), a.request(c.name, 'never')].map(outcomeOf)
+    cluster.advanceBy(100)
+    for (const name of ['b', 'c']) void cluster.gossip(name).leave({ timeoutMs: 1000 })
+    cluster.advanceBy(500)
+    expect(cluster.names).toEqual(['a', 'c'])
+    cluster.advanceBy(600)
+    expect([cluster.names, outcomes.map((outcome) => outcome.at(-1))]).toEqual([['a'], ['GONE', 'GONE']])
+  })
 })
 
 describe('closing', () => {

@@ -20,6 +20,7 @@ export interface Config {
   /** The fixed seeds. Empty if there is `seeds$`, the application's stream of unchecked lists. */
   readonly seeds: readonly SeedAddress[]
   readonly seeds$: Observable<unknown> | undefined
+  readonly roles: readonly string[]
   readonly settings: Settings
   readonly roundJitterMs: number
   /** The maximum size of a message on the wire. `settings.maxMessageBytes` excludes the overhead of encryption. */
@@ -58,6 +59,7 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
   name: all.name,
   seeds: isObservable(all.seeds) ? [] : getOrElseW(() => [])(parseSeeds(all.seeds ?? [])),
   seeds$: isObservable(all.seeds) ? all.seeds : undefined,
+  roles: [...new Set(all.roles)],
   roundJitterMs: all.roundJitterMs,
   maxMessageBytes: all.maxMessageBytes,
   maxEntryBytes: all.maxEntryBytes,

@@ -39,6 +39,10 @@ export const optionCodecs = {
   port: where(portsDescription, (input) => portsOf(input) !== undefined),
   advertise: text(261),
   seeds: t.unknown, // checked by `parseSeeds`
+  roles: where(
+    "a list of up to 16 names of 1 to 64 characters, like ['worker']",
+    (input) => t.array(text(64)).is(input) && input.length <= 16,
+  ),
   schema: where('an object with a codec or validator for each key, like { load: t.number }', t.UnknownRecord.is),
   encryptionKeys: t.unknown, // checked by `keysFault`, whose errors never quote the value
   admit: where('a function', (input) => typeof input === 'function'),

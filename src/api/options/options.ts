@@ -49,6 +49,15 @@ export interface AllOptions<S extends Schema = Schema> {
    */
   readonly seeds?: SeedList | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
   /**
+   * What this node does, for `owner(key, { role })`. Up to 16 names of 1 to 64 characters. Peers see them in `Peer.roles`.
+   *
+   * The role `'tool'` marks a member that runs no application code. It owns no key, unless the caller asks for one of its roles.
+   *
+   * @defaultValue No roles: the node owns its share of the keys for which the caller names no role.
+   * @example roles: ['worker']
+   */
+  readonly roles?: readonly string[] | undefined
+  /**
    * An io-ts codec or Standard Schema validator for each key. It checks keys and values at compile time and at run time.
    *
    * @defaultValue Any key takes any JSON.

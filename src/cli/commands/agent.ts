@@ -1,5 +1,6 @@
 import { createInterface } from 'node:readline'
 import { merge, takeUntil } from 'rxjs'
+import { toolRole } from '../../api/ownership.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { createGossip, type Gossip } from '../../index.js'
 import { clusterCommand, type ClusterFlags, nodeOptions, transportOf } from '../cluster.js'
@@ -20,7 +21,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
   clusterCommand(program, 'agent')
     .summary('run a standalone node')
     .description(
-      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes. ' +
+      'Runs a node until Ctrl-C or SIGTERM, then leaves the cluster. It prints updates and membership changes, and owns no key. ' +
         'A program in another language starts it with --stdin and --json.',
     )
     .option('--name <name>', 'name of the node (default: its address)')
@@ -31,7 +32,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .option('--stdin', 'publish each input line KEY=VALUE; leave when the input ends')
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
-      const options = { ...nodeOptions(flags), name, host, advertise, port }
+      const options = { ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] }
       const gossip = createGossip(options, { transport: transportOf(flags) })
       gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
       for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))

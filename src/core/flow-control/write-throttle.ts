@@ -87,6 +87,11 @@ export class WriteThrottle {
     report({ kind: 'write-pressure', message })
   }
 
+  /** Publishes a write of the node itself, ahead of the writes that wait. */
+  writeAtOnce(write: PendingWrite): void {
+    this.#publish(write)
+  }
+
   /** Publishes the waiting writes that the limit allows by now. */
   publishDue(): void {
     const { writeRates, now } = this.context

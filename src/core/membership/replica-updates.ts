@@ -2,6 +2,7 @@ import { formatDuration } from '../lib/clock.js'
 import type { Delta } from '../protocol/message.js'
 import { backlogAgeMs } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
+import { drainingKey, isDraining } from '../state/member-entries.js'
 import type { Applied, Replica } from '../state/replica.js'
 import { Resync } from '../state/resync.js'
 import type { Context } from '../step.js'
@@ -19,8 +20,10 @@ export const applyDelta = (
 ): Applied | undefined => {
   const { settings, now } = context
   const { maxStateBytes, maxKeysPerPeer } = settings
+  // A peer whose map is full can still drain.
+  const maxKeys = maxKeysPerPeer + Number(isDraining(replica) || delta.entries.some(({ key }) => key === drainingKey))
   peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
-  const addedBytes = replica.canApply(delta) ? growthBytes(replica, delta, maxKeysPerPeer) : 0
+  const addedBytes = replica.canApply(delta) ? growthBytes(replica, delta, maxKeys) : 0
   if (addedBytes > 0 && !makeRoom(context, peers, replica, addedBytes)) {
     const message = `${delta.name} has more than fits: all peers together may take maxStateBytes = ${maxStateBytes}; publish less, or raise it`
     reportPeer(context, 'state-full', message, replica)
@@ -28,7 +31,7 @@ export const applyDelta = (
     return undefined
   }
   const { maxVersion } = replica
-  const applied = peers.trackBytes(replica, () => replica.apply(delta, maxKeysPerPeer, now.monotonicMs))
+  const applied = peers.trackBytes(replica, () => replica.apply(delta, maxKeys, now.monotonicMs))
   replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
   if (replica.maxVersion > maxVersion) {
     replica.advanceCheckpoints(maxVersion, delta.senderMaxVersion, now.monotonicMs, backlogAgeMs(settings))
