@@ -34,6 +34,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./writer/main.js'),
   },
+  state: {
+    description: 'bursts, latency, CPU and catching up, beside a Redis mirror (needs redis-server)',
+    page: 'docs/benchmarks.md',
+    load: () => import('./state/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/security.md',

@@ -7,11 +7,20 @@ import { setTimeout } from 'node:timers/promises'
 import { sum } from '../lib/report.js'
 import { track } from './processes.js'
 
-const clients = { redis: '6.4.0', '@socket.io/redis-adapter': '8.3.0', nats: '2.29.3' }
+const clients = { ioredis: '6.2.0', redis: '6.4.0', '@socket.io/redis-adapter': '8.3.0', nats: '2.29.3' }
 const clientsFolder = resolve('node_modules/.cache/grapevine-rx-bench/clients')
 
 const flags = {
-  'redis-server': ['--bind', '127.0.0.1', '--save', '', '--appendonly', 'no'],
+  'redis-server': [
+    '--bind',
+    '127.0.0.1',
+    '--save',
+    '',
+    '--appendonly',
+    'no',
+    '--client-output-buffer-limit',
+    'pubsub 0 0 0',
+  ],
   'nats-server': ['--addr', '127.0.0.1'],
 }
 

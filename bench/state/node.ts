@@ -1,0 +1,73 @@
+// One node in its own process. `main.ts` calls its commands.
+import { setTimeout } from 'node:timers/promises'
+import { cpuMs } from '../lib/usage.js'
+import { serve } from '../messages/processes.js'
+import { type Place, type Replicator, type System, systems, type Value } from './systems.js'
+
+/** All processes of a machine share this clock. */
+const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
+
+const valueOf = (i: number): Value => ({
+  user: `user-${1e7 + i}`,
+  room: `room-${100 + (i % 900)}`,
+  status: 'online',
+  device: 'mobile',
+  at: Math.round(nowMs() * 1000),
+})
+
+let replicator: Replicator
+let id = 0
+let keysOfOthers = 0
+let latenciesMs: number[] | undefined
+let goal: { readonly keys: number; readonly reached: (atMs: number) => void } | undefined
+
+const set = (key: number, i: number): void => replicator.set(`socket-${id}-${1e6 + key}`, valueOf(i))
+
+const commands = {
+  create(system: System, place: Place): void {
+    id = place.ports.length
+    replicator = systems[system](place, ({ at }, isNewKey) => {
+      latenciesMs?.push(nowMs() - at / 1000)
+      if (isNewKey && ++keysOfOthers === goal?.keys) goal.reached(nowMs())
+    })
+  },
+  join: () => replicator.join(),
+  /** Joins, and resolves to the time until this node has so many keys of others. */
+  async catchUp(keys: number): Promise<number> {
+    const startMs = nowMs()
+    const [endMs] = await Promise.all([commands.until(keys), replicator.join()])
+    return endMs - startMs
+  },
+  /** Resolves to the time at which this node has so many keys of others. */
+  until: (keys: number) =>
+    new Promise<number>((reached) => {
+      goal = { keys, reached }
+      if (keysOfOthers === keys) reached(nowMs())
+    }),
+  /** Sets new keys in one loop. Returns the time at which it began. */
+  burst(keys: number): number {
+    const startMs = nowMs()
+    for (let i = 0; i < keys; i++) set(i, i)
+    return startMs
+  },
+  async writeSteadily(count: number, perSecond: number, keys: number): Promise<void> {
+    const startMs = nowMs()
+    for (let i = 0; i < count; await setTimeout(Math.max(10, 1000 / perSecond))) {
+      const due = Math.min(count, 1 + ((nowMs() - startMs) * perSecond) / 1000)
+      for (; i + 1 <= due; i++) set(i % keys, i)
+    }
+  },
+  /** Returns the latencies since the last call. */
+  takeLatenciesMs: () => (latenciesMs ??= []).splice(0),
+  cpuMs,
+  sentBytes: () => replicator.sentBytes(),
+  heapBytes(): number {
+    globalThis.gc!()
+    globalThis.gc!()
+    return process.memoryUsage().heapUsed
+  },
+}
+
+export type Commands = typeof commands
+
+serve(commands)

@@ -1,0 +1,148 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { createInterface } from 'node:readline'
+import { createGossip } from '../../src/index.js'
+import { sum } from '../lib/report.js'
+import { loadClient } from '../messages/brokers.js'
+
+const host = '127.0.0.1'
+
+/** About 100 bytes as JSON. `at` is the time of the write in microseconds. */
+export type Value = Readonly<Record<'user' | 'room' | 'status' | 'device', string> & { at: number }>
+
+/** Where a node finds the others. */
+export interface Place {
+  /** The ports of the nodes that joined before. Their number is the id of this node. */
+  readonly ports: readonly number[]
+  readonly redisPort: number
+}
+
+/** Is called for each write of another node. */
+export type Seen = (value: Value, isNewKey: boolean) => void
+
+/** One node of a system in which every node has a copy of the maps of all others. */
+export interface Replicator {
+  /** Resolves to the port at which the node listens. */
+  readonly join: () => Promise<number>
+  readonly set: (key: string, value: Value) => void
+  /** `NaN` if the system does not count them. */
+  readonly sentBytes: () => number
+}
+
+const grapevine =
+  (encryptionKeys?: readonly string[]) =>
+  ({ ports }: Place, seen: Seen): Replicator => {
+    const seeds = ports.slice(0, 1).map((port) => `${host}:${port}`)
+    const gossip = createGossip({ cluster: 'state', name: `n${ports.length}`, seeds, encryptionKeys })
+    gossip.updates$.subscribe(({ value, previous }) => seen(value as Value, previous === undefined))
+    return {
+      async join() {
+        await gossip.start()
+        await gossip.joined()
+        return gossip.address.port
+      },
+      set: (key, value) => gossip.set(key, value),
+      sentBytes: () => gossip.traffic.sent.bytes,
+    }
+  }
+
+/** One plain Map for each node. */
+const mirror = (self: number, seen: Seen) => {
+  const maps: Map<string, Value>[] = []
+  const mapOf = (id: number) => (maps[id] ??= new Map())
+  const apply = (id: number, key: string, value: Value): void => {
+    const map = mapOf(id)
+    const { size } = map
+    map.set(key, value)
+    if (id !== self) seen(value, map.size > size)
+  }
+  return { mapOf, apply }
+}
+
+/** The part of ioredis that the benchmark uses. */
+interface Redis {
+  hset(hash: string, key: string, text: string): unknown
+  publish(channel: string, text: string): unknown
+  subscribe(channel: string): Promise<unknown>
+  on(event: 'message', listener: (channel: string, text: string) => void): void
+  hscanStream(hash: string, options: { count: number }): AsyncIterable<string[]>
+}
+
+/** A hash for each node, and one channel. Each write is a pipelined HSET and PUBLISH. */
+const redis = ({ ports: { length: id }, redisPort: port }: Place, seen: Seen): Replicator => {
+  const Client = loadClient('ioredis') as new (options: object) => Redis
+  const { apply } = mirror(id, seen)
+  let commands: Redis
+  return {
+    async join() {
+      commands = new Client({ host, port, enableAutoPipelining: true })
+      const subscriber = new Client({ host, port })
+      subscriber.on('message', (_, text) => {
+        if (!text.startsWith(`[${id},`)) apply(...(JSON.parse(text) as Parameters<typeof apply>))
+      })
+      await subscriber.subscribe('changes')
+      for (let peer = 0; peer < id; peer++) {
+        for await (const flat of commands.hscanStream(`node:${peer}`, { count: 1000 })) {
+          for (let i = 0; i < flat.length; i += 2) apply(peer, flat[i]!, JSON.parse(flat[i + 1]!) as Value)
+        }
+      }
+      return port
+    },
+    set(key, value) {
+      apply(id, key, value)
+      const text = JSON.stringify(value)
+      commands.hset(`node:${id}`, key, text)
+      commands.publish('changes', `[${id},${JSON.stringify(key)},${text}]`)
+    },
+    sentBytes: () => NaN,
+  }
+}
+
+/** The floor: one line of JSON for each turn of the event loop, without checks and without repair. */
+const bare = ({ ports }: Place, seen: Seen): Replicator => {
+  const id = ports.length
+  const { mapOf, apply } = mirror(id, seen)
+  const sockets: Socket[] = []
+  const batch: [string, Value][] = []
+  const send = (to: readonly Socket[], entries: typeof batch): void => {
+    for (let i = 0; i < entries.length; i += 500) {
+      const line = Buffer.from(`${JSON.stringify([id, entries.slice(i, i + 500)])}\n`)
+      for (const socket of to) socket.write(line)
+    }
+  }
+  /** Both sides send their map, and then an empty line. Resolves when that of the other side has arrived. */
+  const adopt = (socket: Socket) =>
+    new Promise<void>((resolve) => {
+      sockets.push(socket.setNoDelay())
+      send([socket], [...mapOf(id)])
+      socket.write('\n')
+      const lines = createInterface({ input: socket }).on('error', () => undefined)
+      lines.on('line', (line) => {
+        if (line === '') return resolve()
+        const [peer, entries] = JSON.parse(line) as [number, typeof batch]
+        for (const [key, value] of entries) apply(peer, key, value)
+      })
+    })
+  return {
+    async join() {
+      const server = createServer((socket) => void adopt(socket)).listen(0, host)
+      await once(server, 'listening')
+      await Promise.all(ports.map((port) => adopt(connect(port, host))))
+      return (server.address() as AddressInfo).port
+    },
+    set(key, value) {
+      apply(id, key, value)
+      if (batch.push([key, value]) === 1) setImmediate(() => send(sockets, batch.splice(0)))
+    },
+    sentBytes: () => sum(sockets.map(({ bytesWritten }) => bytesWritten)),
+  }
+}
+
+export const systems = {
+  Redis: redis,
+  'bare sockets': bare,
+  'grapevine-rx': grapevine(),
+  'with keys': grapevine([Buffer.alloc(32, 'a key for benchmarks').toString('base64')]),
+}
+
+export type System = keyof typeof systems
