@@ -55,7 +55,7 @@ export class OwnValues<V extends object> {
     return json === undefined ? undefined : (this.values.valueOf('this node', key, json) as V[K] | undefined)
   }
 
-  /** Whether the key would exceed `maxKeysPerPeer`. Queued writes count, too. */
+  /** Whether the key would exceed `maxKeysPerPeer`. Only keys with a value count, even if their writes still wait. */
   #exceedsMaxKeys(key: string): boolean {
     const running = this.#running
     const waiting = this.#beforeStart.size
@@ -63,9 +63,10 @@ export class OwnValues<V extends object> {
     if (running === undefined) return waiting >= this.maxKeys
     const { queued } = running
     const { writes } = running.node
-    if (writes.has(key) || queued.get(key)?.sets === true) return false
     if (waiting + writes.keyCount + queued.size < this.maxKeys) return false
-    return waiting + writes.keyCount + queued.newKeys((other) => writes.has(other)) >= this.maxKeys
+    const latest = queued.get(key)
+    if (latest === undefined ? writes.has(key) : latest.value !== undefined) return false
+    return waiting + writes.keyCount + queued.addedKeys((other) => writes.has(other)) >= this.maxKeys
   }
 
   #json(key: string): Json | undefined {

@@ -148,8 +148,6 @@ export class Running implements Stepper {
 /** A write that the core has not handled yet. `value` is `undefined` for a deletion. */
 interface QueuedWrite {
   readonly value: Json | undefined
-  /** Whether any queued write sets this key. The key then counts towards the limit even after a deletion, as a tombstone. */
-  readonly sets: boolean
 }
 
 /** Writes that subscribers make while effects are being emitted. They wait in `inOrder`, and `get` reads them from here. */
@@ -158,8 +156,7 @@ export class QueuedWrites {
   #waiting = 0
 
   put(key: string, value: Json | undefined): void {
-    const sets = value !== undefined || this.#latest.get(key)?.sets === true
-    this.#latest.set(key, { value, sets })
+    this.#latest.set(key, { value })
     this.#waiting += 1
   }
 
@@ -173,15 +170,15 @@ export class QueuedWrites {
     if (this.#waiting === 0) this.#latest.clear()
   }
 
-  /** The number of queued keys: a cheap upper bound for `newKeys`. */
+  /** The number of queued keys: a cheap upper bound for `addedKeys`. */
   get size(): number {
     return this.#latest.size
   }
 
-  /** How many keys the queued writes will add to the node. */
-  newKeys(has: (key: string) => boolean): number {
+  /** How the queued writes will change the number of keys with a value. `has`: whether a key has one now. */
+  addedKeys(has: (key: string) => boolean): number {
     let keys = 0
-    for (const [key, { sets }] of this.#latest) if (sets && !has(key)) keys += 1
+    for (const [key, { value }] of this.#latest) keys += Number(value !== undefined) - Number(has(key))
     return keys
   }
 }

@@ -13,7 +13,7 @@ export interface Update {
   /** The value that was visible before; `undefined` when there was none. */
   readonly previous: Json | undefined
   /**
-   * The owner's version of the write. Each peer's versions ascend without repetition, except that `expired` repeats the
+   * The owner's version of the write. Each peer's versions ascend without repetition, except that `expired` usually repeats the
    * version of its `set`.
    */
   readonly version: number
@@ -78,7 +78,7 @@ export interface Diagnostic {
     | 'own-pause' // this node was suspended or overloaded; no peer fails because of that time
     | 'replication-lag' // this node has lacked writes of a live peer for 30 rounds
     | 'too-many-peers' // there are more than `maxPeers` peers
-    | 'too-many-keys' // a peer has more than `maxKeysPerPeer` keys
+    | 'too-many-keys' // a peer has more keys than `maxKeysPerPeer` allows
     | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed
     | 'state-full' // the state of all peers exceeds `maxStateBytes`
     | 'write-pressure' // writes exceed the limit and wait

@@ -100,7 +100,7 @@ export class GossipNode implements StateMachine {
       const suspendedMs = this.#suspendedTime.take(now)
       if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
       localHealth.noticePause(input.kind, evaluations.nextMs)
-      expireDue(context, this.peers, deadlines)
+      expireDue(context, this.peers, deadlines, this.writes)
       this.#handle(input)
       askNextSeed(this.#parts)
       if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this generation at once

@@ -38,7 +38,7 @@ export const beat = (parts: Parts): void => {
   const { reachability, detector, silentPeers, advertisedAddress } = parts
   const { now, settings, emit } = context
   own.heartbeat += 1
-  own.collect(settings.tombstoneGraceMs, now.monotonicMs)
+  own.collect(now.monotonicMs)
   const rival = identity.tick()
   if (rival !== undefined) exchange.initiator.probeAddress(rival)
   writes.emitPressure()

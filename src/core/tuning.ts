@@ -68,6 +68,14 @@ export const outdatedRounds = 16
 /** A cluster is at rest after this many rounds without a change. By then the rounds have repaired the losses of the last push. */
 export const roundsUntilRest = 16
 
+// Tombstones
+
+/** Surplus tombstones are kept for this many rounds. That is enough to repair lost messages, and to outlast a tolerated pause. */
+export const minTombstoneRounds = 10
+
+/** So many tombstones are never a surplus. They take little memory, and spare a peer that was away the resync. */
+export const minSurplusTombstones = 1024
+
 // Anti-entropy
 
 /** Dissemination delivers changes within this many rounds. A partial digest lists peers that changed since then first. */

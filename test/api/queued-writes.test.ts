@@ -17,13 +17,15 @@ describe('queued writes', () => {
     expect([queue.get('a'), queue.size]).toEqual([undefined, 0])
   })
 
-  test('count each new key once', () => {
+  test('count each new key once, and subtract the deleted ones', () => {
     const queue = queued(['a', 1], ['a', 2], ['b', 1], ['b', undefined], ['c', undefined], ['held', 1])
     const held = new Set(['held'])
     const has = (key: string) => held.has(key)
-    expect([queue.newKeys(has), queue.size]).toEqual([2, 4]) // a and b
+    expect([queue.addedKeys(has), queue.size]).toEqual([1, 4])
     queue.taken()
     held.add('a')
-    expect(queue.newKeys(has)).toBe(1)
+    expect(queue.addedKeys(has)).toBe(0)
+    queue.put('held', undefined)
+    expect(queue.addedKeys(has)).toBe(-1)
   })
 })

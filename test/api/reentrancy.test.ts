@@ -38,7 +38,6 @@ describe('a subscriber that calls the node during an emission', () => {
   test.each<[string, ('set' | 'delete')[], string[]]>([
     ['set', ['set'], ['held', 'k0', 'k1', 'k2', 'k3']],
     ['set twice', ['set', 'set'], ['held', 'k0', 'k1', 'k2', 'k3']],
-    ['set and delete, as a tombstone takes as much room', ['set', 'delete'], ['held']],
   ])('%s: the writes cannot exceed maxKeysPerPeer', async (_, writes, published) => {
     const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 5 } })
     a.set('held', 0)
@@ -59,6 +58,20 @@ describe('a subscriber that calls the node during an emission', () => {
     for (const cause of refused) expect(cause).toBeInstanceOf(ValueError)
     expect([...b.entries('a').keys()]).toEqual(published)
     expect(() => a.set('late', 1)).toThrow(ValueError)
+  })
+
+  test('a deletion makes room for another key at once', async () => {
+    const { a, b } = await cluster.pair({ limits: { maxKeysPerPeer: 1 } })
+    a.set('k0', 0)
+    a.updates$.pipe(take(1)).subscribe(() => {
+      for (let i = 1; i <= 10; i++) {
+        a.delete(`k${i - 1}`)
+        a.set(`k${i}`, i)
+      }
+    })
+    b.set('ping', 1)
+    cluster.run(10_000)
+    expect([...b.entries('a').keys()]).toEqual(['k10'])
   })
 
   test('stop: every subscriber receives the event first, then the end', async () => {

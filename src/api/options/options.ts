@@ -146,7 +146,8 @@ export interface Limits {
    */
   readonly maxDepth?: number | undefined
   /**
-   * The maximum size of the map of one node, including tombstones. In keys, from 1 to 10000000.
+   * The maximum number of keys that have a value on one node. In keys, from 1 to 10000000.
+   * Deleted and expired keys do not count. A node accepts twice as many entries of a peer, to leave room for their tombstones.
    *
    * @defaultValue `200000`
    */
@@ -247,8 +248,8 @@ export interface Tuning {
    */
   readonly failedGraceMs?: number | undefined
   /**
-   * How long a node remembers a deleted key. In milliseconds, from 100 to 31536000000.
-   * A peer that was away for longer copies the whole map again.
+   * How long a node remembers a deleted key at most. In milliseconds, from 100 to 31536000000.
+   * A node that has more deleted keys than values forgets them sooner. A peer that missed them copies the whole map again.
    *
    * @defaultValue `600000`
    */

@@ -9,9 +9,12 @@ interface Slot {
   write: PendingWrite
   /** When the published value of the key expires. */
   readonly publishedUntilMs: number
-  /** Whether nothing is published under the key, not even a tombstone. */
-  isNewKey: boolean
+  /** Whether the key has a published value. */
+  isPublished: boolean
 }
+
+/** How the number of keys with a value changes when the write is published: by 1, 0 or -1. */
+const addedBy = ({ write, isPublished }: Slot): number => Number(write.value !== undefined) - Number(isPublished)
 
 /**
  * The writes that exceed the write limit: at most one for each key, because a later write replaces an earlier one.
@@ -25,46 +28,46 @@ export class WriteQueue {
     (a, b) => a.publishedUntilMs < b.publishedUntilMs,
     (slot) => this.#isWaiting(slot),
   )
-  #newKeys = 0
+  #addedKeys = 0
   #taken = 0
 
   get size(): number {
     return this.#slots.size
   }
 
-  /** How many waiting keys have nothing published. */
-  get newKeys(): number {
-    return this.#newKeys
+  /** How the waiting writes will change the number of keys with a value. */
+  get addedKeys(): number {
+    return this.#addedKeys
   }
 
   get(key: string): PendingWrite | undefined {
     return this.#slots.get(key)?.write
   }
 
-  /** Published keys were removed: determines again which waiting keys are new. */
-  recount(isNewKey: (key: string) => boolean): void {
-    this.#newKeys = 0
-    for (const slot of this.#slots.values()) {
-      slot.isNewKey = isNewKey(slot.write.key)
-      if (slot.isNewKey) this.#newKeys += 1
-    }
+  /** The published value of a key has expired. */
+  expired(key: string): void {
+    const slot = this.#slots.get(key)
+    if (slot?.isPublished !== true) return
+    slot.isPublished = false
+    this.#addedKeys += 1
   }
 
   /**
    * Adds a write, or replaces the waiting one of the same key.
    *
    * @param publishedUntilMs When the published value expires; undefined if there is none.
-   * @param isNewKey Whether nothing is published under the key, not even a tombstone.
    */
-  put(write: PendingWrite, publishedUntilMs: number | undefined, isNewKey: boolean): void {
+  put(write: PendingWrite, publishedUntilMs: number | undefined): void {
     const waiting = this.#slots.get(write.key)
     if (waiting !== undefined) {
+      this.#addedKeys -= addedBy(waiting)
       waiting.write = write
+      this.#addedKeys += addedBy(waiting)
       return
     }
-    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity, isNewKey }
+    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity, isPublished: publishedUntilMs !== undefined }
     this.#slots.set(write.key, slot)
-    if (isNewKey) this.#newKeys += 1
+    this.#addedKeys += addedBy(slot)
     if (slot.publishedUntilMs !== Infinity) this.#expiring.push(slot)
   }
 
@@ -86,7 +89,7 @@ export class WriteQueue {
     const slot = this.#slots.get(key)
     if (slot === undefined) return
     this.#slots.delete(key)
-    if (slot.isNewKey) this.#newKeys -= 1
+    this.#addedKeys -= addedBy(slot)
   }
 
   #soonest(): Slot | undefined {

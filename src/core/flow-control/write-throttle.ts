@@ -1,8 +1,8 @@
 import type { Pressure } from '../events.js'
 import type { Json } from '../lib/json.js'
 import { backlogAgeMs } from '../state/backlog.js'
+import type { Entry } from '../state/entry.js'
 import type { PendingWrite } from '../state/own-peer.js'
-import type { VersionedMap } from '../state/versioned-map.js'
 import type { Context } from '../step.js'
 import { WriteQueue } from './write-queue.js'
 import { burstSeconds } from '../tuning.js'
@@ -18,8 +18,6 @@ export class WriteThrottle {
   readonly #bucket: TokenBucket
   /** The last pressure that was emitted. */
   #emitted: Pressure | undefined
-  /** The state of the own map when the new keys were last counted. */
-  #counted: { readonly entries: VersionedMap; readonly removals: number }
 
   /** @param published Called after each write that changed the own map, with the max version before it. */
   constructor(
@@ -27,8 +25,6 @@ export class WriteThrottle {
     private readonly published: (versionBefore: number) => void,
   ) {
     this.#bucket = new TokenBucket(context.now.monotonicMs)
-    const { entries } = context.own
-    this.#counted = { entries, removals: entries.removals }
   }
 
   /** When the next waiting write can be published; `Infinity` if none waits. */
@@ -46,19 +42,15 @@ export class WriteThrottle {
     }
   }
 
-  /** How many keys are published or waiting. Tombstones count until they are collected. */
+  /** How many keys have a value once the waiting writes are published. */
   get keyCount(): number {
-    const { entries } = this.context.own
-    if (this.#counted.entries !== entries || this.#counted.removals !== entries.removals) {
-      this.#queue.recount((key) => entries.get(key) === undefined)
-      this.#counted = { entries, removals: entries.removals }
-    }
-    return entries.size + this.#queue.newKeys
+    return this.context.own.entries.valueCount + this.#queue.addedKeys
   }
 
-  /** Whether a key is published or waiting. */
+  /** Whether `keyCount` includes a key. */
   has(key: string): boolean {
-    return this.context.own.entries.get(key) !== undefined || this.#queue.get(key) !== undefined
+    const write = this.#queue.get(key)
+    return write === undefined ? this.context.own.entries.get(key)?.kind === 'set' : write.value !== undefined
   }
 
   /** The latest value of a key, published or waiting. */
@@ -76,9 +68,7 @@ export class WriteThrottle {
     writeRates.countWrite(nowMs)
     const isBelowLimit = this.#queue.size === 0 && this.#bucket.take(writeRates.limitPerSecond, nowMs)
     if (isBelowLimit) return this.#publish(write)
-    const published = own.entries.get(write.key)
-    const untilMs = published?.kind === 'set' ? published.deadlineMs : undefined
-    this.#queue.put(write, untilMs, published === undefined)
+    this.#queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
     if (this.#queue.size > 1) return
     const limit = Math.round(writeRates.limitPerSecond)
     const message =
@@ -106,9 +96,16 @@ export class WriteThrottle {
    */
   shortenLeases(byMs: number): void {
     this.#queue.shortenLeases(byMs)
-    for (const { kind, key, value, deadlineMs, bytes } of [...this.context.own.entries]) {
-      if (kind === 'set' && deadlineMs !== Infinity) this.#publish({ key, value, deadlineMs: deadlineMs - byMs, bytes })
-    }
+    this.context.own.shortenLeases(byMs)
+  }
+
+  /** Replaces a published value that has expired by its tombstone. */
+  expire(entry: Entry): void {
+    const { own, now } = this.context
+    const { maxVersion } = own
+    own.expire(entry, now.monotonicMs)
+    this.#queue.expired(entry.key)
+    this.#changed(entry.key, maxVersion)
   }
 
   /** Publishes all waiting writes, because the node is about to leave. */
@@ -132,13 +129,20 @@ export class WriteThrottle {
   }
 
   #publish(write: PendingWrite): void {
-    const { own, now, settings } = this.context
+    const { own, now } = this.context
     const { maxVersion } = own
     own.write(write, now.monotonicMs)
-    if (own.maxVersion === maxVersion) return
-    own.checkpoints.advance(maxVersion, maxVersion, now.monotonicMs, backlogAgeMs(settings))
-    this.published(maxVersion)
-    this.context.emit({ kind: 'own-update', key: write.key })
+    if (own.maxVersion > maxVersion) this.#changed(write.key, maxVersion)
+  }
+
+  /** Tells subscribers of a change of the own map, and peers too if the change took a version. */
+  #changed(key: string, versionBefore: number): void {
+    const { own, now, settings, emit } = this.context
+    if (own.maxVersion > versionBefore) {
+      own.checkpoints.advance(versionBefore, versionBefore, now.monotonicMs, backlogAgeMs(settings))
+      this.published(versionBefore)
+    }
+    emit({ kind: 'own-update', key })
   }
 }
 

@@ -1,10 +1,11 @@
+import type { WriteThrottle } from '../flow-control/write-throttle.js'
 import { formatDuration } from '../lib/clock.js'
 import type { Delta } from '../protocol/message.js'
 import { backlogAgeMs } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
-import { drainingKey, isDraining } from '../state/member-entries.js'
 import type { Applied, Replica } from '../state/replica.js'
 import { Resync } from '../state/resync.js'
+import { maxEntriesPerPeer } from '../state/tombstones.js'
 import type { Context } from '../step.js'
 import { maxLagRounds } from '../tuning.js'
 import { emitUpdates, evictGone, reportPeer } from './lifecycle.js'
@@ -20,18 +21,14 @@ export const applyDelta = (
 ): Applied | undefined => {
   const { settings, now } = context
   const { maxStateBytes, maxKeysPerPeer } = settings
-  // A peer whose map is full can still drain.
-  const maxKeys = maxKeysPerPeer + Number(isDraining(replica) || delta.entries.some(({ key }) => key === drainingKey))
-  peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
-  const addedBytes = replica.canApply(delta) ? growthBytes(replica, delta, maxKeys) : 0
-  if (addedBytes > 0 && !makeRoom(context, peers, replica, addedBytes)) {
+  if (!makeRoom(context, peers, replica, delta)) {
     const message = `${delta.name} has more than fits: all peers together may take maxStateBytes = ${maxStateBytes}; publish less, or raise it`
     reportPeer(context, 'state-full', message, replica)
     replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
     return undefined
   }
   const { maxVersion } = replica
-  const applied = peers.trackBytes(replica, () => replica.apply(delta, maxKeys, now.monotonicMs))
+  const applied = peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), now.monotonicMs))
   replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
   if (replica.maxVersion > maxVersion) {
     replica.advanceCheckpoints(maxVersion, delta.senderMaxVersion, now.monotonicMs, backlogAgeMs(settings))
@@ -39,7 +36,7 @@ export const applyDelta = (
   for (const entry of applied.expiring) deadlines.watch(replica.name, replica.entries, entry)
   emitUpdates(context, replica, applied.changes)
   if (applied.overKeyLimit) {
-    const message = `${delta.name} has more keys than maxKeysPerPeer = ${maxKeysPerPeer}; the rest is not taken in: use fewer, or raise it on all nodes`
+    const message = `${delta.name} has more keys than maxKeysPerPeer = ${maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
     reportPeer(context, 'too-many-keys', message, replica)
   }
   if (applied.advanced) reportLargeEntry(context, delta)
@@ -54,14 +51,24 @@ const reportLargeEntry = ({ settings: { maxEntryBytes }, report }: Context, { na
   report({ kind: 'large-entry', message, peer: name, key: entry.key })
 }
 
-/** Makes room for more bytes of a peer. If it is alive, peers that failed or left are removed. Returns whether there is room. */
-const makeRoom = (context: Context, peers: PeerTable, { status }: Replica, bytes: number): boolean => {
-  const missingBytes = peers.bytes + bytes - context.settings.maxStateBytes
-  return missingBytes <= 0 || (status === 'alive' && evictGone(context, peers, missingBytes))
+/**
+ * Makes room for a delta, and returns whether its bytes fit. Collected tombstones go first. If the peer is alive, peers that failed or
+ * left follow.
+ */
+const makeRoom = (context: Context, peers: PeerTable, replica: Replica, delta: Delta): boolean => {
+  const { settings, now } = context
+  const maxEntries = maxEntriesPerPeer(settings)
+  const isNearLimit =
+    (replica.resync ?? replica).entries.size + delta.entries.length > maxEntries ||
+    delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
+  if (!isNearLimit || !replica.canApply(delta)) return true
+  peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
+  const missingBytes = peers.bytes + growthBytes(replica, delta, maxEntries) - settings.maxStateBytes
+  return missingBytes <= 0 || (replica.status === 'alive' && evictGone(context, peers, missingBytes))
 }
 
 /** How many bytes a copy grows by a delta. If the limit of keys may cut the delta, this is the most that any part of it needs. */
-const growthBytes = (replica: Replica, delta: Delta, maxKeys: number): number => {
+const growthBytes = (replica: Replica, delta: Delta, maxEntries: number): number => {
   const { resync, maxVersion } = replica
   const startsResync = Resync.isStartedBy(delta, resync?.goal ?? maxVersion)
   const copy = startsResync ? undefined : (resync ?? replica)
@@ -72,7 +79,7 @@ const growthBytes = (replica: Replica, delta: Delta, maxKeys: number): number =>
     bytes += entry.bytes - (copy?.entries.get(entry.key)?.bytes ?? 0)
     maxBytes = Math.max(maxBytes, bytes)
   }
-  const mayBeCut = (copy?.entries.size ?? 0) + delta.entries.length > maxKeys
+  const mayBeCut = (copy?.entries.size ?? 0) + delta.entries.length > maxEntries
   return (mayBeCut ? maxBytes : bytes) - replica.bytes
 }
 
@@ -94,16 +101,14 @@ export const reportLags = (context: Context, peers: PeerTable): void => {
 }
 
 /** Replaces all expired entries by their tombstones. Each node does this for its own copies. */
-export const expireDue = (context: Context, peers: PeerTable, deadlines: Deadlines): void => {
+export const expireDue = (context: Context, peers: PeerTable, deadlines: Deadlines, writes: WriteThrottle): void => {
   const { own, now } = context
   const nowMs = now.monotonicMs
   for (let due = deadlines.takeDue(nowMs); due !== undefined; due = deadlines.takeDue(nowMs)) {
     const { owner, map, entry } = due
     const replica = peers.get(owner)
-    if (map === own.entries) {
-      own.expire(entry, nowMs)
-      context.emit({ kind: 'own-update', key: entry.key })
-    } else if (replica?.entries === map) {
+    if (map === own.entries) writes.expire(entry)
+    else if (replica?.entries === map) {
       const change = peers.trackBytes(replica, () => replica.expire(entry))
       if (change !== undefined) emitUpdates(context, replica, [change])
     }

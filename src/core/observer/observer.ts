@@ -38,8 +38,8 @@ export class Observer {
   }
 
   handle(input: Input): void {
-    const { context, peers, deadlines, gate } = this.parts
-    expireDue(context, peers, deadlines)
+    const { context, peers, deadlines, writes, gate } = this.parts
+    expireDue(context, peers, deadlines, writes)
     if (input.kind === 'round') this.#round()
     else if (input.kind === 'message') this.#receive(input.message, input.channel)
     else if (input.kind === 'undecodable') gate.refuse(input.error, input.channel)

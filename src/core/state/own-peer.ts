@@ -7,41 +7,8 @@ import { Checkpoints } from './checkpoints.js'
 import type { Deadlines } from './deadlines.js'
 import { type Entry, expired } from './entry.js'
 import type { PeerState } from './peer-state.js'
+import { TombstoneQueue, type TombstoneSettings } from './tombstones.js'
 import { VersionedMap } from './versioned-map.js'
-
-/** The queue drops obsolete tombstones when its length exceeds twice the number of keys plus this margin. */
-const spare = 16
-
-/** The tombstones of this node's own map by age. They show which ones every other node has received. */
-export class TombstoneQueue {
-  #tombstones: { readonly entry: Entry; readonly sinceMs: number }[] = []
-
-  constructor(private readonly entries: VersionedMap) {}
-
-  get size(): number {
-    return this.#tombstones.length
-  }
-
-  add(entry: Entry, sinceMs: number): void {
-    this.#tombstones.push({ entry, sinceMs })
-    if (this.size > 2 * this.entries.size + spare) this.#dropOverwritten()
-  }
-
-  /** The highest version up to which all tombstones were written at `beforeMs` or earlier; 0 if there is none. */
-  collectableVersion(beforeMs: number): number {
-    const oldest = this.#tombstones[0]
-    if (oldest === undefined || oldest.sinceMs > beforeMs) return 0
-    this.#dropOverwritten()
-    const young = this.#tombstones.filter(({ sinceMs }) => sinceMs > beforeMs).map(({ entry }) => entry.version)
-    const firstYoung = young.reduce((a, b) => Math.min(a, b), Infinity)
-    const versions = this.#tombstones.map(({ entry }) => entry.version).filter((version) => version < firstYoung)
-    return versions.reduce((a, b) => Math.max(a, b), 0)
-  }
-
-  #dropOverwritten(): void {
-    this.#tombstones = this.#tombstones.filter(({ entry }) => this.entries.holds(entry))
-  }
-}
 
 /** A write of the application. */
 export interface Write {
@@ -72,7 +39,9 @@ export class OwnPeer implements PeerState {
   checkpoints = new Checkpoints(0, -Infinity)
   /** When the map last changed, on the monotonic clock. */
   changedMs = -Infinity
-  #tombstones = new TombstoneQueue(this.entries)
+  #tombstones: TombstoneQueue
+  /** The values up to this version may expire here sooner than on other nodes; see `shortenLeases`. */
+  #shortenedVersion = 0
 
   constructor(
     readonly name: PeerName,
@@ -80,7 +49,10 @@ export class OwnPeer implements PeerState {
     public generation: Generation,
     private readonly deadlines: Deadlines,
     private readonly sizes: Sizes,
-  ) {}
+    private readonly settings: TombstoneSettings,
+  ) {
+    this.#tombstones = new TombstoneQueue(this.entries, settings)
+  }
 
   /** Whether a write makes a difference to other nodes. One that expires always does, because it moves the deadline. */
   wouldChange({ key, value, deadlineMs }: PendingWrite, nowMs: number): boolean {
@@ -106,30 +78,46 @@ export class OwnPeer implements PeerState {
   /** Writes a tombstone, if the key has a value. */
   delete(key: string, bytes: number, nowMs: number, kind: 'deleted' | 'expired' = 'deleted'): Entry | undefined {
     if (this.entries.live(key, nowMs) === undefined) return undefined
-    const version = this.maxVersion + 1
-    const tombstone = this.#append({ key, version, kind, value: null, deadlineMs: Infinity, bytes }, nowMs)
-    this.#tombstones.add(tombstone, nowMs)
-    return tombstone
+    return this.#append({ key, version: this.maxVersion + 1, kind, value: null, deadlineMs: Infinity, bytes }, nowMs)
   }
 
-  /** Replaces an expired entry by its tombstone. */
+  /** Replaces an expired entry by its tombstone. That takes a new version only if other nodes may have a later deadline. */
   expire(entry: Entry, nowMs: number): void {
     const tombstone = expired(entry, this.sizes)
+    if (entry.version <= this.#shortenedVersion) {
+      this.#append({ ...tombstone, version: this.maxVersion + 1 }, nowMs)
+      return
+    }
     this.entries.replace(entry, tombstone)
-    if (entry.version <= this.gcVersion) this.entries.drop(tombstone)
-    else this.#tombstones.add(tombstone, nowMs)
+    if (entry.version <= this.gcVersion) return this.entries.drop(tombstone)
+    this.#tombstones.add(tombstone, nowMs)
+    if (this.#tombstones.isOverLimit) this.collect(nowMs)
   }
 
   /**
-   * Collects tombstones that are older than `graceMs`, and raises the gc version, which tells other nodes to drop them as well. These
-   * are the death certificates of Demers et al. (1987, section 2). Only the owner decides when they go, so all copies stay equal.
+   * Makes the values expire `byMs` sooner. They keep their versions, because subscribers of other nodes would take a new version for a
+   * new write. Those nodes learn of the earlier deadline when it has passed.
    */
-  collect(graceMs: number, nowMs: number): void {
-    const gcVersion = this.#tombstones.collectableVersion(nowMs - graceMs)
-    if (gcVersion <= this.gcVersion) return
-    this.gcVersion = gcVersion
-    this.changedMs = nowMs
-    this.entries.dropTombstones(gcVersion)
+  shortenLeases(byMs: number): void {
+    this.#shortenedVersion = this.maxVersion
+    for (const entry of this.entries) {
+      if (entry.deadlineMs === Infinity) continue
+      const shortened = { ...entry, deadlineMs: entry.deadlineMs - byMs }
+      this.entries.replace(entry, shortened)
+      this.deadlines.watch(this.name, this.entries, shortened)
+    }
+  }
+
+  /**
+   * Collects the tombstones that are due, and raises the gc version, which tells other nodes to drop them as well. Only the owner decides
+   * when they go, so all copies stay equal.
+   */
+  collect(nowMs: number): void {
+    for (let due = this.#tombstones.takeDue(nowMs); due !== undefined; due = this.#tombstones.takeDue(nowMs)) {
+      this.entries.dropTombstones(this.gcVersion, due.version)
+      this.gcVersion = due.version
+      this.changedMs = nowMs
+    }
   }
 
   /** Continues as a later generation of the same name. The live entries get new versions from 1 on. */
@@ -141,7 +129,8 @@ export class OwnPeer implements PeerState {
     this.gcVersion = 0
     this.entries.clear()
     this.entries = new VersionedMap()
-    this.#tombstones = new TombstoneQueue(this.entries)
+    this.#tombstones = new TombstoneQueue(this.entries, this.settings)
+    this.#shortenedVersion = 0
     for (const entry of live) this.#append({ ...entry, version: this.maxVersion + 1 }, nowMs)
     this.checkpoints = new Checkpoints(this.maxVersion, nowMs)
   }
@@ -164,7 +153,9 @@ export class OwnPeer implements PeerState {
     this.maxVersion = entry.version
     this.changedMs = nowMs
     this.entries.put(entry)
-    this.deadlines.watch(this.name, this.entries, entry)
+    if (entry.kind === 'set') this.deadlines.watch(this.name, this.entries, entry)
+    else this.#tombstones.add(entry, nowMs)
+    if (this.#tombstones.isOverLimit) this.collect(nowMs)
     return entry
   }
 }

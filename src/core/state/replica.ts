@@ -123,15 +123,17 @@ export class Replica extends ReplicaFields {
   }
 
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
-  apply(delta: Delta, maxKeys: number, nowMs: number): Applied {
+  apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
     const { resync } = this
     if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {
       const begun = (this.keep().resync = new Resync(delta))
       this.store.updateSettled(this.slot)
       this.store.digestChanged()
-      return this.#advance(begun, delta, maxKeys, nowMs)
+      return this.#advance(begun, delta, maxEntries, nowMs)
     }
-    return resync === undefined ? this.#append(delta, maxKeys, nowMs) : this.#advance(resync, delta, maxKeys, nowMs)
+    return resync === undefined
+      ? this.#append(delta, maxEntries, nowMs)
+      : this.#advance(resync, delta, maxEntries, nowMs)
   }
 
   /** The peer was added. Everything up to `version` counts as old. */
@@ -161,8 +163,8 @@ export class Replica extends ReplicaFields {
     const { resync } = this
     if (resync !== undefined) return resync.collect(delta, nowMs)
     if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
+    this.entries.dropTombstones(this.gcVersion, delta.gcVersion)
     this.gcVersion = delta.gcVersion
-    this.entries.dropTombstones(delta.gcVersion)
     this.changed(nowMs)
   }
 
@@ -170,7 +172,7 @@ export class Replica extends ReplicaFields {
     return delta.fromVersion <= this.maxVersion && delta.gcVersion <= this.maxVersion
   }
 
-  #append(delta: Delta, maxKeys: number, nowMs: number): Applied {
+  #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
     if (!this.#continues(delta)) return nothing
     const { gcVersion } = this
     this.collect(delta, nowMs)
@@ -182,7 +184,7 @@ export class Replica extends ReplicaFields {
     for (const incoming of delta.entries) {
       if (incoming.version <= this.maxVersion) continue
       const before = entries.get(incoming.key)
-      if (before === undefined && entries.size >= maxKeys) {
+      if (before === undefined && entries.size >= maxEntries) {
         reached = incoming.version - 1
         overKeyLimit = true
         break
@@ -199,8 +201,8 @@ export class Replica extends ReplicaFields {
     return { ...nothing, changes, expiring, advanced, overKeyLimit }
   }
 
-  #advance(resync: Resync, delta: Delta, maxKeys: number, nowMs: number): Applied {
-    const advanced = resync.apply(delta, maxKeys, nowMs)
+  #advance(resync: Resync, delta: Delta, maxEntries: number, nowMs: number): Applied {
+    const advanced = resync.apply(delta, maxEntries, nowMs)
     if (advanced) {
       this.changed(nowMs)
       this.store.digestChanged()

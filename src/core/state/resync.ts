@@ -45,13 +45,13 @@ export class Resync {
     }
   }
 
-  /** Adds the entries of a delta, up to `maxKeys` keys. Returns whether the copy advanced. */
-  apply(delta: Delta, maxKeys: number, nowMs: number): boolean {
+  /** Adds the entries of a delta, as long as the copy has at most `maxEntries`. Returns whether the copy advanced. */
+  apply(delta: Delta, maxEntries: number, nowMs: number): boolean {
     if (!this.isContinuedBy(delta)) return false
     let reached = delta.toVersion
     for (const entry of delta.entries) {
       if (entry.version <= this.maxVersion) continue
-      this.overKeyLimit = this.entries.size >= maxKeys && this.entries.get(entry.key) === undefined
+      this.overKeyLimit = this.entries.size >= maxEntries && this.entries.get(entry.key) === undefined
       if (this.overKeyLimit) {
         reached = entry.version - 1
         break

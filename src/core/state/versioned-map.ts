@@ -14,16 +14,20 @@ export class VersionedMap {
   readonly #byKey = new Map<string, Entry>()
   #log: Entry[] = []
   #bytes = 0
-  #removals = 0
+  #valueCount = 0
 
   /** The number of keys, tombstones included. */
   get size(): number {
     return this.#byKey.size
   }
 
-  /** How many keys were removed so far. */
-  get removals(): number {
-    return this.#removals
+  /** The number of keys that have a value. */
+  get valueCount(): number {
+    return this.#valueCount
+  }
+
+  get tombstoneCount(): number {
+    return this.size - this.#valueCount
   }
 
   /** An upper bound of the encoded bytes, tombstones included. */
@@ -48,15 +52,17 @@ export class VersionedMap {
 
   /** Adds a write. Its version must be higher than all before. */
   put(entry: Entry): void {
-    this.#bytes += entry.bytes - (this.get(entry.key)?.bytes ?? 0)
+    this.#count(this.get(entry.key), -1)
+    this.#count(entry, 1)
     this.#byKey.set(entry.key, entry)
     this.#log.push(entry)
-    if (this.#log.length > 2 * this.size + spare) this.#compact()
+    this.#compact()
   }
 
   /** Replaces an entry by another with the same key and version, as when it expires. */
   replace(before: Entry, after: Entry): void {
-    this.#bytes += after.bytes - before.bytes
+    this.#count(before, -1)
+    this.#count(after, 1)
     this.#byKey.set(after.key, after)
     this.#log[this.#indexAfter(before.version) - 1] = after
   }
@@ -65,22 +71,21 @@ export class VersionedMap {
   drop(entry: Entry): void {
     if (!this.holds(entry)) return
     this.#byKey.delete(entry.key)
-    this.#bytes -= entry.bytes
-    this.#removals += 1
+    this.#count(entry, -1)
+    this.#compact()
   }
 
-  /** Removes the tombstones up to `gcVersion`. */
-  dropTombstones(gcVersion: number): void {
-    const covered = this.#log.slice(0, this.#indexAfter(gcVersion))
-    const tombstones = covered.filter((entry) => entry.kind !== 'set' && this.holds(entry))
-    for (const tombstone of tombstones) this.drop(tombstone)
-    if (tombstones.length > 0) this.#compact()
+  /** Removes the tombstones above `fromVersion` and up to `toVersion`. */
+  dropTombstones(fromVersion: number, toVersion: number): void {
+    const covered = this.#log.slice(this.#indexAfter(fromVersion), this.#indexAfter(toVersion))
+    for (const entry of covered) if (entry.kind !== 'set') this.drop(entry)
   }
 
   /** Frees the memory. Deadlines may still refer to a map that is no longer used. */
   clear(): void {
     this.#log = []
     this.#byKey.clear()
+    this.#valueCount = 0
     this.#bytes = 0
   }
 
@@ -103,8 +108,14 @@ export class VersionedMap {
     for (const entry of this.#log) if (this.holds(entry)) yield entry
   }
 
+  #count(entry: Entry | undefined, sign: 1 | -1): void {
+    if (entry === undefined) return
+    this.#bytes += sign * entry.bytes
+    if (entry.kind === 'set') this.#valueCount += sign
+  }
+
   #compact(): void {
-    this.#log = this.#log.filter((entry) => this.holds(entry))
+    if (this.#log.length > 2 * this.size + spare) this.#log = this.#log.filter((entry) => this.holds(entry))
   }
 
   /** The index of the first log entry above `version`. */

@@ -82,8 +82,8 @@ describe('a peer with a large state', () => {
     expect(b.map('c')).toEqual(c.map('c'))
   })
 
-  it('does not block other peers if it exceeds `maxKeysPerPeer`', () => {
-    const lab = new Lab({ maxKeysPerPeer: 2 })
+  it('does not block other peers if it exceeds twice `maxKeysPerPeer`', () => {
+    const lab = new Lab({ maxKeysPerPeer: 1 })
     const [a, b] = [lab.add('a'), lab.add('b')]
     const many = [1, 2, 3].map((version) => ({ key: `k${version}`, version, kind: 'set', value: 0 }) as const)
     const entries = many.map((each) => ({ ...each, remainingMs: Infinity, bytes: 20 }))

@@ -2,7 +2,7 @@ import type { Delta } from '../../../src/core/protocol/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import type { LabNode } from '../../core/support/lab-node.js'
 import { Lab } from '../../core/support/lab.js'
-import { delta, set } from '../../core/support/make.js'
+import { deleted, delta, set } from '../../core/support/make.js'
 import { generationAt } from '../../core/support/settings.js'
 
 /** A node with a limit of two peers: one has left, and one is alive. */
@@ -67,7 +67,7 @@ const large = 'x'.repeat(3000)
 
 describe('a resync whose first entries are collected meanwhile', () => {
   it.each([
-    ['keys', { maxKeysPerPeer: 2 }],
+    ['keys', { maxKeysPerPeer: 1 }],
     ['bytes', { maxStateBytes: 6500 }],
   ])('completes although the total of %s exceeded the limit', (_, caps) => {
     const lab = new Lab(caps)
@@ -94,11 +94,11 @@ describe('a resync whose first entries are collected meanwhile', () => {
 
 describe('a resync of a map with too many keys', () => {
   it('stops at the limit of keys, even if the old copy is small', () => {
-    const lab = new Lab({ maxKeysPerPeer: 5, maxStateBytes: 5000 })
+    const lab = new Lab({ maxKeysPerPeer: 3, maxStateBytes: 5000 })
     const [a, teller] = [lab.add('a'), lab.add('teller')]
     const tell = (...deltas: readonly Delta[]) => lab.tell(teller, a, ...deltas)
     tell(delta({ entries: [set(1, 'k0')] }))
-    const begun = [set(6, 'k1'), set(7, 'k2', large), set(8, 'k3'), set(9, 'k4')]
+    const begun = [set(5, 'k7'), set(6, 'k1'), set(7, 'k2', large), set(8, 'k3'), set(9, 'k4')]
     tell(delta({ gcVersion: 5, toVersion: 9, senderMaxVersion: 20, entries: begun }))
     expect(a.node.peers.get('p')?.resync?.maxVersion).toBe(9)
 
@@ -129,12 +129,11 @@ const collected = (settings: Partial<Settings>, value: string) => {
 
 describe('the capacity of collected tombstones', () => {
   it('is available to a key of the same delta', () => {
-    const { lab, a, b } = collected({ maxKeysPerPeer: 3 }, 'v')
-    lab.set(a, 'w', 'v')
-    lab.advance(30)
-    lab.deliverAll()
-    expect(b.reported('too-many-keys')).toEqual([])
-    expect(b.map('a')).toEqual({ x: 'v', y: 'v', w: 'v' })
+    const lab = new Lab({ maxKeysPerPeer: 1 })
+    const [a, teller] = [lab.add('a'), lab.add('teller')]
+    lab.tell(teller, a, delta({ entries: [deleted(2, 'x'), deleted(4, 'y')] }))
+    lab.tell(teller, a, delta({ fromVersion: 4, gcVersion: 2, entries: [set(5, 'w')] }))
+    expect([a.map('p'), a.reported('too-many-keys')]).toEqual([{ w: 5 }, []])
   })
 
   it('is available to the bytes of the same delta', () => {

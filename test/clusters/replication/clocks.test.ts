@@ -104,3 +104,30 @@ describe('a forged message about the node itself', () => {
     expect(b.reported('generation-raised')).toHaveLength(1)
   })
 })
+
+describe('expiring values of a node whose wall clock steps forward', () => {
+  const stepped = (stepMs: number) => {
+    const lab = new Lab()
+    const [owner, peer] = lab.cluster('owner', 'peer') as [LabNode, LabNode]
+    lab.run(3000)
+    lab.set(owner, 'tag', 1, 60_000)
+    lab.set(owner, 'lasting', 1)
+    lab.run(1000)
+    owner.wallOffsetMs += stepMs
+    lab.run(5000)
+    return { lab, owner, peer }
+  }
+
+  it.each([1500, 30_000])('are not emitted again after a step of %i ms, and expire once', (stepMs) => {
+    const { lab, owner, peer } = stepped(stepMs)
+    expect(peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2'])
+    lab.run(54_000 - stepMs + 500)
+    expect([owner.map('owner'), peer.map('owner')]).toEqual([{ lasting: 1 }, { lasting: 1 }])
+    lab.run(40_000)
+    expect(peer.updatesOf('owner').slice(2)).toEqual(['expired tag@3'])
+  })
+
+  it('expire on all nodes at once if the step exceeds their remaining time', () => {
+    expect(stepped(year).peer.updatesOf('owner')).toEqual(['set tag@1', 'set lasting@2', 'expired tag@3'])
+  })
+})

@@ -14,33 +14,33 @@ const drained = (queue: WriteQueue): unknown[] => {
 describe('the queue of writes', () => {
   it('keeps only the latest write of a key, at the position of the first', () => {
     const queue = new WriteQueue()
-    queue.put(write('a', 1), undefined, true)
-    queue.put(write('b', 2), undefined, true)
-    queue.put(write('a', 3), undefined, true)
-    expect([queue.size, queue.newKeys, queue.get('a')?.value]).toEqual([2, 2, 3])
+    queue.put(write('a', 1), undefined)
+    queue.put(write('b', 2), undefined)
+    queue.put(write('a', 3), undefined)
+    expect([queue.size, queue.addedKeys, queue.get('a')?.value]).toEqual([2, 2, 3])
     expect(drained(queue)).toEqual([
       ['a', 3],
       ['b', 2],
     ])
-    expect([queue.size, queue.newKeys]).toEqual([0, 0])
+    expect([queue.size, queue.addedKeys]).toEqual([0, 0])
   })
 
   it('returns first the keys whose published value expires soonest', () => {
     const queue = new WriteQueue()
-    queue.put(write('new', 1), undefined, true)
-    queue.put(write('lasting', 2), Infinity, false)
-    queue.put(write('late', 3), 9000, false)
-    queue.put(write('soon', 4), 5000, false)
-    expect(queue.newKeys).toBe(1)
+    queue.put(write('new', 1), undefined)
+    queue.put(write('lasting', 2), Infinity)
+    queue.put(write('late', 3), 9000)
+    queue.put(write('soon', 4), 5000)
+    expect(queue.addedKeys).toBe(1)
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'late', 'new', 'lasting'])
   })
 
   it('does not starve keys while others are renewed', () => {
     const queue = new WriteQueue()
-    for (let i = 0; i < 3; i++) queue.put(write(`lasting ${i}`, i), undefined, true)
+    for (let i = 0; i < 3; i++) queue.put(write(`lasting ${i}`, i), undefined)
     const taken: string[] = []
     for (let i = 0; i < 20; i++) {
-      for (const key of ['a', 'b']) queue.put(write(key, i), i + 5, false)
+      for (const key of ['a', 'b']) queue.put(write(key, i), i + 5)
       taken.push(queue.take()!.key)
     }
     expect(taken.filter((key) => key.startsWith('lasting'))).toEqual(['lasting 0', 'lasting 1', 'lasting 2'])
@@ -49,21 +49,21 @@ describe('the queue of writes', () => {
 
   it('removes a dropped key', () => {
     const queue = new WriteQueue()
-    queue.put(write('a', 1), 5000, false)
+    queue.put(write('a', 1), 5000)
     queue.drop('a')
     queue.drop('never there')
-    queue.put(write('a', 2), undefined, true)
+    queue.put(write('a', 2), undefined)
     expect(drained(queue)).toEqual([['a', 2]])
   })
 
   it('keeps its order after many keys are dropped', () => {
     const queue = new WriteQueue()
-    for (const [key, until] of Object.entries({ late: 900, soon: 100 })) queue.put(write(key, 1), until, false)
+    for (const [key, until] of Object.entries({ late: 900, soon: 100 })) queue.put(write(key, 1), until)
     for (let i = 0; i < 100; i++) {
-      queue.put(write(`k${i}`, i), 500, false)
+      queue.put(write(`k${i}`, i), 500)
       queue.drop(`k${i}`)
     }
-    queue.put(write('between', 1), 300, false)
+    queue.put(write('between', 1), 300)
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'between', 'late'])
   })
 
@@ -85,7 +85,7 @@ describe('the queue of writes', () => {
           model.delete(taken.key)
         }
         for (const [i, { key, until, take }] of steps.entries()) {
-          queue.put(write(key, i), until, until === undefined)
+          queue.put(write(key, i), until)
           model.set(key, i)
           if (take) takeOne()
           expect(queue.size).toBe(model.size)

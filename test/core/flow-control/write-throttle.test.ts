@@ -27,19 +27,25 @@ describe('the count of published and waiting keys', () => {
     expect([flow.pressure.waitingKeys, flow.keyCount]).toEqual([1, 2])
   })
 
-  it('stays the same when the tombstones of waiting keys are collected', () => {
+  it('stays the same when the published values of waiting keys expire', () => {
     const { parts, own, flow, set, offer } = make()
     const published = ['a', 'b', 'c'].map((key) => set(key, 1000)!)
     for (const { key } of published) offer(key)
     offer('new')
     expect([flow.pressure.waitingKeys, flow.keyCount]).toEqual([4, 5])
     parts.nowMs = 1000
-    for (const entry of published) own.expire(entry, 1000)
-    expect(flow.keyCount).toBe(5)
-    own.collect(0, 1000)
-    expect([own.entries.size, flow.keyCount]).toEqual([1, 5])
+    for (const entry of published) flow.expire(entry)
+    expect([own.entries.valueCount, flow.keyCount]).toEqual([1, 5])
     flow.flush()
-    expect([own.entries.size, flow.keyCount]).toEqual([5, 5])
+    expect([own.entries.valueCount, flow.keyCount]).toEqual([5, 5])
+  })
+
+  it('leaves out a key whose deletion waits', () => {
+    const { flow, offer } = make()
+    flow.write({ key: 'first', value: undefined, deadlineMs: Infinity, bytes: 10 })
+    expect([flow.pressure.waitingKeys, flow.keyCount, flow.has('first')]).toEqual([1, 0, false])
+    offer('first')
+    expect([flow.keyCount, flow.has('first')]).toEqual([1, true])
   })
 })
 

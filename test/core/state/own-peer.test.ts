@@ -1,16 +1,19 @@
 import type { Json } from '../../../src/core/lib/json.js'
 import { Deadlines } from '../../../src/core/state/deadlines.js'
 import type { Entry } from '../../../src/core/state/entry.js'
-import { OwnPeer, TombstoneQueue } from '../../../src/core/state/own-peer.js'
+import { OwnPeer } from '../../../src/core/state/own-peer.js'
+import { TombstoneQueue, type TombstoneSettings } from '../../../src/core/state/tombstones.js'
 import { VersionedMap } from '../../../src/core/state/versioned-map.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { addressOf, liveMap } from '../support/make.js'
 
 const graceMs = 1000
 
-const make = () => {
+const settings = { tombstoneGraceMs: graceMs, roundIntervalMs: 10, maxKeysPerPeer: 200_000 }
+
+const make = (changed: Partial<TombstoneSettings> = {}) => {
   const deadlines = new Deadlines()
-  const own = new OwnPeer('me', addressOf('me'), 1024, deadlines, jsonSizes)
+  const own = new OwnPeer('me', addressOf('me'), 1024, deadlines, jsonSizes, { ...settings, ...changed })
   const write = (key: string, value: Json, deadlineMs = Infinity, nowMs = 0) =>
     own.set({ key, value, deadlineMs, bytes: 10 }, nowMs)
   const expireUntil = (nowMs: number): void => {
@@ -96,35 +99,47 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write, kinds } = make()
     write('a', 1)
     own.delete('a', 5, 0)
-    own.collect(graceMs, graceMs - 1)
+    own.collect(graceMs - 1)
     expect([own.gcVersion, kinds()]).toEqual([0, ['deleted a@2']])
-    own.collect(graceMs, graceMs)
+    own.collect(graceMs)
     expect([own.gcVersion, kinds()]).toEqual([2, []])
   })
 
-  it('stops below the first tombstone that is too young', () => {
+  it('takes along the younger tombstone of an older version', () => {
     const { own, write, expireUntil } = make()
     write('late', 1, 900)
     write('early', 1)
     own.delete('early', 5, 0)
     expireUntil(900)
-    own.collect(graceMs, graceMs)
-    expect(own.gcVersion).toBe(0)
-    own.collect(graceMs, 900 + graceMs)
-    expect(own.gcVersion).toBe(3)
-    expect(own.entries.size).toBe(0)
+    own.collect(graceMs - 1)
+    expect([own.gcVersion, own.changedMs]).toEqual([0, 0])
+    own.collect(graceMs)
+    expect([own.gcVersion, own.changedMs, own.entries.size]).toEqual([3, graceMs, 0])
   })
 
-  it('does not mark the map as changed if it collects nothing', () => {
-    const { own, write, expireUntil } = make()
-    write('late', 1, 900)
-    write('early', 1)
-    own.delete('early', 5, 0)
-    expireUntil(900)
-    for (let nowMs = graceMs; nowMs < 900 + graceMs; nowMs += 100) own.collect(graceMs, nowMs)
-    expect([own.gcVersion, own.changedMs]).toEqual([0, 0])
-    own.collect(graceMs, 900 + graceMs)
-    expect([own.gcVersion, own.changedMs]).toEqual([3, 900 + graceMs])
+  it.each([
+    [0, 1024],
+    [2000, 2000],
+  ])('leaves, after ten rounds, a node with %i values %i tombstones', (values, tombstones) => {
+    const { own, write } = make()
+    for (let i = 0; i < values + 3000; i++) write(`k${i}`, 1)
+    for (let i = 0; i < 3000; i++) own.delete(`k${i}`, 5, 0)
+    own.collect(10 * settings.roundIntervalMs - 1)
+    expect(own.entries.tombstoneCount).toBe(3000)
+    own.collect(10 * settings.roundIntervalMs)
+    expect([own.entries.valueCount, own.entries.tombstoneCount]).toEqual([values, tombstones])
+  })
+
+  it('keeps at most `maxKeysPerPeer` tombstones of any age, the newest ones', () => {
+    const { own, write, expireUntil, kinds } = make({ maxKeysPerPeer: 2 })
+    for (const key of ['a', 'b', 'c']) {
+      write(key, 1)
+      own.delete(key, 5, 0)
+    }
+    expect(kinds()).toEqual(['deleted b@4', 'deleted c@6'])
+    write('d', 1, 5)
+    expireUntil(5)
+    expect(kinds()).toEqual(['deleted c@6', 'expired d@7'])
   })
 
   it('keeps no tombstone for a value that expires below the gc version', () => {
@@ -132,7 +147,7 @@ describe('the collection of tombstones by their owner', () => {
     write('late', 1, 5000)
     write('early', 1)
     own.delete('early', 5, 0)
-    own.collect(graceMs, graceMs)
+    own.collect(graceMs)
     expect(own.gcVersion).toBe(3)
     expireUntil(5000)
     expect(kinds()).toEqual([])
@@ -143,7 +158,7 @@ describe('the collection of tombstones by their owner', () => {
     write('a', 1)
     own.delete('a', 5, 0)
     write('a', 2)
-    own.collect(graceMs, 10 * graceMs)
+    own.collect(10 * graceMs)
     expect(kinds()).toEqual(['set a@3'])
     expect(own.gcVersion).toBe(0)
   })
@@ -154,7 +169,7 @@ describe('the collection of tombstones by their owner', () => {
       write(`k${i}`, 1)
       own.delete(`k${i}`, 5, 0)
     }
-    own.collect(graceMs, graceMs)
+    own.collect(graceMs)
     expect(own.gcVersion).toBe(300_000)
     expect(own.entries.size).toBe(0)
   })
@@ -187,7 +202,7 @@ describe('this node', () => {
     own.reissue(2048, 0)
     write('b', 1)
     own.delete('b', 5, 0)
-    own.collect(graceMs, graceMs)
+    own.collect(graceMs)
     expect(own.gcVersion).toBe(2)
   })
 
@@ -199,49 +214,14 @@ describe('this node', () => {
   })
 })
 
-const tombstone = (version: number, key: string): Entry => ({
-  key,
-  version,
-  kind: 'deleted',
-  value: null,
-  deadlineMs: Infinity,
-  bytes: 10,
-})
-
-const makeQueue = () => {
+test('the queue of tombstones stays short if one key is deleted again and again', () => {
   const entries = new VersionedMap()
-  const tombstones = new TombstoneQueue(entries)
-  const bury = (version: number, key: string, sinceMs: number): void => {
-    const entry = tombstone(version, key)
+  const tombstones = new TombstoneQueue(entries, settings)
+  for (let version = 1; version <= 10_000; version++) {
+    const entry: Entry = { key: 'k', version, kind: 'deleted', value: null, deadlineMs: Infinity, bytes: 10 }
     entries.put(entry)
-    tombstones.add(entry, sinceMs)
+    tombstones.add(entry, 0)
   }
-  return { entries, tombstones, bury }
-}
-
-describe('queued tombstones', () => {
-  it('give the collectable version for a time', () => {
-    const { tombstones, bury } = makeQueue()
-    bury(2, 'a', 10)
-    bury(4, 'b', 20)
-    bury(6, 'c', 30)
-    expect([9, 10, 20, 29, 30].map((ms) => tombstones.collectableVersion(ms))).toEqual([0, 2, 4, 4, 6])
-  })
-
-  it('of expired values may be out of version order', () => {
-    const { entries, tombstones, bury } = makeQueue()
-    for (const version of [1, 2, 3]) entries.put({ ...tombstone(version, `k${version}`), kind: 'set' })
-    bury(4, 'deleted', 10)
-    const expired = tombstone(2, 'k2')
-    entries.replace(entries.get('k2')!, expired)
-    tombstones.add(expired, 20)
-    expect([10, 20].map((ms) => tombstones.collectableVersion(ms))).toEqual([0, 4])
-  })
-
-  it('stay few if one key is set and deleted repeatedly', () => {
-    const { tombstones, bury } = makeQueue()
-    for (let version = 1; version <= 10_000; version++) bury(version, 'k', version)
-    expect(tombstones.size).toBeLessThan(20)
-    expect(tombstones.collectableVersion(10_000)).toBe(10_000)
-  })
+  expect(tombstones.size).toBeLessThan(20)
+  expect(tombstones.takeDue(graceMs)?.version).toBe(10_000)
 })

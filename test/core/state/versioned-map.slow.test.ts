@@ -67,10 +67,10 @@ describe('a versioned map', () => {
     for (const each of [entry(1, 'a', 'deleted'), entry(2, 'b'), entry(3, 'c', 'expired'), entry(4, 'd', 'deleted')]) {
       map.put(each)
     }
-    map.dropTombstones(3)
+    map.dropTombstones(0, 3)
     expect([...map].map(({ key }) => key)).toEqual(['b', 'd'])
     expect(map.bytes).toBe(12 + 14)
-    expect(map.depthSince(0)).toBe(2)
+    expect([map.valueCount, map.tombstoneCount]).toEqual([1, 1])
   })
 
   it('never drops a key that has been overwritten since', () => {
@@ -79,7 +79,7 @@ describe('a versioned map', () => {
     map.put(former)
     map.put(entry(2, 'a'))
     map.drop(former)
-    map.dropTombstones(1)
+    map.dropTombstones(0, 1)
     expect(map.get('a')?.version).toBe(2)
   })
 
@@ -105,7 +105,7 @@ describe('a versioned map', () => {
             map.put(entry(version, key, kind))
             model = [...model.filter((each) => each.key !== key), entry(version, key, kind)]
           } else if (kind === 'gc') {
-            map.dropTombstones(i - 3)
+            map.dropTombstones(0, i - 3)
             model = model.filter((each) => each.kind === 'set' || each.version > i - 3)
           } else if (held?.kind === 'set') {
             map.replace(map.get(key)!, expired(held, jsonSizes))
@@ -113,6 +113,7 @@ describe('a versioned map', () => {
           }
           expect([...map]).toEqual(model)
           expect(map.bytes).toBe(model.reduce((sum, each) => sum + each.bytes, 0))
+          expect(map.valueCount).toBe(model.filter((each) => each.kind === 'set').length)
           for (const from of [0, i - 2, i]) {
             expect(since(map, from)).toEqual(model.map((each) => each.version).filter((each) => each > from))
             expect(map.depthSince(from)).toBeGreaterThanOrEqual(since(map, from).length)

@@ -29,8 +29,8 @@ export class Parts {
   readonly peers: PeerTable
 
   constructor(changed: Partial<Settings> = {}, seed = 0xabcdef1, name = 'me') {
-    this.own = new OwnPeer(name, addressOf(name), generationAt(0), new Deadlines(), jsonSizes)
     const settings = { ...testSettings, ...changed }
+    this.own = new OwnPeer(name, addressOf(name), generationAt(0), new Deadlines(), jsonSizes, settings)
     const emit = (effect: Effect): void => void this.effects.push(effect)
     this.context = {
       settings,

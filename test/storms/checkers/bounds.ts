@@ -9,6 +9,8 @@ export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateByt
     const { peers, own, writes } = step.node
     if (writes.keyCount > maxKeysPerPeer)
       return `${own.name} publishes ${writes.keyCount} keys, more than ${maxKeysPerPeer}`
+    if (own.entries.tombstoneCount > maxKeysPerPeer)
+      return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`
     if (peers.size > maxPeers) return `${own.name} holds ${peers.size} peers, more than ${maxPeers}`
     if (peers.bytes > maxStateBytes) return `${own.name} holds ${peers.bytes} bytes, more than ${maxStateBytes}`
     let bytes = 0
@@ -16,7 +18,8 @@ export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateByt
       const { name, resync } = replica
       bytes += Math.max(bytesOf(entries), resync === undefined ? 0 : bytesOf(resync.entries))
       const keys = Math.max(entries.length, resync?.entries.size ?? 0)
-      if (keys > maxKeysPerPeer) return `${own.name} holds ${keys} keys of ${name}, more than ${maxKeysPerPeer}`
+      if (keys > 2 * maxKeysPerPeer)
+        return `${own.name} holds ${keys} keys of ${name}, more than twice ${maxKeysPerPeer}`
     }
     return bytes === peers.bytes ? undefined : `${own.name} counts ${peers.bytes} bytes and holds ${bytes}`
   }

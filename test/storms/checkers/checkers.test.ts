@@ -296,12 +296,12 @@ describe('the checker of indexes reports', () => {
 })
 
 describe('the checker of memory limits reports', () => {
-  const { node } = held('a', entry(1, 'k'), entry(2, 'q'))
+  const { node } = held('a', entry(1, 'k'), entry(2, 'q'), entry(3, 'r'))
 
   test.each([
     [{ ...settings, maxPeers: 0 }, /holds 1 peers, more than 0/],
-    [{ ...settings, maxStateBytes: 39 }, /holds 40 bytes, more than 39/],
-    [{ ...settings, maxKeysPerPeer: 1 }, /holds 2 keys of b, more than 1/],
+    [{ ...settings, maxStateBytes: 59 }, /holds 60 bytes, more than 59/],
+    [{ ...settings, maxKeysPerPeer: 1 }, /holds 3 keys of b, more than twice 1/],
   ])('exceeded limit %#', (limits, words) => {
     expect(memoryIsBounded(settings)(forged(node))).toBeUndefined()
     expect(memoryIsBounded(limits)(forged(node))).toMatch(words)
@@ -310,10 +310,10 @@ describe('the checker of memory limits reports', () => {
   test('too many keys of a peer that are being resynced', () => {
     const cooked = held('a', entry(1, 'k'))
     const anew = { fromVersion: 0, gcVersion: 5, senderMaxVersion: 9, heartbeat: 1 }
-    stepOf(cooked.node, news(delta([entry(6, 'q'), entry(7, 'r')], { ...anew, toVersion: 7 })))
-    expect(cooked.replica.resync?.entries.size).toBe(2)
+    stepOf(cooked.node, news(delta([entry(6, 'q'), entry(7, 'r'), entry(8, 's')], { ...anew, toVersion: 8 })))
+    expect(cooked.replica.resync?.entries.size).toBe(3)
     expect(memoryIsBounded(settings)(forged(cooked.node))).toBeUndefined()
-    expect(memoryIsBounded({ ...settings, maxKeysPerPeer: 1 })(forged(cooked.node))).toMatch(/holds 2 keys of b/)
+    expect(memoryIsBounded({ ...settings, maxKeysPerPeer: 1 })(forged(cooked.node))).toMatch(/holds 3 keys of b/)
   })
 
   test('too many own keys', () => {

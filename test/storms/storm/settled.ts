@@ -95,7 +95,7 @@ const notCopied = (
   const { own } = cluster.node(owner)
   const { name, generation, resync, gcVersion, entries } = replica
   if (generation !== own.generation) return [`${observer}: ${name} in another generation`]
-  if (own.entries.size > maxKeysPerPeer) return []
+  if (own.entries.size > 2 * maxKeysPerPeer) return []
   if (growthBytes(replica, own) > maxStateBytes - cluster.node(observer).peers.bytes) return []
   const found = mapDifferences(cluster, observer, owner)
   if (resync !== undefined) found.push(`${observer}: copies ${name} anew`)

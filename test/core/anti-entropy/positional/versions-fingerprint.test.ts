@@ -49,7 +49,7 @@ const perform = (parts: Parts, each: typeof act extends fc.Arbitrary<infer A> ? 
       return
     case 'collect':
       own.delete('k', 9, nowMs)
-      return own.collect(0, nowMs)
+      return own.collect(nowMs + parts.context.settings.tombstoneGraceMs)
     case 'reissue':
       return own.reissue(own.generation + 1, nowMs)
     case 'meet':

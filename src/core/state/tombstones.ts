@@ -1,0 +1,76 @@
+import type { Settings } from '../settings.js'
+import { minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
+import type { Entry } from './entry.js'
+import type { VersionedMap } from './versioned-map.js'
+
+export type TombstoneSettings = Pick<Settings, 'tombstoneGraceMs' | 'roundIntervalMs' | 'maxKeysPerPeer'>
+
+/** The most entries in the map of one node: its live keys, and as many tombstones. */
+export const maxEntriesPerPeer = ({ maxKeysPerPeer }: Pick<Settings, 'maxKeysPerPeer'>): number => 2 * maxKeysPerPeer
+
+/** The queue drops obsolete tombstones when its length exceeds twice the number of current ones plus this margin. */
+const spare = 16
+
+/**
+ * Decides when this node collects its own tombstones, the death certificates of Demers et al. (1987, section 2).
+ *
+ * A peer that misses a tombstone has to copy the whole map again (`Resync`). So the choice is one of cost, not of correctness. The
+ * oldest tombstone goes in three cases:
+ *
+ * 1. It is older than `tombstoneGraceMs`.
+ * 2. It is some rounds old, and there are more tombstones than values. Connected peers have it by then, and for the others a resync
+ *    is cheaper than the tombstones. A resync has as much time as this node needs to replace all of its values, so it completes over
+ *    any link that carries the writes.
+ * 3. The tombstones exceed their share of `maxEntriesPerPeer`, which peers enforce.
+ */
+export class TombstoneQueue {
+  /** The tombstones from `#head` on, the oldest first. Some may have been overwritten or dropped since. */
+  #queue: { readonly entry: Entry; readonly sinceMs: number }[] = []
+  #head = 0
+
+  constructor(
+    private readonly entries: VersionedMap,
+    private readonly settings: TombstoneSettings,
+  ) {}
+
+  /** How many tombstones the queue refers to, obsolete ones included. */
+  get size(): number {
+    return this.#queue.length
+  }
+
+  add(entry: Entry, sinceMs: number): void {
+    this.#queue.push({ entry, sinceMs })
+    this.#compact()
+  }
+
+  /** Whether the map has more tombstones than peers accept. */
+  get isOverLimit(): boolean {
+    const { tombstoneCount, valueCount } = this.entries
+    return tombstoneCount + Math.max(valueCount, this.settings.maxKeysPerPeer) > maxEntriesPerPeer(this.settings)
+  }
+
+  /** Removes and returns the oldest tombstone if it is to be collected. The caller drops it from the map. */
+  takeDue(nowMs: number): Entry | undefined {
+    this.#compact()
+    for (let oldest = this.#queue[this.#head]; oldest !== undefined; oldest = this.#queue[this.#head]) {
+      const isCurrent = this.entries.holds(oldest.entry)
+      if (isCurrent && !this.#isDue(nowMs - oldest.sinceMs)) break
+      this.#head += 1
+      if (isCurrent) return oldest.entry
+    }
+    return undefined
+  }
+
+  #isDue(ageMs: number): boolean {
+    const { tombstoneGraceMs, roundIntervalMs } = this.settings
+    const { tombstoneCount, valueCount } = this.entries
+    const isSurplus = tombstoneCount > Math.max(valueCount, minSurplusTombstones)
+    return ageMs >= tombstoneGraceMs || (isSurplus && ageMs >= minTombstoneRounds * roundIntervalMs) || this.isOverLimit
+  }
+
+  #compact(): void {
+    if (this.size <= 2 * this.entries.tombstoneCount + spare) return
+    this.#queue = this.#queue.slice(this.#head).filter(({ entry }) => this.entries.holds(entry))
+    this.#head = 0
+  }
+}
