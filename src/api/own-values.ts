@@ -80,7 +80,7 @@ export class OwnValues<V extends object> {
 }
 
 /** In how many milliseconds a value expires; `Infinity` for never. Throws a `ValueError` unless that is in the future. */
-const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
+export const expiresInMs = (key: string, expiry: Expiry | undefined, wallMs: number): number => {
   if (expiry === undefined) return Infinity
   const inMs = remainingMs(expiry, wallMs)
   if (inMs === undefined) return Infinity

@@ -86,6 +86,10 @@ export interface Diagnostic {
     | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`
     | 'messages-lost' // this node gave up messages for a peer
     | 'messages-missed' // this node did not get messages of a peer, or could not use them
+    | 'clock-ahead' // an entry of a shared map has a time far in the future
+    | 'map-file' // the file of a shared map is damaged, or cannot be written
+    | 'map-full' // this node has reached a limit, and cannot publish entries of a shared map
+    | 'map-outdated' // this node has missed deletions that the cluster has forgotten, and drops old entries of a shared map
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs
     | 'stopped' // the application writes to a node that has stopped

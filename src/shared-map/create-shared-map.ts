@@ -1,0 +1,147 @@
+import { filter, firstValueFrom, map, merge, takeUntil, throwIfEmpty, timeout, type Observable } from 'rxjs'
+import { expiresInMs } from '../api/own-values.js'
+import {
+  type AnyValues,
+  ConfigError,
+  GossipError,
+  LifecycleError,
+  type Schema,
+  ValueError,
+  type ValuesOf,
+} from '../index.js'
+import { messageOf, show } from '../lib/show.js'
+import { MapFile } from './map-file.js'
+import { keys } from './publication.js'
+import { Replica } from './replica.js'
+import type { AnyGossip, ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
+import { Values } from './values.js'
+
+/** `replicated` could not confirm the writes. They are not undone, and may still spread. */
+export class ReplicationError extends GossipError {
+  readonly code = 'REPLICATION'
+}
+
+/**
+ * Creates this node's copy of a map that all nodes share. Only nodes that call this function with the same name keep the map alive.
+ * The map works before the node has started, and ends with the node.
+ *
+ * @param name Tells the maps of a cluster apart. Not empty, and without a slash.
+ * @throws `ConfigError` if the name is invalid, if this node has a map of that name already, or if the file cannot be read.
+ * @example
+ * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })
+ * await gossip.start()
+ * await flags.ready()
+ * flags.set('beta', true)
+ * await flags.replicated()
+ */
+export function createSharedMap<S extends Schema>(
+  gossip: AnyGossip,
+  name: string,
+  options: SharedMapOptions & { readonly schema: S },
+): SharedMap<ValuesOf<S>>
+/**
+ * Creates a map with any keys, and one validator for all values.
+ *
+ * @example const limits = createSharedMap(gossip, 'limits', { schema: z.number() })
+ */
+export function createSharedMap<S extends Schema[string]>(
+  gossip: AnyGossip,
+  name: string,
+  options: SharedMapOptions & { readonly schema: S },
+): SharedMap<Record<string, ValuesOf<{ readonly value: S }>['value']>>
+/**
+ * Creates a map without a schema. The type argument only informs the compiler: nothing checks the values that peers write.
+ *
+ * @example const limits = createSharedMap<Record<string, number>>(gossip, 'limits')
+ */
+export function createSharedMap<V extends object = AnyValues>(
+  gossip: AnyGossip,
+  name: string,
+  options?: SharedMapOptions,
+): SharedMap<V>
+export function createSharedMap(
+  gossip: AnyGossip,
+  name: string,
+  { schema, file: path }: SharedMapOptions = {},
+): SharedMap {
+  if (typeof name !== 'string' || name === '' || name.includes('/')) {
+    throw new ConfigError(`the name of a shared map must be a non-empty string without "/", not ${show(name)}`)
+  }
+  const space = gossip.namespace(`shared-map:${name}`)
+  if (space.get(keys.summary) !== undefined) {
+    throw new ConfigError(`this node has a shared map "${name}" already: create it once, and pass it around`)
+  }
+  const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+  const values = new Values(name, space, schema)
+  const replica = new Replica(name, gossip, space)
+  const file = path === undefined ? undefined : new MapFile(path, name, space, () => replica.snapshot(), stopped$)
+  const saved = file?.load()
+
+  replica.changedKeys$.subscribe((key) => {
+    file?.changed()
+    values.update(key, replica.get(key))
+  })
+  replica.changedMarks$.subscribe(() => file?.changed())
+  replica.start(saved)
+  stopped$.subscribe(() => values.complete())
+  gossip.delayLeave(`the shared map "${name}"`, () => {
+    if (file?.isBehind === true) file.save().catch(() => undefined) // the file reports its errors
+    return !replica.handOver() || file?.isBehind === true
+  })
+
+  /** Emits now, and whenever the readiness or the holders may have changed. Fails when the node stops. */
+  const progress$ = merge(replica.progress$, gossip.peers$)
+  const first = <T>(source$: Observable<T>): Promise<T> => {
+    const stopped = (): Error => gossip.status.reason ?? new LifecycleError('this node has been stopped')
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
+    return firstValueFrom(source$.pipe(takeUntil(stopped$), throwIfEmpty(stopped)))
+  }
+
+  const replicated = async ({ peers, timeoutMs = 10_000 }: ReplicatedOptions = {}): Promise<number> => {
+    if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !(timeoutMs > 0 && timeoutMs < 2 ** 31)) {
+      throw new ValueError(
+        `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
+      )
+    }
+    const asked = replica.ask()
+    const fail = (reason: string, cause?: unknown): never => {
+      throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
+    }
+    const timedOut = (): never => {
+      const { staying, acknowledged } = replica.holders(asked)
+      return fail(
+        `${acknowledged} of ${peers ?? staying} peers hold them after ${timeoutMs} ms, and ${replica.isReady ? `${staying} live peers have the map` : 'the map is not ready'}`,
+      )
+    }
+    const holders$ = progress$.pipe(
+      map(() => replica.holders(asked)),
+      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (replica.isReady ? staying : Infinity))),
+      timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
+    )
+    const saving = file?.save().catch((cause: unknown) => fail(`cannot save ${path}: ${messageOf(cause)}`, cause))
+    const [{ acknowledged }] = await Promise.all([first(holders$), saving])
+    return acknowledged
+  }
+
+  return {
+    ready: async () => void (replica.isReady || (await first(progress$.pipe(filter(() => replica.isReady))))),
+    get isReady() {
+      return replica.isReady
+    },
+    set: (key, value, expiry) => {
+      const { wallMs } = space.clock()
+      const content = { value: values.encode(key, value) }
+      const expiresAt = wallMs + expiresInMs(key, expiry, wallMs)
+      replica.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
+    },
+    delete: (key) => {
+      values.codecOf(key)
+      replica.write(key, {})
+    },
+    replicated,
+    get: (key) => values.get(key),
+    entries: () => values.entries(),
+    value$: (key) => values.value$(key),
+    changes$: values.changes$,
+  }
+}

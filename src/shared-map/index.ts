@@ -1,0 +1,8 @@
+/**
+ * A map that all nodes share, for flags and configuration. Its values outlive the process that wrote them.
+ *
+ * @see docs/shared-map.md
+ * @module
+ */
+export { createSharedMap, ReplicationError } from './create-shared-map.js'
+export type { ReplicatedOptions, SharedMap, SharedMapChange, SharedMapOptions } from './types.js'

@@ -1,0 +1,104 @@
+import type { Observable } from 'rxjs'
+import type { Writable } from '../api/types.js'
+import type { AnyValues, Expiry, Gossip, Schema } from '../index.js'
+
+/** A node with any schema. */
+export type AnyGossip = Pick<
+  Gossip,
+  'name' | 'namespace' | 'status' | 'status$' | 'peers' | 'peers$' | 'membership$' | 'owners' | 'delayLeave'
+>
+
+/** The options of `createSharedMap`. */
+export interface SharedMapOptions {
+  /**
+   * A validator for each key, as in `createGossip`, or one validator for the values of all keys. A value of a peer that does not fit
+   * is hidden and reported, but kept for the other nodes.
+   *
+   * @defaultValue Any JSON under any key.
+   */
+  readonly schema?: Schema | Schema[string] | undefined
+  /**
+   * The path of a file in which this node keeps the map, so that it survives a stop of the whole cluster. Each process and each map
+   * needs a file of its own.
+   *
+   * @defaultValue The map is only in memory.
+   */
+  readonly file?: string | undefined
+}
+
+/** The options of {@link SharedMap.replicated}. */
+export interface ReplicatedOptions {
+  /**
+   * How many peers must hold the writes, 0 or more. Only live peers count that have created this map and do not drain.
+   *
+   * @defaultValue All these peers, which may be none.
+   */
+  readonly peers?: number | undefined
+  /**
+   * How long to wait, in milliseconds.
+   *
+   * @defaultValue `10_000`
+   */
+  readonly timeoutMs?: number | undefined
+}
+
+/** A key has another value, or none any more. Testing `key` and `kind` narrows the value. */
+export type SharedMapChange<V extends object = AnyValues> = {
+  [K in keyof V & string]: { readonly key: K; readonly previous: V[K] | undefined } & (
+    { readonly kind: 'set'; readonly value: V[K] } | { readonly kind: 'deleted' | 'expired'; readonly value: undefined }
+  )
+}[keyof V & string]
+
+/**
+ * A map that every node may write and that every node holds in memory. `V` maps each key to the type of its values.
+ *
+ * The last write of a key wins. Of two concurrent writes, one is lost: there is no transaction and no compare-and-set.
+ *
+ * The streams never error, and complete when the node stops. The map freezes the values that it returns.
+ */
+export interface SharedMap<V extends object = AnyValues> {
+  /**
+   * Resolves when the node has joined and holds the entries of the cluster. Before that, reads may miss values.
+   *
+   * Rejects if the node stops before.
+   */
+  ready(): Promise<void>
+  /** Whether the map is ready: see `ready`. It stays true. */
+  readonly isReady: boolean
+
+  /**
+   * Writes a value. `get` returns it at once. It replaces every write of the key that this node has seen, whatever the clocks say.
+   *
+   * After the node has stopped, writes are ignored, and the first one is reported on `diagnostics$`.
+   *
+   * @param expiry When the value disappears, by the wall clock of each node. By default it stays.
+   * @throws `UnknownKeyError` or `ValueError`, like `set` of the node. Nothing is written then.
+   * @example flags.set('maintenance', true, { ttlMs: 3_600_000 })
+   */
+  set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void
+  /** Deletes a key, also if this node has not seen its value yet. Otherwise like `set`. */
+  delete(key: keyof V & string): void
+  /**
+   * Resolves when peers hold the writes that this node has made so far, and the `file` of this node holds them, too. The result is
+   * the number of these peers.
+   *
+   * Rejects with a `ReplicationError` after the timeout, or if the file cannot be written, and with a `LifecycleError` if the node
+   * stops. The writes are not undone.
+   *
+   * @example await flags.replicated({ peers: 2, timeoutMs: 3000 })
+   */
+  replicated(options?: ReplicatedOptions): Promise<number>
+
+  /**
+   * The value of a key, or `undefined`.
+   *
+   * @throws `UnknownKeyError` if the key is not in the schema. `value$` does the same.
+   */
+  get<K extends keyof V & string>(key: K): V[K] | undefined
+  /** A copy of all keys and values. */
+  entries(): ReadonlyMap<keyof V & string, V[keyof V & string]>
+  /** `get`: the current result to a new subscriber, then each change. */
+  value$<K extends keyof V & string>(key: K): Observable<V[K] | undefined>
+  /** The changes by all nodes, including this one. A write of an equal value is no change. No replay. */
+  readonly changes$: Observable<SharedMapChange<V>>
+}

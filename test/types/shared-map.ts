@@ -1,0 +1,31 @@
+// Compiled by `npm run typecheck`, never run: the schema or the type argument of a shared map types its keys and values.
+import { createGossip } from 'grapevine-rx'
+import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
+import * as t from 'io-ts'
+import { z } from 'zod'
+import type { Equal, Expect } from './expect.js'
+
+const gossip = createGossip({ cluster: 'shop', schema: { load: t.number } })
+
+export const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean(), banner: t.string } })
+export const withZod = createSharedMap(gossip, 'limits', { schema: z.number(), file: 'limits.json' })
+export const withIoTs = createSharedMap(gossip, 'names', { schema: t.string })
+export const withType = createSharedMap<{ seats: number }>(gossip, 'plan')
+export const untyped = createSharedMap(gossip, 'other', { file: 'other.json' })
+
+export type Checks = [
+  Expect<Equal<typeof flags, SharedMap<{ readonly beta: boolean; readonly banner: string }>>>,
+  Expect<Equal<typeof withZod, SharedMap<Record<string, number>>>>,
+  Expect<Equal<typeof withIoTs, SharedMap<Record<string, string>>>>,
+  Expect<Equal<typeof withType, SharedMap<{ seats: number }>>>,
+  Expect<Equal<typeof untyped, SharedMap>>,
+]
+
+flags.changes$.subscribe((change): string | undefined =>
+  change.key === 'banner' && change.kind === 'set' ? change.value.trim() : undefined,
+)
+
+// @ts-expect-error the value does not fit the schema
+flags.set('beta', 'yes')
+// @ts-expect-error the key is not in the schema
+flags.get('gamma')
