@@ -55,6 +55,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/socket.io.md',
     load: () => import('./messages/socket-io.js'),
   },
+  nestjs: {
+    description: "the microservice transport, beside Nest's NATS and TCP transports (needs nats-server)",
+    page: 'docs/nestjs.md',
+    load: () => import('./messages/nestjs.js'),
+  },
   detection: {
     description: 'detection times, false failures and partitions (simulated)',
     page: 'docs/at-scale.md',

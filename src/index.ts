@@ -13,6 +13,7 @@ export type {
   Expiry,
   GoneUpdate,
   Gossip,
+  DrainOptions,
   LeaveOptions,
   Namespace,
   NodeStatus,

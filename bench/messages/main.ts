@@ -1,13 +1,13 @@
 import { createMessages } from '../../src/messages/index.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
-import { digits, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
+import { markdown, paragraphs, progress, type Run, sum } from '../lib/report.js'
 import { type Broker, startBroker } from './brokers.js'
+import { compare, samplerFor } from './compare.js'
 import type { Commands, System } from './peer.js'
 import { callerOf, startProcess, stopProcesses } from './processes.js'
 
 const call = callerOf<Commands>()
 const [requests, inFlight, values, tickMs] = [20_000, 100, 50_000, 10]
-const warmUpTurns = 2
 
 /** Requests beside NATS and bare sockets, remote Observables beside `send`, and broadcasts through interruptions. */
 export const run: Run = async ({ runs, quick }) => {
@@ -48,11 +48,6 @@ export const run: Run = async ({ runs, quick }) => {
   )
 }
 
-interface Sample {
-  readonly perSecond: number
-  readonly cpuUs: number
-}
-
 const startThree = async (system: System, broker: Broker) => {
   const processes = { a: startProcess('peer.js'), b: startProcess('peer.js'), caller: startProcess('peer.js') }
   const { b, caller } = processes
@@ -61,12 +56,7 @@ const startThree = async (system: System, broker: Broker) => {
     ports.push(await call(child, 'start', system, name, ports, broker.port))
   const cpuMs = async () =>
     broker.cpuMs() + sum(await Promise.all(Object.values(processes).map((child) => call(child, 'cpuMs'))))
-  const sample = async (count: number, work: () => Promise<void>): Promise<Sample> => {
-    const [cpuBeforeMs, startMs] = [await cpuMs(), performance.now()]
-    await work()
-    const perSecond = (1000 * count) / (performance.now() - startMs)
-    return { perSecond, cpuUs: (1000 * ((await cpuMs()) - cpuBeforeMs)) / count }
-  }
+  const sample = samplerFor(cpuMs)
   return {
     request: () => sample(requests, () => call(caller, 'request', requests, inFlight)),
     receive: (by: 'send' | 'stream') => sample(values, () => call(caller, 'receive', values, by)),
@@ -77,28 +67,6 @@ const startThree = async (system: System, broker: Broker) => {
       return call(b, 'missingTicks', ticks)
     },
   }
-}
-
-/** The candidates take short turns, so that other work on the machine disturbs all of them alike. The first is the baseline. */
-const compare = async (
-  title: string,
-  turns: number,
-  candidates: Record<string, () => Promise<Sample>>,
-): Promise<string> => {
-  const rows = Object.entries(candidates).map(([name, measure]) => ({ name, measure, samples: [] as Sample[] }))
-  for (let turn = 0; turn < warmUpTurns + turns; turn++)
-    for (const { measure, samples } of rows) samples.push(await measure())
-  const typical = (row: number, figure: keyof Sample) =>
-    median(rows[row]!.samples.slice(warmUpTurns).map((one) => one[figure]))
-  return markdown(
-    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU for each'],
-    rows.map(({ name }, i) => [
-      name,
-      digits(typical(i, 'perSecond')),
-      ratio(typical(i, 'perSecond') / typical(0, 'perSecond')),
-      `${digits(typical(i, 'cpuUs'))} µs`,
-    ]),
-  )
 }
 
 /** A real partition needs root, so `npm run test:hosts` makes that one. */

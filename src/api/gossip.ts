@@ -23,6 +23,7 @@ import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
 import type {
   AnyValues,
+  DrainOptions,
   Expiry,
   Gossip,
   LeaveOptions,
@@ -122,8 +123,8 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.#lifecycle.joined()
   }
 
-  drain(): Promise<void> {
-    return this.#lifecycle.drain()
+  drain(options?: DrainOptions): Promise<void> {
+    return this.#lifecycle.drain(options)
   }
 
   leave(options?: LeaveOptions): Promise<void> {

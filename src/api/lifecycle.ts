@@ -39,7 +39,7 @@ import { RunningWork } from './running-work.js'
 import { inOrder } from '../runtime/in-order.js'
 import { type Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
-import type { LeaveOptions, NodeStatus } from './types.js'
+import type { DrainOptions, LeaveOptions, NodeStatus } from './types.js'
 import type { Transport } from '../network/transport/transport.js'
 import { messageOf, show, stackOf } from '../lib/show.js'
 
@@ -55,6 +55,10 @@ const promptCheckMs = 100
 
 /** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
 const leaveTimeoutMs = 8000
+
+const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === 'number' && timeoutMs >= 0
+const invalidTimeout = (timeoutMs: unknown): ValueError =>
+  new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
 
 /** A node may skip a status, but never returns to one. */
 const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined', 'draining', 'stopped']
@@ -158,20 +162,18 @@ export class Lifecycle<V extends object> {
     if (this.#status.kind === 'stopped') throw this.#status.reason ?? new LifecycleError('this node has been stopped')
   }
 
-  drain(): Promise<void> {
-    this.#beginDraining()
-    if (this.#drained !== undefined) return this.#drained
-    const node = this.#running?.node
-    const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
-    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, this.environment.scheduler) : EMPTY
-    this.#drained = noticed$.pipe(takeUntil(this.#stopped$)).forEach(() => undefined)
-    return this.#drained
+  async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
+    if (timeoutMs === undefined) return this.#announceDraining()
+    if (!isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
+    await this.#announceDraining()
+    await this.work
+      .wait$(timeoutMs)
+      .pipe(takeUntil(this.#stopped$))
+      .forEach(() => undefined)
   }
 
   leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
-    if (typeof timeoutMs !== 'number' || !(timeoutMs >= 0)) {
-      return Promise.reject(new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`))
-    }
+    if (!isTimeout(timeoutMs)) return Promise.reject(invalidTimeout(timeoutMs))
     const running = this.#running
     if (running === undefined || this.isStopping) return this.stop()
     this.#beginDraining()
@@ -298,6 +300,16 @@ export class Lifecycle<V extends object> {
     if (effect.kind === 'joined') this.#reach('joined', this.#joined)
     if (effect.kind === 'draining') this.#reach('draining', this.#draining)
     if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
+  }
+
+  #announceDraining(): Promise<void> {
+    this.#beginDraining()
+    if (this.#drained !== undefined) return this.#drained
+    const node = this.#running?.node
+    const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
+    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, this.environment.scheduler) : EMPTY
+    this.#drained = noticed$.pipe(takeUntil(this.#stopped$)).forEach(() => undefined)
+    return this.#drained
   }
 
   #beginDraining(): void {

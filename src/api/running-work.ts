@@ -42,7 +42,7 @@ export class RunningWork {
       takeWhile((names) => {
         if (names.length === 0) return false
         if (this.scheduler.now() < deadlineMs) return true
-        const message = `this node leaves after ${timeoutMs} ms although work still runs: ${names.join(', ')}; end it when the node drains, or raise "timeoutMs" of leave()`
+        const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${names.join(', ')}; end it when the node drains, or raise "timeoutMs"`
         this.report({ kind: 'leave-timeout', message })
         return false
       }),

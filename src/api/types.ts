@@ -51,6 +51,17 @@ export interface OwnerOptions {
   readonly role?: string | undefined
 }
 
+/** How a node drains. */
+export interface DrainOptions {
+  /**
+   * Makes `drain` also wait for running work, as `leave` does, for at most this long. In milliseconds, 0 or more. Use it before you
+   * close something that the work needs, such as a database.
+   *
+   * @defaultValue `drain` does not wait for work.
+   */
+  readonly timeoutMs?: number | undefined
+}
+
 /** How a node leaves. */
 export interface LeaveOptions {
   /**
@@ -152,7 +163,7 @@ export interface Gossip<V extends object = AnyValues> {
    * await closeHttpServer() // running requests can still use the cluster
    * await gossip.leave()
    */
-  drain(): Promise<void>
+  drain(options?: DrainOptions): Promise<void>
   /**
    * Drains, waits for running work, sends the latest values and a goodbye, and stops. The other nodes see `left`, not `failed`.
    *

@@ -91,7 +91,7 @@ export class Directory {
     return (this.#peers.get(peer)?.status ?? 'alive') !== 'alive' || this.keys.value(peer, endpointKey) === null
   }
 
-  /** The live nodes that answer requests about a topic and do not drain, including this one. */
+  /** The live nodes that answer requests about a topic and do not drain. If there is none, a draining node still answers itself. */
   answerers(topic: string): readonly PeerName[] {
     const cached = this.#answerersByTopic.get(topic)
     if (cached !== undefined) return cached
@@ -99,7 +99,8 @@ export class Directory {
     const names = [...this.#live.value].filter(
       (peer) => this.keys.value(peer, key) === true && this.#peers.get(peer)?.isDraining !== true,
     )
-    if (this.keys.get(key) === true && this.gossip.status.kind !== 'draining') names.push(this.gossip.name)
+    const takesOwn = this.gossip.status.kind !== 'draining' || names.length === 0
+    if (takesOwn && this.keys.get(key) === true) names.push(this.gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
   }

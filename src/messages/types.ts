@@ -106,7 +106,7 @@ export interface Messages {
     options?: RequestOptions,
   ): Observable<A>
   /**
-   * Like `request`, to the least busy node that answers the topic, which may be this one. Nodes that drain are left out. It tries another node only if the handler has
+   * Like `request`, to the least busy node that answers the topic, which may be this one. Peers that drain are left out. It tries another node only if the handler has
    * certainly not started. While no node is available, it waits until its timeout.
    */
   requestAny<A = unknown>(topic: string, value?: unknown, options?: RequestOptions): Observable<A>

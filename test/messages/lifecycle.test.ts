@@ -1,7 +1,7 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { interval, isEmpty, map, NEVER, of, throwError, timer } from 'rxjs'
-import { attach, outcomeOf, startThree } from './simulated.js'
+import { advanceAsync, attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
   test.each(['start', 'restart'] as const)('gets replies before gossip has spread its endpoint: %s', async (how) => {
@@ -84,6 +84,29 @@ describe('a node that drains or leaves', () => {
     )
     cluster.advanceBy(100)
     expect(outcomes.flat()).toEqual([c.name, c.name, c.name, c.name, b.name])
+  })
+
+  test('answers its own requestAny if no other node does', async () => {
+    const { cluster, a } = await startThree()
+    a.answer('who', () => a.name)
+    void cluster.gossip('a').drain()
+    const outcome = outcomeOf(a.requestAny('who'))
+    cluster.advanceBy(100)
+    expect(outcome).toEqual([a.name])
+  })
+
+  test('ends drain({ timeoutMs }) when its running request has ended, and stays in the cluster', async () => {
+    const { cluster, a, b } = await startThree()
+    b.answer('charge', (value) => timer(700, cluster.scheduler).pipe(map(() => value)))
+    a.request(b.name, 'charge').subscribe()
+    const drained = jest.fn()
+    void cluster.gossip('b').drain({ timeoutMs: 5000 }).then(drained)
+    await advanceAsync(cluster, 650)
+    expect(drained).not.toHaveBeenCalled()
+    await advanceAsync(cluster, 200)
+    expect(drained).toHaveBeenCalled()
+    expect(cluster.gossip('b').status.kind).toBe('draining')
+    await expect(cluster.gossip('b').drain({ timeoutMs: -1 })).rejects.toThrow(ValueError)
   })
 
   test('loses none of a steady flow of requestAny', async () => {

@@ -1,5 +1,5 @@
 import { Inject, Injectable } from '@nestjs/common'
-import { GossipService } from './gossip.service.js'
+import { GossipService } from './services.js'
 
 /** The result that `@nestjs/terminus` expects of a health indicator. */
 export type GossipHealth<K extends string> = Record<

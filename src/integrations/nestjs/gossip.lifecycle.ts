@@ -1,37 +1,106 @@
+/**
+ * The hooks of the module. Nest calls hooks module by module, in the order of their distance from the root, and in reverse at shutdown.
+ * Two modules enclose those of the application:
+ *
+ * 1. `onApplicationBootstrap`, first: decorated methods and microservice handlers begin.
+ * 2. `onApplicationBootstrap`, last: the startup ends.
+ * 3. `onModuleDestroy`, first: the node drains and finishes its work, while all providers are intact.
+ * 4. `beforeApplicationShutdown`, last: Nest is about to close the gateways and the HTTP server.
+ * 5. `onApplicationShutdown`, last: the node leaves.
+ */
 import {
   type BeforeApplicationShutdown,
   Inject,
   Injectable,
-  Logger,
+  Module,
   type OnApplicationBootstrap,
+  type OnApplicationShutdown,
+  type OnModuleDestroy,
   type OnModuleInit,
 } from '@nestjs/common'
-import { GossipService } from './gossip.service.js'
+import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
+import { setTimeout as delay } from 'node:timers/promises'
+import type { Subscription } from 'rxjs'
+import { HttpConnections } from './http-connections.js'
+import { type GossipFeatureOptions, optionsToken, readShutdownOptions } from './options.js'
+import { GossipService, MessagesService } from './services.js'
+import { Startup } from './startup.js'
 
-/**
- * Starts the node with the application and lets it leave the cluster when the application shuts down.
- *
- * The node leaves before the server closes: that completes the node's streams and with them the open `@Sse` responses,
- * which the server would otherwise wait for.
- */
+/** The nodes that `GossipModule` has created. Any other one comes from a test, whose virtual time stands still during a shutdown. */
+export const realNodes = new WeakSet<object>()
+
+/** Even if the work has used up its timeout, the last messages get this long. */
+const minLeaveMs = 1000
+
+/** Its hooks run first at the start, and last at the shutdown. */
 @Injectable()
-export class GossipLifecycle implements OnModuleInit, OnApplicationBootstrap, BeforeApplicationShutdown {
-  readonly #logger = new Logger('Gossip')
+export class GossipLifecycle
+  implements OnModuleInit, OnApplicationBootstrap, BeforeApplicationShutdown, OnApplicationShutdown
+{
+  readonly #times: ReturnType<typeof readShutdownOptions>
+  #connections: HttpConnections | undefined
+  #finishing: Subscription | undefined
+  #waitedMs = 0
 
-  constructor(@Inject(GossipService) private readonly gossip: GossipService) {}
+  constructor(
+    @Inject(optionsToken) options: GossipFeatureOptions,
+    @Inject(GossipService) private readonly gossip: GossipService,
+    @Inject(MessagesService) private readonly messages: MessagesService,
+    @Inject(Startup) private readonly startup: Startup,
+    @Inject(HttpAdapterHost) private readonly http: Partial<HttpAdapterHost>,
+  ) {
+    this.#times = readShutdownOptions(options.shutdown)
+  }
 
   onModuleInit(): void {
-    const levels = { info: 'log', warning: 'warn', error: 'error' } as const
-    this.gossip.diagnostics$.subscribe(({ severity, kind, message }) =>
-      this.#logger[levels[severity]](`${kind}: ${message}`),
-    )
+    this.#connections = HttpConnections.of(this.http.httpAdapter?.getHttpServer())
   }
 
-  async onApplicationBootstrap(): Promise<void> {
-    await this.gossip.start()
+  onApplicationBootstrap(): void {
+    this.startup.initialized()
   }
 
-  async beforeApplicationShutdown(): Promise<void> {
-    await this.gossip.leave()
+  async drain(): Promise<void> {
+    this.#connections?.endKeepAlive()
+    if (!realNodes.has(this.gossip)) return void this.gossip.drain()
+    await Promise.all([this.gossip.drain(), delay(this.#times.delayMs)])
+    const startMs = performance.now()
+    await this.gossip.drain({ timeoutMs: this.#times.timeoutMs })
+    this.#waitedMs = performance.now() - startMs
+  }
+
+  beforeApplicationShutdown(): void {
+    this.#finishing ??= this.#connections?.finish(this.#times.eventStreamsMs)
+  }
+
+  async onApplicationShutdown(): Promise<void> {
+    this.#finishing?.unsubscribe()
+    if (!realNodes.has(this.gossip)) return this.gossip.leave({ timeoutMs: 0 })
+    await this.gossip.leave({ timeoutMs: Math.max(this.#times.timeoutMs - this.#waitedMs, minLeaveMs) })
+    await this.messages.close()
+  }
+}
+
+/** Its hooks run last at the start, and first at the shutdown. */
+@Module({})
+export class OutermostModule implements OnApplicationBootstrap, OnModuleDestroy {
+  constructor(
+    @Inject(GossipLifecycle) private readonly lifecycle: GossipLifecycle,
+    @Inject(Startup) private readonly startup: Startup,
+    @Inject(ModulesContainer) modules: ModulesContainer,
+  ) {
+    // Nest has no option for the order of hooks. It reads the distances after it has created all providers.
+    for (const module of modules.values()) {
+      if (module.metatype === OutermostModule) module.distance = -1
+      else if (module.hasProvider(GossipLifecycle)) module.distance = Infinity
+    }
+  }
+
+  onApplicationBootstrap(): void {
+    this.startup.end()
+  }
+
+  onModuleDestroy(): Promise<void> {
+    return this.lifecycle.drain()
   }
 }

@@ -1,28 +1,27 @@
-import { type DynamicModule, type FactoryProvider, Module, type ModuleMetadata, type Type } from '@nestjs/common'
+import { type DynamicModule, type FactoryProvider, Module, type Provider, type Type } from '@nestjs/common'
 import { DiscoveryModule } from '@nestjs/core'
-import { createGossip, type GossipEnvironment, type GossipOptions, type Schema } from '../../index.js'
-import { GossipHandlers } from './handlers.js'
+import { createGossip, type Gossip, type Schema } from '../../index.js'
+import { createMessages } from '../../messages/index.js'
+import { createPresence } from '../../presence/index.js'
 import { GossipHealthIndicator } from './gossip.health.js'
-import { GossipLifecycle } from './gossip.lifecycle.js'
-import { GossipService } from './gossip.service.js'
-
-/** The options of `createGossip`, and the parts of its environment that are replaced. */
-export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> & {
-  /** For example `{ transport: udpTransport() }`. */
-  readonly environment?: Partial<GossipEnvironment>
-}
-
-/** Options that depend on other providers, a configuration service for example. */
-export interface GossipModuleAsyncOptions<S extends Schema = Schema> extends Pick<ModuleMetadata, 'imports'> {
-  readonly inject?: FactoryProvider['inject']
-  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
-  readonly useFactory: (...dependencies: any[]) => GossipModuleOptions<S> | Promise<GossipModuleOptions<S>>
-}
+import { GossipLifecycle, OutermostModule, realNodes } from './gossip.lifecycle.js'
+import { GossipHandlers } from './handlers.js'
+import {
+  type GossipFeatureOptions,
+  type GossipModuleAsyncOptions,
+  type GossipModuleOptions,
+  optionsToken,
+  readShutdownOptions,
+} from './options.js'
+import { GossipService, MessagesService, PresenceService } from './services.js'
+import { Startup } from './startup.js'
 
 /**
- * One node of a gossip cluster for the whole application. `GossipService` can be injected everywhere, `@OnUpdate` and
- * `@OnMembership` methods are called, diagnostics go to Nest's logger, and the node leaves the cluster on shutdown
- * (`app.enableShutdownHooks()`).
+ * One node of a gossip cluster for the whole application. Its services can be injected everywhere, decorated methods are called, and
+ * diagnostics go to Nest's logger.
+ *
+ * The node starts with its module, so any factory or hook may wait for the cluster. At a shutdown (`app.enableShutdownHooks()`) the
+ * node drains, HTTP and gateways finish, and then it leaves.
  *
  * @example
  * \@Module({ imports: [GossipModule.forRoot({ cluster: 'orders', seeds: ['gossip:9000'], port: 9000 })] })
@@ -39,26 +38,9 @@ export class GossipModule {
     inject = [],
     useFactory,
   }: GossipModuleAsyncOptions<S>): DynamicModule {
-    const createNode = async (...dependencies: unknown[]) => {
-      const { environment, ...options } = await useFactory(...dependencies)
-      return createGossip(options as GossipOptions<S>, environment)
-    }
-    return moduleWithNode(GossipModule, { inject, useFactory: createNode }, imports)
+    return moduleWithNode(GossipModule, { inject, useFactory }, createNode, imports)
   }
 }
-
-/** The providers around a node, whichever factory creates it. */
-const moduleWithNode = (
-  module: Type,
-  node: Omit<FactoryProvider, 'provide'>,
-  imports: ModuleMetadata['imports'] = [],
-): DynamicModule => ({
-  module,
-  global: true,
-  imports: [DiscoveryModule, ...imports],
-  providers: [{ provide: GossipService, ...node }, GossipHandlers, GossipLifecycle, GossipHealthIndicator],
-  exports: [GossipService, GossipHealthIndicator],
-})
 
 /**
  * Takes the place of `GossipModule` in tests. The node belongs to a `SimulatedCluster`: it opens no port, and its time moves only when
@@ -69,7 +51,61 @@ const moduleWithNode = (
 @Module({})
 export class GossipTestingModule {
   /** @param cluster A `SimulatedCluster` of `grapevine-rx/testing`. The module starts the node `name` in it. */
-  static forRoot(cluster: { start(name: string): object }, name = 'app'): DynamicModule {
-    return moduleWithNode(GossipTestingModule, { useFactory: () => cluster.start(name) })
+  static forRoot(
+    cluster: { start(name: string): object },
+    name = 'app',
+    options: GossipFeatureOptions = {},
+  ): DynamicModule {
+    return moduleWithNode(GossipTestingModule, { useFactory: () => options }, () => cluster.start(name) as Gossip)
+  }
+}
+
+const createNode = ({
+  environment,
+  messages: _messages,
+  presence: _presence,
+  shutdown,
+  ...options
+}: GossipModuleOptions): Gossip => {
+  readShutdownOptions(shutdown) // throws before a port is open
+  const gossip = createGossip(options, environment)
+  realNodes.add(gossip)
+  return gossip
+}
+
+/** The providers that build on the node. `createMessages` starts it. */
+const features: readonly FactoryProvider[] = [
+  {
+    provide: MessagesService,
+    inject: [GossipService, optionsToken, Startup],
+    // A test may have replaced the provider of the node, and with it the first call of `watch`.
+    useFactory: (gossip: Gossip, { messages }: GossipFeatureOptions, startup: Startup) =>
+      createMessages(startup.watch(gossip), { ...messages, startup: startup.ended }),
+  },
+  {
+    provide: PresenceService,
+    inject: [GossipService, optionsToken],
+    useFactory: (gossip: Gossip, { presence }: GossipFeatureOptions) => createPresence(gossip, presence),
+  },
+]
+
+const moduleWithNode = (
+  module: Type,
+  options: Omit<FactoryProvider, 'provide'>,
+  create: (options: GossipModuleOptions) => Gossip,
+  imports: GossipModuleAsyncOptions['imports'] = [],
+): DynamicModule => {
+  const node: FactoryProvider = {
+    provide: GossipService,
+    inject: [optionsToken, Startup],
+    useFactory: (resolved: GossipModuleOptions, startup: Startup) => startup.watch(create(resolved)),
+  }
+  const exported: Provider[] = [node, ...features, GossipHealthIndicator, GossipLifecycle, Startup]
+  return {
+    module,
+    global: true,
+    imports: [DiscoveryModule, OutermostModule, ...imports],
+    providers: [{ provide: optionsToken, ...options }, GossipHandlers, ...exported],
+    exports: exported,
   }
 }

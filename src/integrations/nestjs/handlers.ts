@@ -1,12 +1,34 @@
-import { Inject, Injectable, Logger, type OnModuleInit, SetMetadata } from '@nestjs/common'
+import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common'
 import { DiscoveryService, MetadataScanner } from '@nestjs/core'
-import { filter, type Observable } from 'rxjs'
 import type { MembershipEvent } from '../../index.js'
-import { GossipService } from './gossip.service.js'
 import { stackOf } from '../../lib/show.js'
+import { type ClusterEvent, Startup } from './startup.js'
 
-const updateKeys = 'grapevine-rx:update-keys'
-const membershipKinds = 'grapevine-rx:membership-kinds'
+/** One decorator of a method. */
+type Trigger = { readonly wants: (event: ClusterEvent) => boolean }
+
+type Method = (argument: unknown) => unknown
+
+/** A decorated method, bound to its instance. */
+interface Handler {
+  readonly label: string
+  readonly method: Method
+  readonly triggers: readonly Trigger[]
+}
+
+const triggersKey = 'grapevine-rx:triggers'
+
+const triggersOf = (method: unknown): readonly Trigger[] =>
+  (typeof method === 'function' ? (Reflect.getMetadata(triggersKey, method) as Trigger[] | undefined) : undefined) ?? []
+
+/** Adds to the triggers of a method, so that decorators can be stacked. */
+const decoratorFor =
+  (trigger: Trigger): MethodDecorator =>
+  (_prototype, _name, { value }) =>
+    Reflect.defineMetadata(triggersKey, [...triggersOf(value), trigger], value as object)
+
+const isIn = (names: readonly string[], name: string | undefined): boolean =>
+  name !== undefined && (names.length === 0 || names.includes(name))
 
 /**
  * Calls the method for every update of these keys by another node; without keys, for every update. The argument is an
@@ -16,7 +38,8 @@ const membershipKinds = 'grapevine-rx:membership-kinds'
  * \@OnUpdate('load')
  * onLoad({ peer, value }: Update<{ load: number }>) {}
  */
-export const OnUpdate = (...keys: string[]): MethodDecorator => SetMetadata(updateKeys, keys)
+export const OnUpdate = (...keys: string[]): MethodDecorator =>
+  decoratorFor({ wants: ({ update }) => isIn(keys, update?.key) })
 
 /**
  * Calls the method for every membership event of these kinds; without kinds, for every event. The argument is a
@@ -27,52 +50,50 @@ export const OnUpdate = (...keys: string[]): MethodDecorator => SetMetadata(upda
  * onGone({ peer }: MembershipEvent) {}
  */
 export const OnMembership = (...kinds: MembershipEvent['kind'][]): MethodDecorator =>
-  SetMetadata(membershipKinds, kinds)
+  decoratorFor({ wants: ({ membership }) => isIn(kinds, membership?.kind) })
 
-/** Connects the decorated methods of all providers and controllers to the streams, before the node starts. */
+/** Connects the decorated methods of all providers and controllers. */
 @Injectable()
 export class GossipHandlers implements OnModuleInit {
   readonly #logger = new Logger('Gossip')
 
   constructor(
-    @Inject(GossipService) private readonly gossip: GossipService,
+    @Inject(Startup) private readonly startup: Startup,
     @Inject(DiscoveryService) private readonly discovery: DiscoveryService,
     @Inject(MetadataScanner) private readonly scanner: MetadataScanner,
   ) {}
 
   onModuleInit(): void {
+    const handlers = [...this.#discover()]
+    this.startup.whenInitialized(() => this.#followEvents(handlers))
+  }
+
+  *#discover(): Iterable<Handler> {
     const wrappers = [...this.discovery.getProviders(), ...this.discovery.getControllers()]
-    // A request-scoped class has no instance to call. An instance with several tokens is connected once.
-    const singletons = wrappers.filter((wrapper) => wrapper.isDependencyTreeStatic())
-    for (const instance of new Set(singletons.map((wrapper) => wrapper.instance as Record<string, unknown> | null))) {
+    // An instance with several tokens is connected once.
+    for (const [instance, wrapper] of new Map(wrappers.map((wrapper) => [wrapper.instance as unknown, wrapper]))) {
       if (typeof instance !== 'object' || instance === null) continue
-      for (const method of this.scanner.getAllMethodNames(Object.getPrototypeOf(instance) as object)) {
-        this.#connect(instance, method)
+      const prototype = Object.getPrototypeOf(instance) as Record<string, Method>
+      for (const name of this.scanner.getAllMethodNames(prototype)) {
+        const triggers = triggersOf(prototype[name])
+        if (triggers.length === 0) continue
+        const label = `${instance.constructor.name}.${name}`
+        const method: Method = (argument) => (instance as Record<string, Method>)[name]?.(argument)
+        if (wrapper.isDependencyTreeStatic()) yield { label, method, triggers }
+        else this.#logger.warn(`${label} is never called, because its class is request-scoped: move it to a singleton`)
       }
     }
   }
 
-  #connect(instance: Record<string, unknown>, method: string): void {
-    const handler = instance[method]
-    if (typeof handler !== 'function') return
-    const keys = Reflect.getMetadata(updateKeys, handler) as string[] | undefined
-    const kinds = Reflect.getMetadata(membershipKinds, handler) as string[] | undefined
-    const { updates$, membership$ } = this.gossip
-    const call = async (event: unknown): Promise<void> => {
-      await (handler as (event: unknown) => unknown).call(instance, event)
-    }
-    if (keys !== undefined) this.#subscribe(updates$.pipe(filter(({ key }) => isIn(keys, key))), call, method)
-    if (kinds !== undefined) this.#subscribe(membership$.pipe(filter(({ kind }) => isIn(kinds, kind))), call, method)
-  }
-
-  /** A handler that throws or rejects is logged. It still receives later events. */
-  #subscribe(events$: Observable<unknown>, call: (event: unknown) => Promise<void>, method: string): void {
-    events$.subscribe((event) => {
-      call(event).catch((cause: unknown) => {
-        this.#logger.error(`the handler ${method} failed`, stackOf(cause))
-      })
+  /** One subscription for all methods, so that they also get the earlier events in their common order. */
+  #followEvents(handlers: readonly Handler[]): void {
+    this.startup.events$.subscribe((event) => {
+      for (const { label, method, triggers } of handlers) {
+        if (!triggers.some(({ wants }) => wants(event))) continue
+        new Promise((resolve) => resolve(method(event.update ?? event.membership))).catch((cause: unknown) => {
+          this.#logger.error(`the handler ${label} failed`, stackOf(cause))
+        })
+      }
     })
   }
 }
-
-const isIn = (names: readonly string[], name: string): boolean => names.length === 0 || names.includes(name)

@@ -1,16 +1,12 @@
 /**
  * The cluster as a NestJS module: `grapevine-rx/nestjs`. Works with NestJS 11 and 12.
  *
- * @see docs/nestjs-and-angular.md
+ * @see docs/nestjs.md
  * @module
  */
 
-export {
-  GossipModule,
-  type GossipModuleAsyncOptions,
-  type GossipModuleOptions,
-  GossipTestingModule,
-} from './gossip.module.js'
-export { GossipService } from './gossip.service.js'
+export { GossipModule, GossipTestingModule } from './gossip.module.js'
+export type { GossipFeatureOptions, GossipModuleAsyncOptions, GossipModuleOptions, ShutdownOptions } from './options.js'
+export { GossipService, MessagesService, PresenceService } from './services.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate } from './handlers.js'

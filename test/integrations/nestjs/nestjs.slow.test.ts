@@ -1,5 +1,5 @@
 import { buildSync } from 'esbuild'
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ClusterFeedMessage } from '../../../src/index.js'
 import { install } from '../../support/install.js'
+import type { Scenarios } from './scenarios/main.js'
 
 interface App {
   readonly process: ChildProcess
@@ -44,25 +45,111 @@ const until = async <T>(ask: () => Promise<T>, fits: (answer: T) => boolean): Pr
   }
 }
 
+const nest11 = [
+  ...['common', 'core', 'platform-express', 'testing'].map((name) => `@nestjs/${name}@11.2.14`),
+  ...['microservices', 'websockets', 'platform-socket.io'].map((name) => `@nestjs/${name}@11.2.12`),
+  '@nestjs/platform-fastify@11.2.8',
+  '@nestjs/terminus@11.1.1',
+  'nssocket@0.6.0',
+  'socket.io-client@4.8.4',
+]
+
 afterAll(() => running.forEach((child) => child.kill('SIGKILL')))
 
 describe.each([11, 12])('NestJS %i', (major) => {
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-nestjs-'))
   afterAll(() => rmSync(folder, { recursive: true }))
   beforeAll(() => {
-    const nest = ['common', 'core', 'platform-express', 'testing'].map((name) => `@nestjs/${name}@11.2.14`)
     if (major === 12) symlinkSync(join(__dirname, '../../../node_modules'), join(folder, 'node_modules'))
-    else install(folder, [...nest, '@nestjs/terminus@11.1.1', 'nssocket@0.6.0'])
+    else install(folder, nest11)
     buildSync({
-      entryPoints: [join(__dirname, 'app.ts'), join(__dirname, 'simulated.ts')],
+      entryPoints: ['app.ts', 'simulated.ts', 'scenarios/main.ts'].map((file) => join(__dirname, file)),
       outdir: folder,
       outExtension: { '.js': '.mjs' },
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'socket.io*'],
     })
   }, 240_000)
+
+  let runner: ChildProcess | undefined
+  const observe = async <K extends keyof Scenarios>(
+    name: K,
+    ...parameters: Parameters<Scenarios[K]>
+  ): Promise<unknown> => {
+    if (runner?.connected !== true) running.push((runner = fork(join(folder, 'scenarios/main.mjs'))))
+    runner.send([name, ...parameters])
+    const [answer] = (await Promise.race([once(runner, 'message'), once(runner, 'exit')])) as unknown[]
+    if (!Array.isArray(answer)) throw new Error(`the scenario ${name} has ended its process`)
+    return answer[0]
+  }
+
+  it('lets factories and hooks wait for the cluster, and gives their handlers all that arrived meanwhile', async () => {
+    expect(await observe('slowProvider')).toEqual({
+      decorators: ['ready: seed joined', 'ready: load 2'],
+      streams: ['seed joined', 'early', '{"value":2}'],
+      afterStart: [],
+      online: ['ada'],
+      answer: [42],
+    })
+  })
+
+  it('calls a method with stacked decorators once for each event, and warns of one that it cannot call', async () => {
+    expect(await observe('stackedDecorators')).toEqual({
+      seen: ['a', 'b', 'left'],
+      logged: [expect.stringContaining('PerRequest.handle is never called')],
+    })
+  })
+
+  it('refuses an invalid shutdown option by its name', async () => {
+    expect(await observe('invalidOption')).toMatch(/^ConfigError: option "shutdown.delayMs"/)
+  })
+
+  it('carries calls of ClientProxy with streamed answers, cancellation, pipes, guards, interceptors and exceptions', async () => {
+    const internalError = [{ error: { status: 'error', message: 'Internal server error' } }]
+    expect(await observe('calls')).toMatchObject({
+      sum: [6],
+      nothing: [null],
+      context: [[7, 'context', 'caller']],
+      partial: [1, 2, { error: { code: 'SOLD_OUT', sku: 'tea' } }],
+      bug: internalError,
+      brokenFilter: internalError,
+      admin: [{ wrapped: { type: 'Buffer', data: [7] } }],
+      guest: [{ error: { message: 'Forbidden resource' } }],
+      ticks: [0, 1, 2],
+      cancelled: ['Observable', 'signal'],
+      foreign: [{ error: { code: 'NO_HANDLER' } }],
+    })
+  })
+
+  it('runs the handlers of a hybrid application only after onModuleInit, and loses no event from before', async () => {
+    expect(await observe('hybridStart')).toEqual({
+      who: ['hybrid: open'],
+      events: ['failing from itself', 'failing tea', 'intercepted from itself', 'intercepted tea'].map(
+        (event) => `hybrid: open: ${event}`,
+      ),
+    })
+  })
+
+  it('finishes a running call before onModuleDestroy, while new calls go to another process', async () => {
+    expect(await observe('callsDuringShutdown')).toEqual({
+      running: ['old: open'],
+      later: ['next: open', 'next: open', 'next: open'],
+    })
+  })
+
+  it.each(['Express', 'Fastify'] as const)(
+    'with %s, drains, lets a request and a gateway use the cluster until they end, closes lingering connections, and leaves',
+    async (platform) => {
+      expect(await observe('shutdown', platform)).toEqual({
+        answer: [200, 'close', 'pong'],
+        events: 'closed',
+        hooks: ['onModuleDestroy: draining, down', 'onApplicationShutdown: draining'],
+        peer: 'left',
+      })
+    },
+  )
 
   it('a simulated application is healthy only while its node has joined, and survives a handler that throws', () => {
     const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
@@ -83,7 +170,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
     const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>
     expect(await until(journal, (lines) => lines.length === 2)).toEqual(['bob joined', 'bob load 13'])
-    while (!ada.output().includes('the handler onLoad failed')) await delay(20)
+    while (!ada.output().includes('the handler Journal.onLoad failed')) await delay(20)
     await fetch(`${bob.url}/load/0.5`, { method: 'PUT' })
     expect(await until(journal, (lines) => lines.length === 3)).toContain('bob load 0.5')
 
@@ -99,7 +186,6 @@ describe.each([11, 12])('NestJS %i', (major) => {
 
     const ended = once(bob.process, 'exit')
     bob.process.kill('SIGTERM')
-    while ((await reader?.read())?.done === false); // the response ends, so the server can close
     expect(await ended).toEqual([null, 'SIGTERM']) // Nest sends the signal again once everything is closed
     expect(await until(journal, (lines) => lines.length === 4)).toContain('bob left')
   }, 120_000)

@@ -1,0 +1,40 @@
+import { digits, markdown, median, ratio } from '../lib/report.js'
+
+const warmUpTurns = 2
+
+interface Sample {
+  readonly perSecond: number
+  readonly cpuUs: number
+}
+
+/** Returns a function that measures `count` operations. `cpuMs` reads the CPU time of all processes. */
+export const samplerFor =
+  (cpuMs: () => Promise<number>) =>
+  async (count: number, work: () => Promise<void>): Promise<Sample> => {
+    const [cpuBeforeMs, startMs] = [await cpuMs(), performance.now()]
+    await work()
+    const perSecond = (1000 * count) / (performance.now() - startMs)
+    return { perSecond, cpuUs: (1000 * ((await cpuMs()) - cpuBeforeMs)) / count }
+  }
+
+/** The candidates take short turns, so that other work on the machine disturbs all of them alike. The first is the baseline. */
+export const compare = async (
+  title: string,
+  turns: number,
+  candidates: Record<string, () => Promise<Sample>>,
+): Promise<string> => {
+  const rows = Object.entries(candidates).map(([name, measure]) => ({ name, measure, samples: [] as Sample[] }))
+  for (let turn = 0; turn < warmUpTurns + turns; turn++)
+    for (const { measure, samples } of rows) samples.push(await measure())
+  const typical = (row: number, figure: keyof Sample) =>
+    median(rows[row]!.samples.slice(warmUpTurns).map((one) => one[figure]))
+  return markdown(
+    [title, 'per second', `compared with ${rows[0]!.name}`, 'CPU for each'],
+    rows.map(({ name }, i) => [
+      name,
+      digits(typical(i, 'perSecond')),
+      ratio(typical(i, 'perSecond') / typical(0, 'perSecond')),
+      `${digits(typical(i, 'cpuUs'))} µs`,
+    ]),
+  )
+}

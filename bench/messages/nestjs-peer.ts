@@ -1,0 +1,80 @@
+// One process of the benchmark in nestjs.ts: a service or its caller. Its parent calls the commands below.
+import 'reflect-metadata'
+import type { AddressInfo, Server } from 'node:net'
+import { Controller, Module, type ModuleMetadata, type Type } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { type ClientProxy, ClientProxyFactory, MessagePattern, Transport } from '@nestjs/microservices'
+import { lastValueFrom } from 'rxjs'
+import { GossipModule, GossipService } from '../../src/integrations/nestjs/index.js'
+import { GossipClient, gossipTransport } from '../../src/integrations/nestjs/microservices/index.js'
+import { cpuMs } from '../lib/usage.js'
+import { serve } from './processes.js'
+
+const value = { sku: 'tea-4711', quantity: 3 }
+const quiet = { logger: false } as const
+
+@Controller()
+class Echo {
+  @MessagePattern('echo')
+  echo(question: unknown): unknown {
+    return question
+  }
+}
+
+const moduleOf = (metadata: ModuleMetadata): Type => {
+  @Module(metadata)
+  class AppModule {}
+  return AppModule
+}
+
+/** The options of Nest's own transports. */
+const optionsOf = (system: Exclude<System, 'ours'>, port: number) =>
+  system === 'tcp'
+    ? ({ transport: Transport.TCP, options: { host: '127.0.0.1', port } } as const)
+    : ({
+        transport: Transport.NATS,
+        options: { servers: `127.0.0.1:${port}`, noAsyncTraces: system === 'tunedNats' },
+      } as const)
+
+let client: ClientProxy
+
+const commands = {
+  /** `natsPort` is 0 without a broker. Returns the port that the caller needs. */
+  async startService(system: System, natsPort: number) {
+    if (system === 'ours') {
+      const module = moduleOf({ imports: [GossipModule.forRoot({ cluster: 'bench' })], controllers: [Echo] })
+      const app = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
+      await app.listen()
+      return app.get<GossipService>(GossipService).address.port
+    }
+    const options = optionsOf(system, natsPort)
+    const app = await NestFactory.createMicroservice(moduleOf({ controllers: [Echo] }), { ...options, ...quiet })
+    await app.listen()
+    return system === 'tcp' ? (app.unwrap<Server>().address() as AddressInfo).port : natsPort
+  },
+
+  async startCaller(system: System, port: number) {
+    if (system !== 'ours') {
+      client = ClientProxyFactory.create(optionsOf(system, port))
+      return
+    }
+    const imports = [GossipModule.forRoot({ cluster: 'bench', seeds: `127.0.0.1:${port}` })]
+    const app = await NestFactory.createApplicationContext(moduleOf({ imports, providers: [GossipClient] }), quiet)
+    client = app.get(GossipClient)
+  },
+
+  async send(count: number, inFlight: number) {
+    let left = count
+    const sendInTurn = async (): Promise<void> => {
+      while (left-- > 0) await lastValueFrom(client.send('echo', value), { defaultValue: undefined })
+    }
+    await Promise.all(Array.from({ length: inFlight }, sendInTurn))
+  },
+
+  cpuMs,
+}
+
+export type System = 'ours' | 'nats' | 'tunedNats' | 'tcp'
+export type Commands = typeof commands
+
+serve(commands)

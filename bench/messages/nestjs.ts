@@ -1,0 +1,36 @@
+import { paragraphs, type Run, sum } from '../lib/report.js'
+import { startBroker } from './brokers.js'
+import { compare, samplerFor } from './compare.js'
+import type { Commands, System } from './nestjs-peer.js'
+import { callerOf, startProcess, stopProcesses } from './processes.js'
+
+const call = callerOf<Commands>()
+const [calls, inFlight] = [10_000, 100]
+
+/** `ClientProxy.send` to a `@MessagePattern` handler, over the cluster and over Nest's own transports. */
+export const run: Run = async ({ runs, quick }) => {
+  const turns = quick ? 1 : 7 * runs
+  const table = await compare(`calls, ${inFlight} in flight`, turns, {
+    "Nest's NATS transport": await startTwo('nats'),
+    'the same with `noAsyncTraces`': await startTwo('tunedNats'),
+    "Nest's TCP transport": await startTwo('tcp'),
+    'grapevine-rx': await startTwo('ours'),
+  })
+  stopProcesses()
+  return paragraphs(
+    'Two NestJS processes on loopback, without encryption. Each question and answer is an object with two fields. ' +
+      `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
+    table,
+  )
+}
+
+const startTwo = async (system: System) => {
+  // Two services on one broker would both answer each call.
+  const broker = system === 'nats' || system === 'tunedNats' ? await startBroker('nats-server') : undefined
+  const [service, caller] = [startProcess('nestjs-peer.js'), startProcess('nestjs-peer.js')]
+  await call(caller, 'startCaller', system, await call(service, 'startService', system, broker?.port ?? 0))
+  const sample = samplerFor(async () =>
+    sum([broker?.cpuMs() ?? 0, await call(service, 'cpuMs'), await call(caller, 'cpuMs')]),
+  )
+  return () => sample(calls, () => call(caller, 'send', calls, inFlight))
+}

@@ -1,0 +1,8 @@
+/**
+ * A transport for NestJS microservices without a broker: `grapevine-rx/nestjs/microservices`.
+ *
+ * @see docs/nestjs.md
+ * @module
+ */
+export { GossipClient } from './client.js'
+export { GossipContext, gossipTransport } from './server.js'

@@ -1,0 +1,73 @@
+import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
+import { ConfigError, type GossipEnvironment, type GossipOptions, type Schema } from '../../index.js'
+import { show } from '../../lib/show.js'
+import type { MessagesOptions } from '../../messages/index.js'
+
+/** How the application ends. All times are in milliseconds, from 0 to one hour. */
+export interface ShutdownOptions {
+  /**
+   * How long the application goes on serving after its readiness check has begun to fail. Set it to the time that your load balancer
+   * needs to notice that.
+   *
+   * @defaultValue `0`
+   */
+  readonly delayMs?: number | undefined
+  /**
+   * How long to wait for running jobs, calls and requests between nodes, after `delayMs`.
+   *
+   * @defaultValue `8000`
+   */
+  readonly timeoutMs?: number | undefined
+  /**
+   * How long open streams of server-sent events may go on once the HTTP server closes. Then their connections are closed, and browsers
+   * reconnect to another process.
+   *
+   * @defaultValue `1000`
+   */
+  readonly eventStreamsMs?: number | undefined
+}
+
+/** The options of the parts around the node. */
+export interface GossipFeatureOptions {
+  /** The options of `createMessages`, for `MessagesService`. */
+  readonly messages?: Omit<MessagesOptions, 'startup'> | undefined
+  /** The options of `createPresence`, for `PresenceService`. */
+  readonly presence?: { readonly schema?: Schema[string] | undefined } | undefined
+  readonly shutdown?: ShutdownOptions | undefined
+}
+
+/** The options of `createGossip`, and those of the parts around the node. */
+export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> &
+  GossipFeatureOptions & {
+    /** The second parameter of `createGossip`, for example `{ transport: udpTransport() }`. */
+    readonly environment?: Partial<GossipEnvironment> | undefined
+  }
+
+/** Options that depend on other providers, a configuration service for example. */
+export interface GossipModuleAsyncOptions<S extends Schema = Schema> extends Pick<ModuleMetadata, 'imports'> {
+  readonly inject?: FactoryProvider['inject']
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
+  readonly useFactory: (...dependencies: any[]) => GossipModuleOptions<S> | Promise<GossipModuleOptions<S>>
+}
+
+/** The injection token of the module's options. */
+export const optionsToken = Symbol('GossipModuleOptions')
+
+const maxMs = 3_600_000
+
+/** Fills in the defaults. Throws a `ConfigError` that names the option. */
+export const readShutdownOptions = ({
+  delayMs = 0,
+  timeoutMs = 8000,
+  eventStreamsMs = 1000,
+  ...others
+}: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined) throw new ConfigError(`GossipModule has no option "shutdown.${unknown}"`)
+  const times = { delayMs, timeoutMs, eventStreamsMs }
+  for (const [name, ms] of Object.entries(times)) {
+    if (typeof ms === 'number' && ms >= 0 && ms <= maxMs) continue
+    throw new ConfigError(`option "shutdown.${name}" must be a number from 0 to ${maxMs}, not ${show(ms)}`)
+  }
+  return times
+}

@@ -1,0 +1,41 @@
+/** The objects of this library as injection tokens. Each name is also the type of what it injects. */
+import type { AnyValues, Gossip, Json } from '../../index.js'
+import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
+import type { Presence } from '../../presence/index.js'
+
+/** A class, because Nest finds the token of a parameter by its type. */
+const tokenFor = <T>(name: string): abstract new () => T => {
+  const token = function () {
+    throw new Error(`import GossipModule to inject ${name}, and do not list it in "providers"`)
+  }
+  return Object.defineProperty(token, 'name', { value: name }) as unknown as abstract new () => T
+}
+
+/**
+ * This process's node of the cluster: the object that `createGossip` returns.
+ *
+ * @example constructor(private readonly gossip: GossipService<{ load: number }>) {}
+ */
+export type GossipService<V extends object = AnyValues> = Gossip<V>
+/** The injection token of the node. */
+export const GossipService = tokenFor<Gossip>('GossipService')
+
+/**
+ * The messages of the node: the object that `createMessages` returns. The type argument is the schema in the option `messages`.
+ *
+ * @example constructor(private readonly messages: MessagesService) {}
+ */
+export type MessagesService<S extends MessageSchema | undefined = undefined> = S extends MessageSchema
+  ? TypedMessages<S>
+  : Messages
+/** The injection token of the messages. */
+export const MessagesService = tokenFor<Messages>('MessagesService')
+
+/**
+ * Who is online in which room: the object that `createPresence` returns. The type argument is that of the metadata.
+ *
+ * @example constructor(private readonly presence: PresenceService<{ typing: boolean }>) {}
+ */
+export type PresenceService<M = Json> = Presence<M>
+/** The injection token of the presence. */
+export const PresenceService = tokenFor<Presence>('PresenceService')

@@ -1,0 +1,88 @@
+import { Injectable, Logger } from '@nestjs/common'
+import { concat, defer, EMPTY, filter, map, merge, type Observable, type Subscription } from 'rxjs'
+import type { AnyValues, Gossip, MembershipEvent, Update } from '../../index.js'
+
+/** An event of `updates$` or `membership$`. */
+export type ClusterEvent =
+  | { readonly update: Update<AnyValues>; readonly membership?: undefined }
+  | { readonly update?: undefined; readonly membership: MembershipEvent }
+
+const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
+
+/**
+ * Makes the order of providers and hooks irrelevant.
+ *
+ * The node starts before the application's providers exist, so that each of them can wait for the cluster. Until the last
+ * `onApplicationBootstrap` has ended, the hot streams of the node therefore give a new subscriber the earlier events first.
+ */
+@Injectable()
+export class Startup {
+  /** In the order of arrival. Only the latest update of each key stays, so a long start needs no more memory than the state. */
+  readonly #earlier = new Map<string | MembershipEvent, ClusterEvent>()
+  #live$: Observable<ClusterEvent> = EMPTY
+  #recording: Subscription | undefined
+  /** `undefined` once every `onModuleInit` has ended. */
+  #waiting: (() => void)[] | undefined = []
+  #resolve = (): void => undefined
+
+  /** Resolves when the application has started. */
+  readonly ended = new Promise<void>((resolve) => (this.#resolve = resolve))
+  /** Updates and membership events in their common order, beginning with the earlier ones. */
+  readonly events$ = defer(() => concat([...this.#earlier.values()], this.#live$))
+
+  /** Records the events of the node, and logs its diagnostics. Call it before the node starts. Idempotent. */
+  watch(gossip: Gossip): Gossip {
+    if (this.#recording !== undefined) return gossip
+    const logger = new Logger('Gossip')
+    gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
+    const { updates$, membership$, failures$ } = gossip
+    this.#live$ = merge(
+      updates$.pipe(map((update) => ({ update }))),
+      membership$.pipe(map((membership) => ({ membership }))),
+    )
+    this.#recording = this.#live$.subscribe((event) => this.#record(event))
+
+    const earlier$ = defer(() => [...this.#earlier.values()])
+    const earlierUpdates$ = earlier$.pipe(
+      map(({ update }) => update),
+      filter(Boolean),
+    )
+    const earlierMembership$ = earlier$.pipe(
+      map(({ membership }) => membership),
+      filter(Boolean),
+    )
+    // The node itself gets the new streams, because the other entry points accept no wrapper.
+    return Object.assign(gossip, {
+      updates$: concat(earlierUpdates$, updates$),
+      membership$: concat(earlierMembership$, membership$),
+      failures$: concat(earlierMembership$.pipe(filter(({ kind }) => kind === 'failed')), failures$),
+    })
+  }
+
+  /** Connects a handler once every `onModuleInit` has ended, so that no method is called before its provider is ready. */
+  whenInitialized(connect: () => void): void {
+    if (this.#waiting === undefined) connect()
+    else this.#waiting.push(connect)
+  }
+
+  initialized(): void {
+    const waiting = this.#waiting ?? []
+    this.#waiting = undefined
+    for (const connect of waiting) connect()
+  }
+
+  end(): void {
+    this.#recording?.unsubscribe()
+    this.#earlier.clear()
+    this.#resolve()
+  }
+
+  #record(event: ClusterEvent): void {
+    if (event.update === undefined) return void this.#earlier.set(event.membership, event)
+    const id = JSON.stringify([event.update.peer, event.update.key])
+    // No subscriber that gets this update has seen the one that it replaces.
+    const previous = (this.#earlier.get(id)?.update ?? event.update).previous
+    this.#earlier.delete(id)
+    this.#earlier.set(id, { update: { ...event.update, previous } })
+  }
+}

@@ -1,0 +1,13 @@
+// Runs the scenarios that `nestjs.slow.test.ts` names, and sends it what they have observed. Jest cannot load NestJS 12 itself.
+import * as startup from './startup.js'
+import * as transport from './transport.js'
+import * as shutdown from './shutdown.js'
+
+const scenarios = { ...startup, ...transport, ...shutdown }
+export type Scenarios = typeof scenarios
+
+process.on('message', ([name, ...parameters]: [keyof Scenarios, ...never[]]) => {
+  const scenario: (...parameters: never[]) => Promise<unknown> = scenarios[name]
+  void scenario(...parameters).then((observed) => process.send?.([observed]))
+})
+process.on('disconnect', () => process.exit())

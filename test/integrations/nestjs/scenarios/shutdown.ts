@@ -1,0 +1,103 @@
+import { gate, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
+import { Controller, Get, Inject, type MessageEvent, Sse } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { ExpressAdapter } from '@nestjs/platform-express'
+import { FastifyAdapter } from '@nestjs/platform-fastify'
+import { WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import type { Gossip } from 'grapevine-rx'
+import { GossipHealthIndicator, GossipService, MessagesService } from 'grapevine-rx/nestjs'
+import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
+import { NEVER, type Observable, startWith } from 'rxjs'
+import type { Server } from 'socket.io'
+import { io } from 'socket.io-client'
+
+type Platform = 'Express' | 'Fastify'
+
+@WebSocketGateway()
+class Gateway {
+  @WebSocketServer() server!: Server
+
+  handleConnection(): void {
+    this.server.emit('online')
+  }
+
+  handleDisconnect(): void {
+    this.server.emit('offline')
+  }
+}
+
+const startServer = async (platform: Platform, seed: Gossip, name: string) => {
+  const hooks: string[] = []
+  const [entered, slow] = [gate(), gate()]
+
+  @Controller()
+  class Routes {
+    constructor(
+      @Inject(GossipService) private readonly gossip: GossipService,
+      @Inject(MessagesService) private readonly messages: MessagesService,
+      @Inject(GossipHealthIndicator) private readonly health: GossipHealthIndicator,
+    ) {}
+
+    @Get('slow')
+    async askPeer(): Promise<Observable<string>> {
+      entered.open()
+      await slow.passed
+      return this.messages.request<string>('stays', 'ping')
+    }
+
+    @Sse('events')
+    events(): Observable<MessageEvent> {
+      return NEVER.pipe(startWith({ data: 'first' }))
+    }
+
+    onModuleDestroy(): void {
+      hooks.push(`onModuleDestroy: ${this.gossip.status.kind}, ${this.health.isHealthy().gossip.status}`)
+    }
+
+    onApplicationShutdown(): void {
+      hooks.push(`onApplicationShutdown: ${this.gossip.status.kind}`)
+    }
+  }
+
+  const module = moduleOf({ imports: [nodeBeside(seed, name)], controllers: [Routes], providers: [Gateway] })
+  const adapter = platform === 'Express' ? new ExpressAdapter() : new FastifyAdapter()
+  const app = await NestFactory.create(module, adapter, quiet)
+  app.useWebSocketAdapter(new GossipIoAdapter(app))
+  await app.listen(0, '127.0.0.1')
+  await app.get<GossipService>(GossipService).joined()
+  const http = app.getHttpServer() as { listening: boolean; keepAliveTimeout: number }
+  http.keepAliveTimeout = 3_600_000 // an idle connection must not end by itself
+  return { app, http, url: await app.getUrl(), hooks, entered, slow }
+}
+
+export const shutdown = async (platform: Platform) => {
+  const seed = await startSeed()
+  const stays = await startServer(platform, seed, 'stays')
+  const ends = await startServer(platform, seed, 'ends')
+  stays.app.get<MessagesService>(MessagesService).answer('ping', () => 'pong')
+  const clientOf = (url: string) => io(url, { transports: ['websocket'], forceNew: true, reconnection: false })
+  const heard = { online: 0, offline: 0 }
+  const witness = clientOf(stays.url).onAny((event: keyof typeof heard) => (heard[event] += 1))
+  await until(async () => (await ends.app.get(Gateway).server.fetchSockets()).length === 1)
+  for (let i = 0; i < 5; i++) clientOf(ends.url)
+  await until(() => heard.online === 6)
+
+  const spare = connect(Number(new URL(ends.url).port), '127.0.0.1').resume()
+  const spareClosed = once(spare, 'close')
+  const events = (await fetch(`${ends.url}/events`)).text().catch(() => 'closed')
+  const request = fetch(`${ends.url}/slow`)
+  await ends.entered.passed
+  const closed = ends.app.close()
+  await until(() => !ends.http.listening)
+  ends.slow.open()
+  const response = await request
+  const answer = [response.status, response.headers.get('connection'), await response.text()]
+  await Promise.all([closed, spareClosed])
+  await until(() => heard.offline === 5 && seed.peers.get('ends')?.status !== 'alive')
+  const result = { answer, events: await events, hooks: ends.hooks, peer: seed.peers.get('ends')?.status }
+  witness.close()
+  await Promise.all([stays.app.close(), seed.leave()])
+  return result
+}

@@ -1,0 +1,115 @@
+import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
+import { Inject, Injectable, Scope } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import type { AnyValues, MembershipEvent, Update } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
+import { GossipService, MessagesService, OnMembership, OnUpdate, PresenceService } from 'grapevine-rx/nestjs'
+import { createPresence } from 'grapevine-rx/presence'
+
+export const slowProvider = async () => {
+  const seed = await startSeed()
+  const seedMessages = await createMessages(seed)
+  createPresence(seed).track('room', 'ada', {})
+  seed.set('load', 1)
+  const seen = { decorators: [] as string[], streams: [] as string[], afterStart: [] as string[] }
+  let answer: Promise<unknown> | undefined
+
+  /** Ends after the node has received two updates, a message and a request. */
+  const connectDatabase = async (gossip: GossipService, messages: MessagesService) => {
+    await gossip.joined()
+    seed.set('load', 2)
+    await until(() => gossip.value('seed', 'load') === 2)
+    let hasArrived = false
+    messages.of$('last').subscribe(() => (hasArrived = true))
+    seedMessages.send('app', 'hello', 'early')
+    answer = outcomeOf(seedMessages.request('app', 'double', 21, { timeoutMs: 100_000 }))
+    seedMessages.send('app', 'last')
+    await until(() => hasArrived)
+    return {}
+  }
+
+  @Injectable()
+  class Listener {
+    #state = 'uninitialized'
+
+    constructor(
+      @Inject('database') readonly database: object,
+      @Inject(GossipService) private readonly gossip: GossipService,
+      @Inject(MessagesService) private readonly messages: MessagesService,
+    ) {
+      gossip.membership$.subscribe(({ peer, kind }) => seen.streams.push(`${peer} ${kind}`))
+    }
+
+    async onModuleInit(): Promise<void> {
+      await this.gossip.joined()
+      this.messages.of$<string>('hello').subscribe(({ value }) => seen.streams.push(value))
+      this.messages.answer('double', (value: number) => 2 * value)
+      this.#state = 'ready'
+    }
+
+    onApplicationBootstrap(): void {
+      this.gossip.updates$.subscribe(({ value, previous }) => seen.streams.push(JSON.stringify({ previous, value })))
+    }
+
+    @OnUpdate('load')
+    onLoad({ value }: Update<AnyValues>): void {
+      seen.decorators.push(`${this.#state}: load ${JSON.stringify(value)}`)
+    }
+
+    @OnMembership('joined')
+    onJoined({ peer }: MembershipEvent): void {
+      seen.decorators.push(`${this.#state}: ${peer} joined`)
+    }
+  }
+
+  const database = { provide: 'database', inject: [GossipService, MessagesService], useFactory: connectDatabase }
+  const module = moduleOf({ imports: [nodeBeside(seed, 'app')], providers: [Listener, database] })
+  const app = await NestFactory.createApplicationContext(module, quiet)
+  app.get<GossipService>(GossipService).updates$.subscribe(({ key }) => seen.afterStart.push(key))
+  const online = [...app.get<PresenceService>(PresenceService).list('room').keys()]
+  const result = { ...structuredClone(seen), online, answer: await answer }
+  await Promise.all([app.close(), seed.leave()])
+  return result
+}
+
+export const stackedDecorators = async () => {
+  const seed = await startSeed()
+  const seen: string[] = []
+  const done = gate()
+
+  @Injectable()
+  class Listener {
+    @OnUpdate('a')
+    @OnUpdate('a', 'b')
+    @OnMembership('left')
+    handle(event: Update<AnyValues> | MembershipEvent): void {
+      seen.push('key' in event ? event.key : event.kind)
+      if (event.kind === 'left') done.open()
+    }
+  }
+
+  @Injectable({ scope: Scope.REQUEST })
+  class PerRequest {
+    @OnUpdate()
+    handle(): void {
+      seen.push('per request')
+    }
+  }
+
+  const module = moduleOf({ imports: [nodeBeside(seed, 'app')], providers: [Listener, PerRequest] })
+  const app = await NestFactory.createApplicationContext(module, quiet)
+  for (const key of ['a', 'b', 'c']) seed.set(key, 1)
+  await until(() => app.get<GossipService>(GossipService).value('seed', 'c') === 1)
+  await seed.leave()
+  await done.passed
+  await app.close()
+  return { seen, logged: logged.filter((line) => line.includes('PerRequest')) }
+}
+
+export const invalidOption = async () => {
+  const seed = await startSeed()
+  const module = moduleOf({ imports: [nodeBeside(seed, 'app', { shutdown: { delayMs: -1 } })] })
+  const failure = await NestFactory.createApplicationContext(module, quiet).catch(String)
+  await seed.leave()
+  return failure
+}

@@ -1,0 +1,206 @@
+import { gate, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
+import {
+  type CallHandler,
+  Catch,
+  Controller,
+  type ExecutionContext,
+  Inject,
+  ParseIntPipe,
+  UseFilters,
+  UseGuards,
+  UseInterceptors,
+} from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { Ctx, EventPattern, MessagePattern, Payload, RpcException, Transport } from '@nestjs/microservices'
+import type { Gossip } from 'grapevine-rx'
+import { GossipService, MessagesService } from 'grapevine-rx/nestjs'
+import { GossipClient, GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { concat, filter, finalize, firstValueFrom, interval, map, type Observable, of, take, throwError } from 'rxjs'
+
+const wrapping = {
+  intercept: (_: ExecutionContext, next: CallHandler) =>
+    next.handle().pipe(map((value: unknown) => ({ wrapped: value }))),
+}
+const onlyAdmin = { canActivate: (context: ExecutionContext) => context.switchToRpc().getData() === 'admin' }
+
+@Catch()
+class BrokenFilter {
+  catch(): never {
+    throw new Error('the filter is broken')
+  }
+}
+
+const events: string[] = []
+const cancelled: string[] = []
+let slow = gate()
+let slowCalls = 0
+
+@Controller()
+class Handlers {
+  #database = 'connecting'
+
+  constructor(@Inject(GossipService) private readonly gossip: GossipService) {}
+
+  onModuleInit(): void {
+    this.#database = 'open'
+  }
+
+  onModuleDestroy(): void {
+    this.#database = 'closed'
+  }
+
+  @MessagePattern({ cmd: 'sum', version: 1 })
+  sum(numbers: number[]): number {
+    return numbers.reduce((a, b) => a + b)
+  }
+
+  @MessagePattern('nothing')
+  async nothing(): Promise<void> {
+    await Promise.resolve()
+  }
+
+  @MessagePattern('context')
+  context(@Payload(ParseIntPipe) value: number, @Ctx() context: GossipContext): unknown[] {
+    return [value, context.getPattern(), context.getPeer()]
+  }
+
+  @MessagePattern('partial')
+  partial(): Observable<number> {
+    return concat(
+      of(1, 2),
+      throwError(() => new RpcException({ code: 'SOLD_OUT', sku: 'tea' })),
+    )
+  }
+
+  @MessagePattern('bug')
+  bug(): never {
+    throw new Error('a secret')
+  }
+
+  @MessagePattern('broken filter')
+  @UseFilters(BrokenFilter)
+  brokenFilter(): never {
+    throw new Error('a secret')
+  }
+
+  @MessagePattern('guarded')
+  @UseGuards(onlyAdmin)
+  @UseInterceptors(wrapping)
+  guarded(): Buffer {
+    return Buffer.of(7)
+  }
+
+  @MessagePattern('ticks')
+  ticks(@Payload() _: unknown, @Ctx() context: GossipContext): Observable<number> {
+    context.getSignal()?.addEventListener('abort', () => cancelled.push('signal'))
+    return interval(5).pipe(finalize(() => cancelled.push('Observable')))
+  }
+
+  @MessagePattern('only for NATS', Transport.NATS)
+  onlyForNats(): string {
+    return 'wrong'
+  }
+
+  @MessagePattern('who')
+  who(): string {
+    return `${this.gossip.name}: ${this.#database}`
+  }
+
+  @MessagePattern('slow')
+  async slow(): Promise<string> {
+    slowCalls += 1
+    await slow.passed
+    return this.who()
+  }
+
+  @EventPattern('ordered')
+  @UseInterceptors(wrapping)
+  intercepted(sku: string): void {
+    events.push(`${this.who()}: intercepted ${sku}`)
+  }
+
+  @EventPattern('ordered')
+  failing(sku: string): void {
+    events.push(`${this.who()}: failing ${sku}`)
+    throw new Error('no stock')
+  }
+}
+
+const serviceModule = (seed: Gossip, name: string) =>
+  moduleOf({ imports: [nodeBeside(seed, name)], controllers: [Handlers], providers: [GossipClient] })
+
+const startService = async (seed: Gossip, name: string) => {
+  const app = await NestFactory.createMicroservice(serviceModule(seed, name), { ...gossipTransport(), ...quiet })
+  await app.listen()
+  return app
+}
+
+const startCaller = async (seed: Gossip, peers: number) => {
+  const module = moduleOf({ imports: [nodeBeside(seed, 'caller')], providers: [GossipClient] })
+  const app = await NestFactory.createApplicationContext(module, quiet)
+  const messages = app.get<MessagesService>(MessagesService)
+  await firstValueFrom(messages.peers$.pipe(filter(({ size }) => size === peers)))
+  return { app, messages, client: app.get(GossipClient) }
+}
+
+export const calls = async () => {
+  const seed = await startSeed()
+  const service = await startService(seed, 'service')
+  const { app, client, messages } = await startCaller(seed, 1)
+  const call = (pattern: unknown, data: unknown = {}) => outcomeOf(client.send(pattern, data))
+  const foreign$ = messages.stream('service', 'grapevine-rx/nestjs/call/only for NATS')
+  const result = {
+    sum: await call({ version: 1, cmd: 'sum' }, [1, 2, 3]),
+    nothing: await call('nothing'),
+    context: await call('context', '7'),
+    partial: await call('partial'),
+    bug: await call('bug'),
+    brokenFilter: await call('broken filter'),
+    admin: await call('guarded', 'admin'),
+    guest: await call('guarded', 'guest'),
+    ticks: await outcomeOf(client.send('ticks', {}).pipe(take(3))),
+    foreign: await outcomeOf(foreign$),
+  }
+  await until(() => cancelled.length === 2)
+  await Promise.all([app.close(), service.close(), seed.leave()])
+  return { ...result, cancelled: cancelled.sort() }
+}
+
+export const hybridStart = async () => {
+  const seed = await startSeed()
+  const app = await NestFactory.create(serviceModule(seed, 'hybrid'), quiet)
+  app.connectMicroservice(gossipTransport())
+  await app.startAllMicroservices()
+
+  // The event and the call come between `listen` of the transport and `onModuleInit`.
+  const caller = await startCaller(seed, 1)
+  await outcomeOf(caller.client.emit('ordered', 'tea'))
+  const who = outcomeOf(caller.client.send('who', {}))
+  app.get<MessagesService>(MessagesService).answer('ping', () => 'pong')
+  await outcomeOf(caller.messages.request('hybrid', 'ping'))
+  await app.init()
+  app.get(GossipClient).emit('ordered', 'from itself')
+  await until(() => events.length === 4)
+  const result = { who: await who, events: events.sort() }
+  await Promise.all([app.close(), caller.app.close(), seed.leave()])
+  return result
+}
+
+export const callsDuringShutdown = async () => {
+  const seed = await startSeed()
+  const old = await startService(seed, 'old')
+  const { app, client } = await startCaller(seed, 1)
+  slow = gate()
+  const running = outcomeOf(client.send('slow', {}))
+  await until(() => slowCalls === 1)
+  const next = await startService(seed, 'next')
+  const closed = old.close()
+  await until(() => seed.peers.get('old')?.isDraining === true)
+  const later = await Promise.all([1, 2, 3].map(() => outcomeOf(client.send('who', {}))))
+  await old.get<GossipService>(GossipService).drain() // without the wait for running calls, the shutdown would go on now
+  await new Promise(setImmediate)
+  slow.open()
+  await closed
+  await Promise.all([app.close(), next.close(), seed.leave()])
+  return { running: await running, later: later.flat() }
+}
