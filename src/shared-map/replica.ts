@@ -70,6 +70,8 @@ export class Replica {
     this.#marks = saved?.marks ?? noMarks
     for (const [key, entry] of saved?.entries ?? []) this.#merge(key, entry)
     this.#summarize()
+    // Before the peers are read: in a starting NestJS application, this stream begins with earlier events.
+    node.membership$.subscribe((event) => this.#followMember(event))
     for (const { name, status } of node.peers.values()) {
       for (const [key, json] of space.entries(name)) this.#publicationOf(name, status === 'alive').record(key, json)
     }
@@ -77,7 +79,6 @@ export class Replica {
     const peers = [...this.#peers].sort(([, a], [, b]) => compareMarks(b.marks, a.marks))
     for (const [name, peer] of peers) this.#followSummary(name, peer, true)
     space.updates$.subscribe(({ peer, key, value }) => this.#receive(peer, key, value))
-    node.membership$.subscribe((event) => this.#followMember(event))
     node.status$.subscribe(({ kind }) => {
       this.#hasJoined ||= kind === 'joined'
       if (kind === 'joined') this.#markLater()

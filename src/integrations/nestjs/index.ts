@@ -10,3 +10,4 @@ export type { GossipFeatureOptions, GossipModuleAsyncOptions, GossipModuleOption
 export { GossipService, MessagesService, PresenceService } from './services.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate } from './handlers.js'
+export { InjectSharedMap, SharedMapModule, sharedMapToken } from './shared-map.module.js'

@@ -51,6 +51,7 @@ const nest11 = [
   '@nestjs/platform-fastify@11.2.8',
   '@nestjs/terminus@11.1.1',
   'nssocket@0.6.0',
+  'write-file-atomic@7.0.1',
   'socket.io-client@4.8.4',
 ]
 
@@ -69,7 +70,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'socket.io*'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'write-file-atomic', 'socket.io*'],
     })
   }, 240_000)
 
@@ -100,6 +101,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
       seen: ['a', 'b', 'left'],
       logged: [expect.stringContaining('PerRequest.handle is never called')],
     })
+  })
+
+  it('injects a shared map whose values a hook can wait for, and is healthy only if all maps are ready', async () => {
+    expect(await observe('sharedMap')).toEqual({ beta: true, withUnreadyMap: 'down' })
   })
 
   it('refuses an invalid shutdown option by its name', async () => {

@@ -3,8 +3,18 @@ import { Inject, Injectable, Scope } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import type { AnyValues, MembershipEvent, Update } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
-import { GossipService, MessagesService, OnMembership, OnUpdate, PresenceService } from 'grapevine-rx/nestjs'
+import {
+  GossipHealthIndicator,
+  GossipService,
+  InjectSharedMap,
+  SharedMapModule,
+  MessagesService,
+  OnMembership,
+  OnUpdate,
+  PresenceService,
+} from 'grapevine-rx/nestjs'
 import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 
 export const slowProvider = async () => {
   const seed = await startSeed()
@@ -104,6 +114,32 @@ export const stackedDecorators = async () => {
   await done.passed
   await app.close()
   return { seen, logged: logged.filter((line) => line.includes('PerRequest')) }
+}
+
+export const sharedMap = async () => {
+  const seed = await startSeed()
+  createSharedMap(seed, 'flags').set('beta', true)
+
+  @Injectable()
+  class Flags {
+    beta: unknown
+
+    constructor(@InjectSharedMap('flags') private readonly flags: SharedMap) {}
+
+    async onModuleInit(): Promise<void> {
+      await this.flags.ready()
+      this.beta = this.flags.get('beta')
+    }
+  }
+
+  const imports = [SharedMapModule.forRoot('flags'), SharedMapModule.forRoot('limits'), nodeBeside(seed, 'app')]
+  const app = await NestFactory.createApplicationContext(moduleOf({ imports, providers: [Flags] }), quiet)
+  const indicator = app.get(GossipHealthIndicator)
+  await until(() => indicator.isHealthy().gossip.status === 'up')
+  indicator.waitFor({ isReady: false })
+  const result = { beta: app.get(Flags).beta, withUnreadyMap: indicator.isHealthy().gossip.status }
+  await Promise.all([app.close(), seed.leave()])
+  return result
 }
 
 export const invalidOption = async () => {

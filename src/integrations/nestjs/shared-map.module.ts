@@ -1,0 +1,34 @@
+import { type DynamicModule, Inject, Module } from '@nestjs/common'
+import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
+import { GossipHealthIndicator } from './gossip.health.js'
+import { GossipService } from './services.js'
+
+/** The injection token of a shared map, for `app.get` and for `inject` of a factory. */
+export const sharedMapToken = (name: string): string => `SharedMap(${name})`
+
+/**
+ * Injects the map of a `SharedMapModule`.
+ *
+ * @example constructor(\@InjectSharedMap('flags') private readonly flags: SharedMap<{ beta: boolean }>) {}
+ */
+export const InjectSharedMap = (name: string): ReturnType<typeof Inject> => Inject(sharedMapToken(name))
+
+/**
+ * Provides a shared map to the whole application. Import it once for each map. `GossipHealthIndicator` is down until the map is ready.
+ *
+ * @example imports: [GossipModule.forRoot(options), SharedMapModule.forRoot('flags', { schema })]
+ */
+@Module({})
+export class SharedMapModule {
+  /** The parameters are those of `createSharedMap`. */
+  static forRoot(name: string, options?: SharedMapOptions): DynamicModule {
+    const provide = sharedMapToken(name)
+    const useFactory = (gossip: GossipService, health: GossipHealthIndicator) => {
+      const map = createSharedMap(gossip, name, options)
+      health.waitFor(map)
+      return map
+    }
+    const providers = [{ provide, inject: [GossipService, GossipHealthIndicator], useFactory }]
+    return { module: SharedMapModule, global: true, providers, exports: [provide] }
+  }
+}
