@@ -6,6 +6,13 @@ import { Members } from './members.js'
 import { PhiChart } from './phi-chart.js'
 import { Ring } from './ring.js'
 
+const connectionTexts = {
+  connecting: 'Connecting',
+  open: 'Live',
+  lost: 'Connection lost; trying again',
+  denied: 'Access denied; reload to log in',
+}
+
 /** The whole page. */
 @Component({
   selector: 'grapevine-dashboard',
@@ -47,10 +54,7 @@ export class Dashboard {
   readonly cluster = injectCluster()
   readonly history = inject(MeasurementHistory).all
   readonly latest = computed(() => this.history().at(-1))
-  readonly connection = computed(
-    () =>
-      ({ connecting: 'Connecting', open: 'Live', lost: 'Connection lost; trying again' })[this.cluster.connection()],
-  )
+  readonly connection = computed(() => connectionTexts[this.cluster.connection()])
 
   readonly figures = computed(() => {
     const members = [...this.cluster.members().values()]

@@ -14,7 +14,7 @@ export class MeasurementHistory {
   readonly all = signal<readonly Measurements[]>([])
 
   constructor() {
-    const subscription = serverSentEvents<Measurements>('measurements', silenceMs, () => undefined).subscribe(
+    const subscription = serverSentEvents<Measurements>('measurements', { silenceMs }).subscribe(
       (latest) => this.all.update((past) => [...past, latest].slice(-mostMeasurements)),
     )
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())

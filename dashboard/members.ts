@@ -1,5 +1,5 @@
-import { Component, computed, inject, signal } from '@angular/core'
-import { injectCluster } from '../src/integrations/angular/index.js'
+import { Component, computed, inject, signal, untracked } from '@angular/core'
+import { injectCluster, type MemberView } from '../src/integrations/angular/index.js'
 import { byName } from './by-name.js'
 import { MeasurementHistory } from './measurements.js'
 import { Selection } from './selection.js'
@@ -7,7 +7,10 @@ import { Selection } from './selection.js'
 /** Failed members come first. */
 const rank = { failed: 0, alive: 1, left: 2 }
 
-/** All members with their values, with a search. */
+/** A row shows at most this many values. The search finds the others. */
+const maxValues = 20
+
+/** All members with their first values, with a search. */
 @Component({
   selector: 'member-table',
   template: `
@@ -48,6 +51,9 @@ const rank = { failed: 0, alive: 1, left: 2 }
                 @for (value of row.values; track $index) {
                   <code>{{ value }}</code>
                 }
+                @if (row.values.length < row.valueCount) {
+                  <span>{{ row.values.length }} of {{ row.valueCount }} values</span>
+                }
               </td>
             </tr>
           } @empty {
@@ -63,26 +69,41 @@ const rank = { failed: 0, alive: 1, left: 2 }
 export class Members {
   readonly selection = inject(Selection)
   readonly search = signal('')
-  readonly #members = injectCluster().members
+  readonly #cluster = injectCluster()
   readonly #history = inject(MeasurementHistory).all
   readonly phi = computed(() => this.#history().at(-1)?.phi ?? {})
 
-  readonly #all = computed(() =>
-    [...this.#members().values()]
+  readonly #members = computed(() =>
+    [...this.#cluster.members().values()]
       .sort((one, other) => rank[one.status] - rank[other.status] || byName(one, other))
-      .map(({ name, status, address, values }) => ({ name, status, address, values: textsOf(values) })),
+      .map((member) => ({ member, entries: this.#cluster.entries(member.name) })),
   )
-  readonly rows = computed(() => {
+
+  /** Without a search, a row follows each change, and reads only the values that it shows. */
+  readonly #liveRows = computed(() =>
+    this.#members().map(({ member, entries }) => computed(() => rowOf(member, entries(), ''))),
+  )
+
+  /** A search may have to read all values, so it runs once for each measurement, not for each change. */
+  readonly #foundRows = computed(() => {
     const wanted = this.search().toLowerCase()
-    return this.#all().filter((row) =>
-      Object.values(row)
-        .flat()
-        .some((text) => text.toLowerCase().includes(wanted)),
-    )
+    this.#history()
+    return this.#members().flatMap(({ member, entries }) => {
+      const isFound = [member.name, member.status, member.address].some((text) => text.toLowerCase().includes(wanted))
+      const row = rowOf(member, untracked(entries), isFound ? '' : wanted)
+      return isFound || row.values.length > 0 ? [row] : []
+    })
   })
+
+  readonly rows = computed(() => (this.search() === '' ? this.#liveRows().map((row) => row()) : this.#foundRows()))
 }
 
-const textsOf = (values: object): string[] =>
-  Object.entries(values)
-    .map(([key, value]) => `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`)
-    .sort()
+/** A member with its first values that contain `wanted`. */
+const rowOf = ({ name, status, address }: MemberView, entries: ReadonlyMap<string, unknown>, wanted: string) => {
+  const values: string[] = []
+  for (const [key, value] of entries) {
+    const text = `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`
+    if (text.toLowerCase().includes(wanted) && values.push(text) === maxValues) break
+  }
+  return { name, status, address, values, valueCount: entries.size }
+}

@@ -44,7 +44,9 @@ export type { PeerName, Status } from './core/protocol/message.js'
 
 // The cluster for browsers.
 export { clusterFeed, type ClusterFeedOptions } from './api/feed/cluster-feed.js'
-export type { ClusterFeedMessage, MemberView } from './api/feed/message.js'
+export type { MapFeedOptions } from './api/feed/maps.js'
+export type { ClusterFeedMessage, MapChanges, MemberView } from './api/feed/message.js'
+export type { PresenceFeedOptions } from './api/feed/presence.js'
 
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'

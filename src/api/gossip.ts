@@ -1,4 +1,4 @@
-import { distinctUntilChanged, filter, map, merge, type Observable, type Observer, type Unsubscribable } from 'rxjs'
+import { distinctUntilChanged, map, merge, type Observable, type Observer, type Unsubscribable } from 'rxjs'
 import type { Config } from './options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
@@ -18,7 +18,7 @@ import { createNamespace } from './namespace.js'
 import { OwnValues, sinkInto } from './own-values.js'
 import { Ownership } from './ownership.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
-import { currentState, phiSamples, Streams } from './streams.js'
+import { currentState, type KeyChange, phiSamples, Streams } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
 import type {
@@ -168,7 +168,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined {
     this.#values.checkKey(key)
-    return this.#views.value(peer, key)
+    return this.#views.decoded(peer, key)?.value
   }
 
   entries(peer: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
@@ -213,10 +213,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>> {
     this.#values.checkKey(key)
-    const changes$ = merge(this.#streams.allUpdates$, this.#streams.ownUpdates$).pipe(
-      filter((update) => update.key === key),
-    )
-    return merge(changes$, this.#streams.peerChanges$).pipe(
+    return merge(this.#streams.changesOf$(key), this.#streams.peerChanges$).pipe(
       currentState(() => this.#views.byPeer(key)),
       distinctUntilChanged(sameValues),
       map(valuesOf),
@@ -231,6 +228,18 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   /** Like `entries`, with each value as the JSON that travels. */
   jsonEntries(member: PeerName): readonly (readonly [string, Json])[] {
     return [...this.#views.entries(member)].map(([key, { json }]) => [key, json])
+  }
+
+  /** Like `value`, with the JSON that travels. */
+  jsonValue(member: PeerName, key: string): Json | undefined {
+    return this.#views.decoded(member, key as keyof V & string)?.json
+  }
+
+  /** Emits when a member, also this node, has changed one of these keys; by default any key of the application. */
+  changedKeys$(keys?: readonly string[]): Observable<Required<KeyChange>> {
+    const streams = this.#streams
+    const changes$ = keys === undefined ? streams.keyChanges$ : merge(...keys.map((key) => streams.changesOf$(key)))
+    return changes$.pipe(map(({ peer = this.name, key }) => ({ peer, key })))
   }
 
   /** The state machine, for simulations and dashboards; `undefined` before `start`. */

@@ -48,9 +48,9 @@ export class PeerViews<V extends object> {
   }
 
   /** A member's value. */
-  value<K extends keyof V & string>(member: PeerName, key: K): V[K] | undefined {
+  decoded<K extends keyof V & string>(member: PeerName, key: K): Decoded<V[K]> | undefined {
     const state = this.#stateOf(member)
-    return state === undefined ? undefined : this.#valueIn(state, key)?.value
+    return state === undefined ? undefined : this.#valueIn(state, key)
   }
 
   /** The values of a member; by default those of the application. */

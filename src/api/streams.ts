@@ -16,17 +16,27 @@ import {
   tap,
 } from 'rxjs'
 import type { Diagnostic as Reported, Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
+import type { PeerName } from '../core/protocol/message.js'
 import type { Effect } from '../core/step.js'
+import { KeyedSubject } from '../lib/keyed-subject.js'
 import { inOrder } from '../runtime/in-order.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
 import { isReserved } from './namespace.js'
 import type { TypedValues } from './typed-values.js'
 import type { PhiSample, Update } from './types.js'
 
+/** A published value has changed. */
+export interface KeyChange {
+  /** `undefined` for this node. */
+  readonly peer?: PeerName
+  readonly key: string
+}
+
 /** Turns the effects of a node into the streams of the application. All are hot and replay nothing. */
 export class Streams<V extends object> {
   readonly #updates = new Subject<Update<V>>()
-  readonly #ownUpdates = new Subject<{ readonly key: string }>()
+  readonly #keyChanges = new Subject<KeyChange>()
+  readonly #changesByKey = new KeyedSubject<KeyChange>()
   readonly #membership = new Subject<MembershipEvent>()
   readonly #peerChanges = new Subject<void>()
   readonly #selfChanges = new Subject<void>()
@@ -39,8 +49,8 @@ export class Streams<V extends object> {
   /** Updates of the application's keys and of reserved keys. */
   readonly allUpdates$ = this.#updates.asObservable()
   readonly updates$ = this.#updates.pipe(filter(({ key }) => !isReserved(key)))
-  /** Emits after each change of a value that this node has published. */
-  readonly ownUpdates$ = this.#ownUpdates.asObservable()
+  /** The changes of the application's keys, on all members. */
+  readonly keyChanges$ = this.#keyChanges.pipe(filter(({ key }) => !isReserved(key)))
   readonly membership$ = this.#membership.asObservable()
   readonly failures$ = this.#membership.pipe(filter((event): event is Failure => event.kind === 'failed'))
   /** Emits after each change of the peer table. */
@@ -55,17 +65,25 @@ export class Streams<V extends object> {
 
   constructor(private readonly values: TypedValues<V>) {}
 
+  /** The changes of one key, on all members. A subscriber costs nothing when other keys change. */
+  changesOf$(key: string): Observable<KeyChange> {
+    return this.#changesByKey.of$(key)
+  }
+
   /** Emits an effect on the matching stream, if there is one. */
   emit(effect: Effect): void {
     switch (effect.kind) {
       case 'update': {
         const { update, refused } = this.values.update(effect.update)
-        if (update !== undefined) this.#updates.next(update)
+        if (update !== undefined) {
+this.#updates.next(update)
+this.#changeKey(update)
+}
         if (refused !== undefined) this.report(refused)
         return
       }
       case 'own-update':
-        return this.#ownUpdates.next(effect)
+        return this.#changeKey(effect)
       case 'membership':
         return this.#membership.next(effect.event)
       case 'peers':
@@ -99,7 +117,8 @@ export class Streams<V extends object> {
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
   complete(): void {
     this.#updates.complete()
-    this.#ownUpdates.complete()
+    this.#keyChanges.complete()
+    this.#changesByKey.complete()
     this.#membership.complete()
     this.#peerChanges.complete()
     this.#selfChanges.complete()
@@ -107,6 +126,11 @@ export class Streams<V extends object> {
     this.#heartbeats.complete()
     this.#pressure.complete()
     this.#phi.complete()
+  }
+
+  #changeKey(change: KeyChange): void {
+    this.#keyChanges.next(change)
+    this.#changesByKey.next(change.key, change)
   }
 }
 

@@ -14,6 +14,8 @@ export interface Stats {
   readonly replicationLagMs: number
   /** The size of the state of all peers, which `maxStateBytes` limits. */
   readonly stateBytes: number
+  /** The keys that have a value, of this node and all peers. Keys of namespaces count, too. */
+  readonly keys: number
 }
 
 export const statsBeforeStart: Stats = {
@@ -23,6 +25,7 @@ export const statsBeforeStart: Stats = {
   stalenessMs: 0,
   replicationLagMs: 0,
   stateBytes: 0,
+  keys: 0,
 }
 
 /** A shorter delay of a timer does not count as a pause. */
@@ -55,6 +58,7 @@ export class StatsCollector {
       stalenessMs: now.monotonicMs - oldestMs,
       replicationLagMs: peers.behind().reduce((ms, peer) => Math.max(ms, peer.lagMs(now.monotonicMs)), 0),
       stateBytes: peers.bytes,
+      keys: [context.own, ...peers.all()].reduce((sum, { entries }) => sum + entries.valueCount, 0),
     }
   }
 }

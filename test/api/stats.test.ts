@@ -32,3 +32,13 @@ test('exchanges with a crashed peer count as unreachable', () => {
   cluster.advanceBy(20_000)
   expect(a.stats.exchanges.unreachable).toBeGreaterThan(0)
 })
+
+test('stats count the live keys of all members and namespaces', () => {
+  const { cluster, a, b } = settled()
+  const before = a.stats.keys
+  a.set('load', 1)
+  b.namespace('rooms').set('lobby', 1)
+  b.set('lease', 1, { ttlMs: 500 })
+  cluster.advanceBy(1000)
+  expect(a.stats.keys).toBe(before + 2)
+})

@@ -13,7 +13,7 @@ import type { Values } from '../server/values'
     }
     <ul>
       @for (member of cluster.live(); track member.name) {
-        <li>{{ member.name }}: {{ member.values.orders ?? 0 }}</li>
+        <li>{{ member.name }}: {{ orders().get(member.name) ?? 0 }}</li>
       }
     </ul>
     <h2>Events</h2>
@@ -26,6 +26,7 @@ import type { Values } from '../server/values'
 })
 export class Orders {
   readonly cluster = injectCluster<Values>()
+  readonly orders = this.cluster.values('orders')
 
   async order(): Promise<void> {
     await fetch('/orders', { method: 'POST' })

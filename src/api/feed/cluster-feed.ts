@@ -1,99 +1,102 @@
 import {
-  asyncScheduler,
   auditTime,
   defer,
   filter,
+  interval,
   map,
   merge,
   type Observable,
+  of,
   type SchedulerLike,
-  startWith,
-  tap,
+  switchMap,
+  takeUntil,
 } from 'rxjs'
-import { formatAddress } from '../../core/lib/address.js'
-import type { Gossip, Peer } from '../types.js'
-import type { MembershipEvent } from '../../core/events.js'
-import type { ClusterFeedMessage, MemberView } from './message.js'
+import { ConfigError } from '../../lib/errors.js'
 import type { GossipInstance } from '../gossip.js'
-
-/** Selects the content of a feed. */
-export interface ClusterFeedOptions<V extends object> {
-  /** The keys whose values are sent. Default: all. List them if the feed leaves your servers. */
-  readonly keys?: readonly (keyof V & string)[]
-}
-
-/** Changes are collected for this long, so that a busy cluster causes at most ten messages per second. */
-const collectMs = 100
-/** A message follows at least this often. It keeps proxies from closing the connection and shows the client that it works. */
-export const feedKeepAliveMs = 10_000
+import type { Gossip } from '../types.js'
+import { type MapFeedOptions, mapsPart } from './maps.js'
+import { membersPart } from './members.js'
+import { type ClusterFeedMessage, keepAliveMs } from './message.js'
+import type { FeedPart } from './part.js'
+import { type PresenceFeedOptions, presencePart$ } from './presence.js'
 
 /**
- * The cluster as a stream of JSON messages for browsers: first all members with their values, then the changes. Each value is
- * the JSON that travels between nodes, because a decoded value such as a bigint or a `Set` has no JSON form.
- *
- * Cold: each subscriber gets a first message of its own. Completes when the node stops. `grapevine-rx/angular` reads it; any
- * other page can use `EventSource`.
- *
- * @example
- * \@Sse('cluster')
- * cluster() { return clusterFeed(this.gossip, { keys: ['load'] }).pipe(map((data) => ({ data }))) }
+ * What one browser may see. A feed contains only the parts that you name: `keys`, `maps` and `presence`. If you name none, it
+ * contains all members with all their values, which suits a dashboard for operators.
  */
-export function clusterFeed<V extends object>(
-  gossip: Gossip<V>,
-  { keys }: ClusterFeedOptions<V> = {},
-  scheduler: SchedulerLike = asyncScheduler,
-): Observable<ClusterFeedMessage> {
-  return defer(() => {
-    const differences = new Differences(gossip as Source<V>, keys)
-    let sentMs = scheduler.now()
-    return merge(
-      gossip.membership$.pipe(tap((event) => differences.events.push(event))),
-      gossip.members$,
-      gossip.updates$,
-      gossip.heartbeats$, // this node's own values have no update: they are compared at each heartbeat
-    ).pipe(
-      auditTime(collectMs, scheduler),
-      map(() => differences.next('changes')),
-      startWith(differences.next('all')),
-      filter((message) => !isEmpty(message) || scheduler.now() - sentMs >= feedKeepAliveMs),
-      tap(() => (sentMs = scheduler.now())),
-    )
-  })
+export interface ClusterFeedOptions<V extends object, M = unknown> {
+  /** Sends the members with their addresses and events, and their values under these keys. */
+  readonly keys?: readonly (keyof V & string)[] | undefined
+  /** Sends shared maps, under the names that the browser uses. */
+  readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
+  /** Sends the lists of presence topics. */
+  readonly presence?: PresenceFeedOptions<M> | undefined
+  /**
+   * The status of the node at which the feed completes. At `'draining'`, browsers move to another server, and their requests do not
+   * keep the HTTP server from closing.
+   *
+   * @defaultValue `'draining'`
+   */
+  readonly endsAt?: 'draining' | 'stopped' | undefined
 }
 
-const isEmpty = ({ kind, members, forgotten, events }: ClusterFeedMessage): boolean =>
-  kind === 'changes' && members.length + forgotten.length + events.length === 0
+/** Changes are collected for this long, so that a busy cluster causes about ten messages per second. */
+const collectMs = 100
 
-/** Every node has `jsonEntries`, but the public type leaves it out. */
-type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'jsonEntries'>
-
-/** Finds the changes since the last message to one subscriber. */
-class Differences<V extends object> {
-  /** Events since the last message. */
-  readonly events: MembershipEvent[] = []
-  /** The members of the last message, each as text. */
-  readonly #sent = new Map<string, string>()
-
-  constructor(
-    private readonly gossip: Source<V>,
-    private readonly keys: readonly string[] | undefined,
-  ) {}
-
-  next(kind: ClusterFeedMessage['kind']): ClusterFeedMessage {
-    const { members } = this.gossip
-    const changed = [...members.values()].flatMap((peer) => this.#changed(peer) ?? [])
-    const forgotten = [...this.#sent.keys()].filter((name) => !members.has(name))
-    for (const name of forgotten) this.#sent.delete(name)
-    return { kind, members: changed, forgotten, events: this.events.splice(0) }
+/**
+ * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. The value of a member
+ * is the JSON that travels between nodes, because a decoded value such as a bigint or a `Set` has no JSON form.
+ *
+ * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events.
+ *
+ * @throws `ConfigError` if `presence` has no `allow`.
+ * @see docs/browsers.md
+ * @example
+ * const feed$ = clusterFeed(gossip, {
+ *   maps: { flags: { from: flags, keys: ['beta'] } },
+ *   presence: { from: presence, url: request.url, allow: (room) => user.rooms.includes(room) },
+ * })
+ */
+export function clusterFeed<V extends object, M = unknown>(
+  gossip: Gossip<V>,
+  options: ClusterFeedOptions<V, M> = {},
+): Observable<ClusterFeedMessage> {
+  const { keys, maps, presence, endsAt = 'draining' } = options
+  if (presence !== undefined && typeof presence.allow !== 'function') {
+    throw new ConfigError('option "presence.allow" must be a function that says whether this browser may see a topic')
   }
+  // `{ presence: mayChat ? ... : undefined }` names a part, too. It must not reveal the members.
+  const hasMembers = keys !== undefined || !('maps' in options || 'presence' in options)
+  const { scheduler } = gossip.namespace('feed')
+  const end$ = gossip.status$.pipe(filter(({ kind }) => kind === endsAt || kind === 'stopped'))
+  return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence))).pipe(
+    switchMap((presencePart) => {
+      const parts = [
+        hasMembers ? membersPart(gossip as GossipInstance<V>, keys) : undefined,
+        maps && mapsPart(maps),
+        presencePart,
+      ]
+      return messagesOf(
+        parts.filter((part) => part !== undefined),
+        scheduler,
+      )
+    }),
+    takeUntil(end$),
+  )
+}
 
-  #changed({ name, address, generation, status, since, lastFailure }: Peer): MemberView | undefined {
-    const entries = this.gossip.jsonEntries(name).filter(([key]) => this.keys?.includes(key) !== false)
-    const values = Object.fromEntries(entries)
-    // `since` is left out: it is computed from two clocks and varies by a millisecond.
-    const text = JSON.stringify([address, generation, status, lastFailure?.at, values])
-    if (this.#sent.get(name) === text) return undefined
-    this.#sent.set(name, text)
-    return { name, address: formatAddress(address), status, since, lastFailure, values }
+const messagesOf = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {
+  const take = (kind: ClusterFeedMessage['kind']): ClusterFeedMessage => {
+    const lists = parts.flatMap((part) => Object.entries(part.take())).filter(([, list]) => list.length > 0)
+    return { kind, ...Object.fromEntries(lists) }
   }
+  return merge(
+    merge(...parts.map(({ changes$ }) => changes$)).pipe(
+      auditTime(collectMs, scheduler),
+      map(() => take('changes')),
+      filter((message) => Object.keys(message).length > 1),
+    ),
+    interval(keepAliveMs, scheduler).pipe(map(() => ({ kind: 'changes' as const }))),
+    defer(() => of(take('all'))), // last, so that no change falls between the snapshot and the subscriptions
+  )
 }

@@ -1,27 +1,52 @@
+// The messages of a feed. Browsers get these types, too.
 import type { Failure, MembershipEvent } from '../../core/events.js'
-import type { Json } from '../../core/lib/json.js'
 import type { Status } from '../../core/protocol/message.js'
 
-/** One member of the cluster with its values, ready for JSON. */
-export interface MemberView<V extends object = Record<string, Json>> {
+/** One member of the cluster, ready for JSON. */
+export interface MemberView {
   readonly name: string
   /** `host:port` */
   readonly address: string
   readonly status: Status
   /** Since when the member has this status, in Unix ms by the clock of the node that serves the feed. */
   readonly since: number
+  readonly roles: readonly string[]
+  readonly isDraining: boolean
   /** The last failure that the serving node saw, also from before the page was opened. */
   readonly lastFailure?: Failure | undefined
-  readonly values: Readonly<Partial<V>>
 }
 
-/** One message of the feed. */
-export interface ClusterFeedMessage<V extends object = Record<string, Json>> {
-  /** `all`: the members replace everything known before. `changes`: they are new or have changed. */
-  readonly kind: 'all' | 'changes'
-  readonly members: readonly MemberView<V>[]
-  /** Names of members that the cluster no longer remembers. */
-  readonly forgotten: readonly string[]
-  /** The membership events since the previous message. */
-  readonly events: readonly MembershipEvent[]
+/** The changes of one map in a feed: the values of a member, a shared map, or the list of a presence topic. */
+export interface MapChanges {
+  /** The name of the member, the shared map or the topic. */
+  readonly name: string
+  /** Whether `set` is the whole map, and replaces all earlier entries. */
+  readonly isWhole: boolean
+  /** Keys with their new values. */
+  readonly set: readonly (readonly [string, unknown])[]
+  readonly deleted: readonly string[]
 }
+
+/** One message of a feed. A list that would be empty is left out. */
+export interface ClusterFeedMessage {
+  /** `all`: the message replaces everything known before. `changes`: it has what has changed since the previous message. */
+  readonly kind: 'all' | 'changes'
+  readonly members?: readonly MemberView[]
+  /** Names of members that the cluster no longer remembers. */
+  readonly forgotten?: readonly string[]
+  readonly events?: readonly MembershipEvent[]
+  /** The values of members. */
+  readonly values?: readonly MapChanges[]
+  /** The entries of shared maps. */
+  readonly maps?: readonly MapChanges[]
+  /** The lists of presence topics. A key is an id, and its value is the array of its metadata. */
+  readonly presence?: readonly MapChanges[]
+  /** The requested topics that this browser may not see. Only in the first message. */
+  readonly refusedTopics?: readonly string[]
+}
+
+/** The query parameter with which a browser asks for a presence topic. It may occur several times. */
+export const topicParameter = 'topic'
+
+/** A feed sends a message at least this often. That keeps proxies from closing the connection, and shows the browser that it works. */
+export const keepAliveMs = 10_000

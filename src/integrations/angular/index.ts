@@ -1,11 +1,13 @@
 /**
- * The cluster as Angular signals: `grapevine-rx/angular`. Works with Angular 20 to 22, with and without zone.js. Contains no
- * Node code.
+ * Presence, shared maps and the members of a cluster as Angular signals: `grapevine-rx/angular`. Works with Angular 20 to 22, with
+ * and without zone.js. Contains no Node code.
  *
- * @see docs/nestjs-and-angular.md
+ * @see docs/browsers.md
  * @module
  */
 
-export { type Cluster, type ConnectionState, type GossipFeedOptions, injectCluster, provideGossip } from './cluster.js'
+export { type GossipFeedOptions, provideGossip } from './connection.js'
+export type { ConnectionState } from './server-sent-events.js'
+export { type Cluster, injectCluster, injectPresence, injectSharedMap, type SharedValues } from './signals.js'
 export type { MembershipEvent } from '../../core/events.js'
-export type { ClusterFeedMessage, MemberView } from '../../api/feed/message.js'
+export type { ClusterFeedMessage, MapChanges, MemberView } from '../../api/feed/message.js'

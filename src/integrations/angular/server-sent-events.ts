@@ -1,37 +1,87 @@
-import { map, Observable, retry, throwError, timeout, timer } from 'rxjs'
-
-/** Waits this long before it connects again after an error: first and longest. Each failed attempt doubles the wait. */
-const [firstRetryMs, longestRetryMs] = [500, 10_000] as const
+import { concatMap, defer, Observable, retry, timeout, timer } from 'rxjs'
 
 /**
- * The messages of a server-sent event stream. It reconnects for as long as it has a subscriber.
- *
- * The browser reconnects on its own after a lost connection, but not after an HTTP error, which a proxy returns while a server
- * restarts. It also does not notice a connection that is silently dead. This stream handles all three in one way.
- *
- * @param silenceMs Without a message for this long, the connection counts as dead.
- * @param onConnection Called with `true` when the connection is open and `false` when it is lost.
+ * - `connecting`: no message has arrived yet.
+ * - `open`: the data is live.
+ * - `lost`: the data is the last known.
+ * - `denied`: the server answers with status 401 or 403. There is no data.
  */
-export function serverSentEvents<T>(
-  url: string,
-  silenceMs: number,
-  onConnection: (isOpen: boolean) => void,
-): Observable<T> {
-  return new Observable<string>((subscriber) => {
-    const source = new EventSource(url)
-    source.onopen = () => onConnection(true)
-    source.onmessage = ({ data }) => subscriber.next(data as string)
-    source.onerror = () => subscriber.error(new Error(`the connection to ${url} was lost`))
-    return () => source.close()
+export type ConnectionState = 'connecting' | 'open' | 'lost' | 'denied'
+
+/** How to read a stream of server-sent events. */
+export interface EventStreamOptions {
+  /** Makes the options of `fetch` for each attempt. */
+  readonly request?: () => Promise<RequestInit>
+  /** Without data for this long, the connection counts as dead. */
+  readonly silenceMs: number
+  /** Called when an attempt has ended. */
+  readonly onEnd?: (state: 'lost' | 'denied') => void
+}
+
+/** The longest wait before the next attempt: the first one, and the upper limit. Each failed attempt doubles it. */
+const [firstRetryMs, longestRetryMs] = [500, 10_000] as const
+
+class DeniedError extends Error {}
+
+/** The rest of the package is checked without the types of the DOM. */
+declare const document: { readonly baseURI: string }
+
+/**
+ * The JSON messages of a stream of server-sent events. It reconnects for as long as it has a subscriber.
+ *
+ * It uses `fetch`, because `EventSource` cannot send headers, hides the status, gives up after an HTTP error of a proxy, and does
+ * not notice a connection that is silently dead.
+ */
+export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
+  return defer(() => {
+    const parser = new EventParser()
+    return bodyOf(url, request).pipe(
+      timeout({ each: silenceMs }),
+      concatMap((text) => parser.push(text).map((data) => JSON.parse(data) as T)),
+    )
   }).pipe(
-    map((data) => JSON.parse(data) as T),
-    timeout({ each: silenceMs, with: () => throwError(() => new Error(`${url} has been silent for ${silenceMs} ms`)) }),
     retry({
       resetOnSuccess: true,
-      delay: (_error, attempt) => {
-        onConnection(false)
-        return timer(Math.min(firstRetryMs * 2 ** (attempt - 1), longestRetryMs))
+      delay: (error: unknown, attempt) => {
+        onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
+        // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
+        const share = 0.5 + Math.random() / 2
+        return timer(share * Math.min(firstRetryMs * 2 ** (attempt - 1), longestRetryMs))
       },
     }),
   )
+}
+
+/** The text of a response, piece by piece. Its end is an error, too. */
+const bodyOf = (url: string, request: EventStreamOptions['request']): Observable<string> =>
+  new Observable((subscriber) => {
+    const abort = new AbortController()
+    const read = async (): Promise<never> => {
+      const init = await request?.()
+      const headers = new Headers(init?.headers)
+      headers.set('accept', 'text/event-stream')
+      // `fetch` refuses a URL with a password, which it inherits from a page that was opened with one.
+      const absolute = Object.assign(new URL(url, document.baseURI), { username: '', password: '' })
+      const options = { ...init, headers, cache: 'no-store' as const, signal: abort.signal }
+      const { ok, status, body } = await fetch(absolute, options)
+      if (status === 401 || status === 403) throw new DeniedError()
+      if (!ok || body === null) throw new Error(`${url} answers with status ${status}`)
+      const reader = body.pipeThrough(new TextDecoderStream()).getReader()
+      for (let piece = await reader.read(); !piece.done; piece = await reader.read()) subscriber.next(piece.value)
+      throw new Error(`${url} has ended`)
+    }
+    read().catch((error: unknown) => subscriber.error(error))
+    return () => abort.abort()
+  })
+
+/** Finds the data of the events in a text that arrives in pieces. JSON has no line breaks, so each message is one line. */
+class EventParser {
+  #unfinished = ''
+
+  push(text: string): readonly string[] {
+    const [first = '', ...others] = text.split('\n')
+    const lines = [this.#unfinished + first, ...others]
+    this.#unfinished = lines.pop() ?? ''
+    return lines.filter((line) => line.startsWith('data:')).map((line) => line.slice('data:'.length))
+  }
 }

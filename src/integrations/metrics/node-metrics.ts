@@ -46,7 +46,6 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     for (const { status } of gossip.members.values()) counts.add(status)
     return counts.samples
   }
-  const keys = (): number => [...gossip.members.keys()].reduce((sum, name) => sum + gossip.entries(name).size, 0)
   const traffic = (unit: 'messages' | 'bytes') => (): readonly Sample[] => {
     const { sent, received } = gossip.traffic
     return [
@@ -147,9 +146,9 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
     {
       name: 'grapevine.keys',
-      description: 'Keys with a value that this node knows, of all members.',
+      description: 'Keys with a value that this node knows, of all members and namespaces.',
       kind: 'gauge',
-      read: one(keys),
+      read: one(() => gossip.stats.keys),
     },
     {
       name: 'grapevine.write.limit',

@@ -1,71 +1,253 @@
+import fc from 'fast-check'
+import {
+  type AnyValues,
+  clusterFeed,
+  type ClusterFeedMessage,
+  type ClusterFeedOptions,
+  ConfigError,
+  type Gossip,
+  type PresenceFeedOptions,
+} from 'grapevine-rx'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
-import { type ClusterFeedMessage, clusterFeed } from '../../../src/index.js'
-import { SimulatedCluster } from '../../../src/testing/index.js'
+import { firstValueFrom } from 'rxjs'
+import { applyMessage, emptyState } from '../../../src/integrations/angular/feed-state.js'
 
 const twoNodes = () => {
-  const cluster = new SimulatedCluster({ seed: 1 })
+  const cluster = new SimulatedCluster()
   const [a, b] = cluster.startMany(['a', 'b'])
   a.set('load', 1)
   b.set('load', 2)
   b.set('secret', 'x')
-  cluster.advanceBy(5000)
-  const messages: ClusterFeedMessage[] = []
-  let isComplete = false
-  clusterFeed(a, { keys: ['load'] }, cluster.scheduler).subscribe({
-    next: (message) => messages.push(message),
-    complete: () => (isComplete = true),
-  })
-  return { cluster, a, b, messages, isComplete: () => isComplete }
+  cluster.advanceBy(3000)
+  return { cluster, a, b }
 }
 
-const shown = ({ kind, members }: ClusterFeedMessage) => [kind, ...members.map(({ name, values }) => [name, values])]
+/** The messages of a feed, as a browser gets them. */
+const follow = <V extends object, M>(gossip: Gossip<V>, options?: ClusterFeedOptions<V, M>) => {
+  const messages: ClusterFeedMessage[] = []
+  const subscription = clusterFeed(gossip, options).subscribe((message) => {
+    messages.push(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage)
+  })
+  return { messages, subscription, state: () => messages.reduce(applyMessage, emptyState) }
+}
 
-it('the feed begins with all members and the values of the chosen keys', () => {
-  const { messages } = twoNodes()
-  expect(messages.map(shown)).toEqual([['all', ['a:7000', { load: 1 }], ['b:7000', { load: 2 }]]])
+const whole = (name: string, entries: object) => ({ name, isWhole: true, set: Object.entries(entries), deleted: [] })
+const changed = (name: string, entries: object, ...deleted: string[]) => ({
+  ...whole(name, entries),
+  isWhole: false,
+  deleted,
 })
 
-it('the feed sends only changes, including local writes and membership events', () => {
-  const { cluster, a, b, messages } = twoNodes()
-  b.set('load', 3)
-  b.set('secret', 'y')
-  cluster.advanceBy(500)
-  a.set('load', 4)
-  cluster.advanceBy(1500)
-  cluster.leave('b')
-  cluster.advanceBy(500)
-  expect(messages.slice(1).map(shown)).toEqual([
-    ['changes', ['b:7000', { load: 3 }]],
-    ['changes', ['a:7000', { load: 4 }]],
-    ['changes', ['b:7000', { load: 3 }]],
-  ])
-  expect(messages.at(-1)).toMatchObject({ members: [{ status: 'left' }], events: [{ kind: 'left', peer: 'b:7000' }] })
+describe('the feed of members', () => {
+  it('begins with all members and the values of the chosen keys', () => {
+    expect(follow(twoNodes().a, { keys: ['load'] }).messages).toMatchObject([
+      {
+        kind: 'all',
+        members: [{ name: 'a:7000', status: 'alive' }, { name: 'b:7000' }],
+        values: [whole('a:7000', { load: 1 }), whole('b:7000', { load: 2 })],
+      },
+    ])
+  })
+
+  it('then sends only the changes of these keys, including local writes, and membership events', () => {
+    const { cluster, a, b } = twoNodes()
+    const { messages } = follow(a, { keys: ['load'] })
+    for (const act of [() => b.set('secret', 'y'), () => b.delete('load'), () => a.set('load', 4)]) {
+      act()
+      cluster.advanceBy(500)
+    }
+    expect(messages.slice(1)).toEqual([
+      { kind: 'changes', values: [changed('b:7000', {}, 'load')] },
+      { kind: 'changes', values: [changed('a:7000', { load: 4 })] },
+    ])
+    cluster.leave('b')
+    cluster.advanceBy(1000)
+    expect(messages.at(-1)).toMatchObject({ members: [{ status: 'left' }], events: [{ kind: 'left', peer: 'b:7000' }] })
+  })
+
+  it.each([{}, { keys: ['load'] }])('with %j, sends and decodes one value for one change among 300', (options) => {
+    const validate = jest.fn((value: unknown) => ({ value }))
+    const counting = { '~standard': { version: 1 as const, vendor: 'test', validate } }
+    const keys = Array.from({ length: 300 }, (_, i) => `user-${i}`)
+    const schema = Object.fromEntries([...keys, 'load'].map((key) => [key, counting]))
+    const cluster = new SimulatedCluster({ options: { schema } })
+    const [a, b] = cluster.startMany(['a', 'b'])
+    for (const key of keys) a.set(key, 'x')
+    cluster.runUntil(() => b.stats.keys >= 300, 20_000)
+    const { messages } = follow(b, options)
+    for (const key of keys) b.values$(key).subscribe()
+    validate.mockClear()
+    a.set('load', 1)
+    cluster.advanceBy(2000)
+    expect(messages.slice(1)).toEqual([{ kind: 'changes', values: [changed('a:7000', { load: 1 })] }])
+    expect(validate).toHaveBeenCalledTimes(3) // the write, the update, and the feed
+  })
+
+  it('contains the JSON of each value that fits the schema, not the decoded value', () => {
+    const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
+    const offset = new t.Type('bigint', isBigInt, (text) => t.success(BigInt(text as string)), String)
+    const cluster = new SimulatedCluster({ options: { schema: { offset } } })
+    const [a, b] = cluster.startMany(['a', 'b'])
+    const c = cluster.start('c', { options: { schema: { offset: t.string as never } } })
+    a.set('offset', 5n)
+    c.set('offset', 'invalid' as never)
+    cluster.advanceBy(3000)
+    const { messages } = follow(a)
+    b.set('offset', 6n)
+    cluster.advanceBy(500)
+    expect(messages.map(({ values }) => values)).toEqual([
+      [whole('a:7000', { offset: '5' }), whole('b:7000', {}), whole('c:7000', {})],
+      [changed('b:7000', { offset: '6' })],
+    ])
+  })
+
+  it('gives a browser the state of its server after any writes, expiries, restarts and forgotten members', () => {
+    const kinds = ['set', 'set', 'expire', 'delete', 'hidden', 'restart', 'crash'] as const
+    const step = fc.tuple(
+      fc.constantFrom(...kinds),
+      fc.constantFrom('a', 'b'),
+      fc.constantFrom('x', '__proto__'),
+      fc.constantFrom(0, 40, 300, 12_000),
+    )
+    const property = fc.property(fc.array(step, { maxLength: 12, minLength: 6 }), (steps) => {
+      const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
+      const [a] = cluster.startMany(['a', 'b'])
+      const { state } = follow(a)
+      for (const [i, [kind, name, key, waitMs]] of steps.entries()) {
+        const node = cluster.names.includes(name) ? cluster.gossip(name) : cluster.restart(name)
+        if (kind === 'set' || kind === 'expire') node.set(key, i, { ttlMs: kind === 'set' ? undefined : 200 })
+        else if (kind === 'delete') node.delete(key)
+        else if (kind === 'hidden') node.namespace('library').set(key, i)
+        else if (name === 'b') cluster[kind](name)
+        cluster.advanceBy(waitMs)
+      }
+      cluster.advanceBy(20_500)
+      const { members, values } = state()
+      expect([...members.values()]).toMatchObject([...a.members.values()].map(({ name, status }) => ({ name, status })))
+      for (const name of ['a:7000', 'b:7000']) expect(new Map(values.get(name))).toEqual(a.entries(name))
+    })
+    fc.assert(property, { numRuns: 12 })
+  })
 })
 
-it('the feed sends an empty message after each 10 s of silence, so that the connection stays open', () => {
-  const { cluster, messages } = twoNodes()
-  cluster.advanceBy(60_000)
-  expect(messages.slice(1).map(shown)).toEqual(Array(5).fill(['changes']))
+describe('a feed', () => {
+  it('sends an empty message every 10 s, so that the connection stays open', () => {
+    const { cluster, a } = twoNodes()
+    const { messages } = follow(a)
+    cluster.advanceBy(25_000)
+    expect(messages.slice(1)).toEqual([{ kind: 'changes' }, { kind: 'changes' }])
+  })
+
+  it('completes when the node drains, or with endsAt only when it stops', () => {
+    const { cluster, a } = twoNodes()
+    const feeds = [follow(a), follow(a, { endsAt: 'stopped' })]
+    void a.drain()
+    cluster.advanceBy(500)
+    expect(feeds.map(({ subscription }) => subscription.closed)).toEqual([true, false])
+    void a.stop()
+    expect(feeds[1]?.subscription.closed).toBe(true)
+  })
+
+  it.each<ClusterFeedOptions<AnyValues>>([{ maps: {} }, { presence: undefined }])(
+    'reveals no member if it names only the part %p',
+    (options) => expect(follow(twoNodes().a, options).messages).toEqual([{ kind: 'all' }]),
+  )
 })
 
-it('the feed completes when the node stops', () => {
-  const { cluster, a, isComplete } = twoNodes()
-  void a.stop()
-  cluster.advanceBy(200)
-  expect(isComplete()).toBe(true)
+describe('the feed of a shared map', () => {
+  it.each([[['beta', 'dark']], [(key: string) => key !== 'internal']])('sends only the keys %p', (keys) => {
+    const { cluster, a, b } = twoNodes()
+    const [from, remote] = [createSharedMap(a, 'flags'), createSharedMap(b, 'flags')]
+    remote.set('beta', true)
+    remote.set('internal', 1)
+    cluster.advanceBy(1000)
+    const { messages } = follow(a, { maps: { features: { from, keys } } })
+    remote.delete('internal')
+    cluster.advanceBy(1000)
+    from.set('dark', true)
+    from.delete('beta')
+    cluster.advanceBy(1000)
+    expect(messages).toEqual([
+      { kind: 'all', maps: [whole('features', { beta: true })] },
+      { kind: 'changes', maps: [changed('features', { dark: true }, 'beta')] },
+    ])
+  })
 })
 
-it('the feed contains the JSON of each value that fits the schema, not the decoded value', () => {
-  const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
-  const offset = new t.Type('bigint', isBigInt, (text) => t.success(BigInt(text as string)), String)
-  const cluster = new SimulatedCluster({ options: { schema: { offset } } })
-  const [a, b] = cluster.startMany(['a', 'b'])
-  const c = cluster.start('c', { options: { schema: { offset: t.string as never } } })
-  a.set('offset', 5n)
-  b.set('offset', 6n)
-  c.set('offset', 'invalid' as never)
-  cluster.advanceBy(5000)
-  const values: unknown[] = []
-  clusterFeed(a, {}, cluster.scheduler).subscribe(({ members }) => values.push(...members.map((one) => one.values)))
-  expect(values).toEqual([{ offset: '5' }, { offset: '6' }, {}])
+describe('the feed of presence', () => {
+  interface Meta {
+    readonly typing?: boolean
+    readonly isHidden?: boolean
+    readonly ip?: string
+  }
+  const withPresence = () => {
+    const { cluster, a, b } = twoNodes()
+    const [from, remote] = [createPresence<Meta>(a), createPresence<Meta>(b)]
+    const options = (others: Partial<PresenceFeedOptions<Meta>>) => ({
+      presence: { from, url: '/feed?topic=lobby', allow: () => true, ...others },
+    })
+    return { cluster, a, from, remote, options }
+  }
+
+  it('sends the allowed topics with the ids that change, and names the refused topics', () => {
+    const { cluster, a, from, remote, options } = withPresence()
+    for (const topic of ['a&b', 'staff', 'not requested']) from.track(topic, 'ada', {})
+    remote.track('a&b', 'bob', {})
+    cluster.advanceBy(1000)
+    const url = '/feed?topic=a%26b&topic=staff&topic=a%26b'
+    const { messages } = follow(a, options({ url, allow: (topic) => topic !== 'staff' }))
+    from.track('staff', 'cem', {})
+    cluster.leave('b')
+    cluster.advanceBy(1000)
+    expect(messages).toEqual([
+      { kind: 'all', presence: [whole('a&b', { ada: [{}], bob: [{}] })], refusedTopics: ['staff'] },
+      { kind: 'changes', presence: [changed('a&b', {}, 'bob')] },
+    ])
+  })
+
+  it('sends no message about an entry or a field that select hides', () => {
+    const { cluster, a, from, options } = withPresence()
+    const ada = from.track('lobby', 'ada', { typing: false, ip: '10.0.0.1' })
+    const spy = from.track('lobby', 'spy', { isHidden: true })
+    const { messages } = follow(a, options({ select: ({ typing, isHidden }) => (isHidden ? undefined : { typing }) }))
+    ada.update({ typing: false, ip: '10.0.0.2' })
+    spy.update({ isHidden: true, typing: true })
+    spy.unsubscribe()
+    cluster.advanceBy(1000)
+    ada.update({ isHidden: true })
+    cluster.advanceBy(1000)
+    expect(messages).toEqual([
+      { kind: 'all', presence: [whole('lobby', { ada: [{ typing: false }] })] },
+      { kind: 'changes', presence: [changed('lobby', {}, 'ada')] },
+    ])
+  })
+
+  it('waits for a promise of allow, and takes only true as permission', async () => {
+    const { a, options } = withPresence()
+    const allow = (topic: string) => Promise.resolve(topic === 'lobby' || ({ isBanned: true } as never))
+    const first = await firstValueFrom(clusterFeed(a, options({ url: '/?topic=lobby&topic=staff', allow })))
+    expect(first).toEqual({ kind: 'all', presence: [whole('lobby', {})], refusedTopics: ['staff'] })
+  })
+
+  it('errors without a message if allow rejects', async () => {
+    const { a, options } = withPresence()
+    const feed$ = clusterFeed(a, options({ allow: () => Promise.reject(new Error('no database')) }))
+    await expect(firstValueFrom(feed$)).rejects.toThrow('no database')
+  })
+
+  it('refuses all topics after the hundredth without asking allow', () => {
+    const { a, options } = withPresence()
+    const allow = jest.fn(() => true)
+    const url = `/?${Array.from({ length: 102 }, (_, i) => `topic=${i}`).join('&')}`
+    expect(follow(a, options({ url, allow })).messages[0]?.refusedTopics).toEqual(['100', '101'])
+    expect(allow).toHaveBeenCalledTimes(100)
+  })
+
+  it('throws a ConfigError without allow', () => {
+    const { a, options } = withPresence()
+    expect(() => clusterFeed(a, options({ allow: undefined as never }))).toThrow(ConfigError)
+  })
 })

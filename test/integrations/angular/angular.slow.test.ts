@@ -7,7 +7,10 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Browser, Route } from 'playwright-core'
-import { clusterFeed, createGossip, type Gossip } from '../../../src/index.js'
+import type { Observable } from 'rxjs'
+import { clusterFeed, createGossip } from '../../../src/index.js'
+import { createPresence } from '../../../src/presence/index.js'
+import { createSharedMap } from '../../../src/shared-map/index.js'
 import { startBrowser } from '../../support/browser.js'
 import { install } from '../../support/install.js'
 
@@ -51,16 +54,21 @@ const buildSite = (version: string, hasZone: boolean): Site => {
   return { html, script: outputFiles[0]!.text }
 }
 
-/** Serves the page and the feed of a node. */
-const serve = async ({ html, script }: Site, gossip: Gossip<{ load: number }>, port = 0): Promise<Server> => {
+/** Serves the page and a feed, which needs a token. */
+const serve = async (
+  { html, script }: Site,
+  feedOf: (url: string) => Observable<object>,
+  port = 0,
+): Promise<Server> => {
   const server = createServer((request, response) => {
     if (request.url === '/') {
       response.setHeader('content-type', 'text/html').end(html)
     } else if (request.url === '/page.js') {
       response.setHeader('content-type', 'text/javascript').end(script)
-    } else if (request.url === '/cluster') {
+    } else if (request.url?.startsWith('/cluster')) {
+      if (request.headers.authorization !== 'Bearer secret') return void response.writeHead(401).end()
       response.writeHead(200, { 'content-type': 'text/event-stream' })
-      const subscription = clusterFeed(gossip).subscribe({
+      const subscription = feedOf(request.url).subscribe({
         next: (message) => response.write(`data: ${JSON.stringify(message)}\n\n`),
         complete: () => response.end(),
       })
@@ -78,7 +86,7 @@ it.each([
   { version: '21.2.28', hasZone: true },
   { version: '22.3.4', hasZone: false },
 ])(
-  'Angular $version, zone.js $hasZone: a page from the server shows the cluster, also after the server was away',
+  'Angular $version, zone.js $hasZone: a page from the server shows what the server allows, also after the server was away',
   async ({ version, hasZone }) => {
     const site = buildSite(version, hasZone)
     expect(site.html).toMatch(new RegExp(`ng-version="${version}.* ngh=.*connecting`))
@@ -91,21 +99,59 @@ it.each([
     await bob.joined()
     bob.set('load', 0.5)
     ada.set('load', 0.25)
+    const [presence, bobsPresence] = [createPresence<string>(ada), createPresence<string>(bob)]
+    presence.track('lobby', 'eve', 'desktop')
+    bobsPresence.track('lobby', 'eve', 'phone')
+    presence.track('a&b', 'fay', 'tablet')
+    presence.track('staff', 'gus', 'desktop')
+    const [flags, bobsFlags] = [createSharedMap(ada, 'flags'), createSharedMap(bob, 'flags')]
+    bobsFlags.set('internal', 1)
+    bobsFlags.set('beta', true)
+    const requests: string[] = []
+    const feedOf = (url: string) => {
+      requests.push(url)
+      return clusterFeed(ada, {
+        keys: ['load'],
+        maps: { flags: { from: flags, keys: ['beta'] } },
+        presence: { from: presence, url, allow: (topic) => Promise.resolve(topic !== 'staff') },
+      })
+    }
 
-    const server = await serve(site, ada)
+    const server = await serve(site, feedOf)
     const { port } = server.address() as AddressInfo
     const page = await browser.newPage()
     const errors: string[] = []
     page.on('pageerror', (error) => errors.push(error.message))
-    const feed = new Promise<Route>((resolve) => void page.route('**/cluster', resolve, { times: 1 }))
+    const feed = new Promise<Route>((resolve) => void page.route('**/cluster*', resolve, { times: 1 }))
     await page.goto(`http://127.0.0.1:${port}/`)
     await page.getByText('stable').waitFor({ timeout: 20_000 }) // while the feed has not answered yet
     await (await feed).continue()
     await page.getByText('ada 0.25').waitFor()
     await page.getByText('bob 0.5').waitFor()
     expect(await page.locator('#connection').innerText()).toBe('open')
+    await page.getByText('eve on desktop and phone;').waitFor()
+    await page.getByText('beta: true, flags: 1').waitFor()
+    expect(requests).toEqual(['/cluster?topic=lobby']) // one connection for all signals
+
+    const enter = async (label: string, text: string) => {
+      await page.getByLabel(label).fill(text)
+      await page.getByLabel(label).blur()
+    }
+    await enter('room', 'staff')
+    await page.getByText('refused: staff').waitFor()
+    expect(await page.locator('app-room').innerText()).toBe('')
+    await enter('room', 'a&b')
+    await page.getByText('fay on tablet;').waitFor()
+    await enter('room', 'lobby')
+
+    await enter('token', 'expired')
+    await page.getByText('denied').waitFor()
+    await page.getByText('beta: unknown, flags: 0').waitFor()
+    await enter('token', 'secret')
+    await page.getByText('eve on desktop and phone;').waitFor()
 
     await bob.leave()
+    await page.getByText('eve on desktop;').waitFor()
     await page.getByText('bob left').waitFor()
     expect(await page.getByRole('listitem').count()).toBe(1)
 
@@ -118,7 +164,7 @@ it.each([
     failing.close()
     failing.closeAllConnections()
     ada.set('load', 0.75)
-    const again = await serve(site, ada, port)
+    const again = await serve(site, feedOf, port)
     await page.getByText('ada 0.75').waitFor()
     expect(await page.locator('#connection').innerText()).toBe('open')
 

@@ -2,15 +2,37 @@
 import '@angular/compiler'
 import {
   Component,
+  inject,
+  Injectable,
+  signal,
   type EnvironmentProviders,
   provideZoneChangeDetection,
   provideZonelessChangeDetection,
 } from '@angular/core'
 import { bootstrapApplication, type BootstrapContext, provideClientHydration } from '@angular/platform-browser'
-import { injectCluster, provideGossip } from 'grapevine-rx/angular'
+import { injectCluster, injectPresence, injectSharedMap, provideGossip } from 'grapevine-rx/angular'
+
+@Injectable({ providedIn: 'root' })
+class Session {
+  readonly token = signal('secret')
+  readonly room = signal('lobby')
+}
+
+@Component({
+  selector: 'app-room',
+  template: `
+    @for (user of online(); track user[0]) {
+      {{ user[0] }} on {{ user[1].join(' and ') }};
+    }
+  `,
+})
+class Room {
+  readonly online = injectPresence<string>(inject(Session).room)
+}
 
 @Component({
   selector: 'app-root',
+  imports: [Room],
   template: `
     <p id="connection">{{ cluster.connection() }}</p>
     <ul>
@@ -18,6 +40,11 @@ import { injectCluster, provideGossip } from 'grapevine-rx/angular'
         <li>{{ member.name }} {{ loads().get(member.name) ?? '-' }}</li>
       }
     </ul>
+    <app-room />
+    <p>refused: {{ cluster.refusedTopics().join() || 'none' }}</p>
+    <p>beta: {{ flags().get('beta') ?? 'unknown' }}, flags: {{ flags().size }}</p>
+    <input aria-label="room" (change)="session.room.set(room.value)" #room />
+    <input aria-label="token" (change)="session.token.set(token.value)" #token />
     <p id="events">
       @for (event of cluster.events(); track $index) {
         {{ event.peer }} {{ event.kind }};
@@ -28,10 +55,16 @@ import { injectCluster, provideGossip } from 'grapevine-rx/angular'
 class Page {
   readonly cluster = injectCluster<{ load: number }>()
   readonly loads = this.cluster.values('load')
+  readonly flags = injectSharedMap<{ beta: boolean }>('flags')
+  readonly session = inject(Session)
 }
 
 export const bootstrap = (serverProviders: EnvironmentProviders[] = [], context?: BootstrapContext) => {
   const changeDetection = 'Zone' in globalThis ? provideZoneChangeDetection() : provideZonelessChangeDetection()
-  const providers = [changeDetection, provideClientHydration(), provideGossip({ url: '/cluster' }), ...serverProviders]
+  const feed = provideGossip({
+    url: '/cluster',
+    headers: () => ({ authorization: `Bearer ${inject(Session).token()}` }),
+  })
+  const providers = [changeDetection, provideClientHydration(), feed, ...serverProviders]
   return bootstrapApplication(Page, { providers }, context)
 }

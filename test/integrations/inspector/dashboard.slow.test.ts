@@ -26,6 +26,19 @@ const open = async (url: string): Promise<{ page: Page; errors: string[] }> => {
   return { page, errors }
 }
 
+/** The share of five seconds in which the page uses the CPU. */
+const busyShareOf = async (page: Page): Promise<number> => {
+  const busySeconds = async () => {
+    const { metrics } = await client.send('Performance.getMetrics')
+    return metrics.find(({ name }) => name === 'TaskDuration')!.value
+  }
+  const client = await page.context().newCDPSession(page)
+  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
+  const [before, beginMs] = [await busySeconds(), Date.now()]
+  await page.waitForTimeout(5000)
+  return ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
+}
+
 it('the dashboard shows values and the reasons of a failure on a phone, and reconnects after a server restart', async () => {
   const options = { cluster: 'dashboard', tuning: { roundIntervalMs: 200, heartbeatIntervalMs: 200 } }
   await using ada = createGossip({ ...options, name: 'ada' })
@@ -88,18 +101,32 @@ it('the dashboard stays responsive with 300 peers', async () => {
   const { page, errors } = await open(inspector.url)
   await page.getByRole('row').nth(301).waitFor()
 
-  const busySeconds = async () => {
-    const { metrics } = await client.send('Performance.getMetrics')
-    return metrics.find(({ name }) => name === 'TaskDuration')!.value
-  }
-  const client = await page.context().newCDPSession(page)
-  await client.send('Performance.enable', { timeDomain: 'threadTicks' }) // CPU time: other processes do not count
-  const [before, beginMs] = [await busySeconds(), Date.now()]
-  await page.waitForTimeout(5000)
-  const share = ((await busySeconds()) - before) / ((Date.now() - beginMs) / 1000)
-  expect(share).toBeLessThan(0.2)
+  expect(await busyShareOf(page)).toBeLessThan(0.2)
   expect(errors).toEqual([])
   clearInterval(time)
+  await inspector.close()
+  await page.close()
+}, 240_000)
+
+it('the dashboard shows the first values of a state of 20 MB behind a login, finds the others, and stays responsive', async () => {
+  await using ada = createGossip({ cluster: 'dashboard', name: 'ada', limits: { maxStateBytes: 2 ** 28 } })
+  await ada.start()
+  const count = 20_000
+  for (let i = 0; i < count; i++) ada.set(`user-${i}`, 'x'.repeat(1000))
+  const token = 'a-token-of-more-than-sixteen-letters'
+  const inspector = await inspect(ada, { token })
+  const { page, errors } = await open(inspector.url.replace('//', `//operator:${token}@`))
+  await page.getByText(`20 of ${count} values`).waitFor({ timeout: 120_000 })
+
+  let changes = 0
+  const writer = setInterval(() => ada.set('a-counter', ++changes), 50).unref()
+  expect(await busyShareOf(page)).toBeLessThan(0.2)
+  clearInterval(writer)
+  await page.getByText(`a-counter: ${changes}`).waitFor()
+
+  await page.getByRole('searchbox').fill('user-19999')
+  await page.getByText('user-19999: xxx').waitFor()
+  expect(errors).toEqual([])
   await inspector.close()
   await page.close()
 }, 240_000)

@@ -119,7 +119,8 @@ it('/events streams the members and their values until the inspector closes', as
   const chunks = response.body!.pipeThrough(new TextDecoderStream())[Symbol.asyncIterator]()
   const { value } = (await chunks.next()) as { value: string }
   const message = JSON.parse(value.replace(/^data: /, '')) as ClusterFeedMessage
-  expect(message.members).toMatchObject([{ name: 'ada', status: 'alive', values: { load: 0.5 } }])
+  expect(message.members).toMatchObject([{ name: 'ada', status: 'alive' }])
+  expect(message.values).toMatchObject([{ name: 'ada', set: [['load', 0.5]] }])
   await inspector.close()
   while (!(await chunks.next()).done); // closing ends the stream
 })

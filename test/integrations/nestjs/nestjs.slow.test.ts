@@ -182,11 +182,11 @@ describe.each([11, 12])('NestJS %i', (major) => {
     const feed = await fetch(`${bob.url}/cluster`)
     const reader = feed.body?.pipeThrough(new TextDecoderStream()).getReader()
     const first = /^data: (.*)$/m.exec((await reader?.read())?.value ?? '')?.[1]
-    const { kind, members } = JSON.parse(first ?? 'null') as ClusterFeedMessage
+    const { kind, values } = JSON.parse(first ?? 'null') as ClusterFeedMessage
     expect(kind).toBe('all')
-    expect(members.map(({ name, status, values }) => ({ name, status, values }))).toEqual([
-      { name: 'ada', status: 'alive', values: {} },
-      { name: 'bob', status: 'alive', values: { load: 0.5 } },
+    expect(values).toMatchObject([
+      { name: 'ada', set: [] },
+      { name: 'bob', set: [['load', 0.5]] },
     ])
 
     const ended = once(bob.process, 'exit')

@@ -3,17 +3,22 @@ import { defer, ignoreElements, map, merge, type Observable, sampleTime, tap, wi
 import type { Gossip } from '../../../index.js'
 import type { Measurements } from './measurements.js'
 
-/** A browser that reads more slowly is disconnected. It connects again and then gets the current state. */
+/**
+ * A browser that falls behind by more than this and the largest message is disconnected. It connects again and then gets the current
+ * state. The snapshot of a large state alone may be larger.
+ */
 const maxQueuedBytes = 16 * 1024 * 1024
 
 /** Answers with server-sent events, one for each message, until the stream completes or the client disconnects. */
 export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
   // The connection ends with the stream: an idle one would delay the end of the server.
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
+  let largestBytes = 0
   const subscription = messages$.pipe(map((message) => `data: ${JSON.stringify(message)}\n\n`)).subscribe({
     next: (event) => {
       response.write(event)
-      if (response.writableLength > maxQueuedBytes) response.destroy()
+      largestBytes = Math.max(largestBytes, Buffer.byteLength(event))
+      if (response.writableLength > maxQueuedBytes + largestBytes) response.destroy()
     },
     error: () => response.destroy(),
     complete: () => response.end(),

@@ -67,7 +67,7 @@ const routes: readonly Route[] = [
     method: 'GET',
     path: /^\/events$/,
     needs: 'read',
-    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, clusterFeed(gossip).pipe(takeUntil(closing$))),
+    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, clusterFeed(gossip, { endsAt: 'stopped' }).pipe(takeUntil(closing$))),
   },
   {
     method: 'GET',

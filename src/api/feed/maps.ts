@@ -1,0 +1,54 @@
+import { filter, map, merge, type Observable, tap } from 'rxjs'
+import { ChangedKeys, entriesOf, type FeedPart, type MapReader } from './part.js'
+
+/** A shared map in a feed. Its values must be JSON. */
+export interface MapFeedOptions {
+  /** The result of `createSharedMap`. */
+  readonly from: {
+    get(key: never): unknown
+    value$(key: never): Observable<unknown>
+    entries(): ReadonlyMap<string, unknown>
+    readonly changes$: Observable<{ readonly key: string }>
+  }
+  /**
+   * The keys that this browser may see, as a list or as a test. It learns nothing about other keys.
+   *
+   * @defaultValue All keys.
+   */
+  readonly keys?: readonly string[] | ((key: string) => boolean) | undefined
+}
+
+/** The visible entries of some shared maps, under the names that the browser uses. */
+export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): FeedPart => {
+  const maps = new Map(Object.entries(options).map(([name, each]) => [name, visibleMap(each)]))
+  const reader: MapReader = {
+    get: (name, key) => options[name]?.from.get(key as never),
+    entries: (name) => maps.get(name)?.entries() ?? [],
+  }
+  const changed = new ChangedKeys(reader, maps.keys())
+  return {
+    changes$: merge(...[...maps].map(([name, { keys$ }]) => keys$.pipe(tap((key) => changed.add(name, key))))),
+    take: () => ({ maps: changed.take() }),
+  }
+}
+
+interface VisibleMap {
+  readonly entries: () => Iterable<readonly [string, unknown]>
+  /** The keys that change. */
+  readonly keys$: Observable<string>
+}
+
+/** With a list of keys, neither the snapshot nor a change of the map does any work for other keys. */
+const visibleMap = ({ from, keys = () => true }: MapFeedOptions): VisibleMap =>
+  typeof keys === 'function'
+    ? {
+        entries: () => [...from.entries()].filter(([key]) => keys(key)),
+        keys$: from.changes$.pipe(
+          map(({ key }) => key),
+          filter((key) => keys(key)),
+        ),
+      }
+    : {
+        entries: () => entriesOf(keys, (key) => from.get(key as never)),
+        keys$: merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key)))),
+      }

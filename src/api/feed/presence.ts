@@ -1,0 +1,82 @@
+import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, tap } from 'rxjs'
+import { topicParameter } from './message.js'
+import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
+
+/** The part of a change of presence that a feed reads. */
+interface Change<M> {
+  readonly kind: 'joined' | 'updated' | 'left'
+  readonly id: string
+  readonly meta: M
+  readonly previous?: M
+}
+
+/** Presence in a feed. The browser asks for topics, and the server decides. */
+export interface PresenceFeedOptions<M> {
+  /** The result of `createPresence`. */
+  readonly from: {
+    list(topic: string): ReadonlyMap<string, readonly M[]>
+    changes$(topic: string): Observable<Change<M>>
+  }
+  /** The URL of the browser's request, such as `request.url`. Each query parameter `topic` asks for one topic; at most 100 count. */
+  readonly url: string | undefined
+  /** Whether this browser may see a topic. Called once for each requested topic. If it throws or rejects, the feed errors. */
+  readonly allow: (topic: string) => boolean | PromiseLike<boolean>
+  /**
+   * The JSON that this browser sees of an entry's metadata. `undefined` hides the entry. The same arguments must always give the
+   * same result.
+   *
+   * @defaultValue The whole metadata.
+   */
+  readonly select?: ((meta: M, entry: { readonly topic: string; readonly id: string }) => unknown) | undefined
+}
+
+/** Bounds the work that one request causes, such as database queries in `allow`. */
+const maxTopics = 100
+
+/** The lists of the requested topics that `allow` permits. Emits at once, unless `allow` returns a promise. */
+export const presencePart$ = <M>(options: PresenceFeedOptions<M>): Observable<FeedPart> => {
+  const query = /\?(.*)/.exec(options.url ?? '')?.[1]
+  const requested = [...new Set(new URLSearchParams(query).getAll(topicParameter))]
+  const answers = requested.slice(0, maxTopics).map((topic): ObservableInput<unknown> => {
+    const answer = options.allow(topic)
+    return typeof answer === 'boolean' ? of(answer) : Promise.resolve(answer)
+  })
+  return (answers.length === 0 ? of([]) : forkJoin(answers)).pipe(
+    map((results) => {
+      // Only `true` allows: JavaScript may return any object, such as the record of a ban.
+      const allowed = requested.filter((_, i) => results[i] === true)
+      const refused = requested.filter((_, i) => results[i] !== true)
+      return presencePart(options, allowed, refused)
+    }),
+  )
+}
+
+const presencePart = <M>(
+  { from, select = (meta) => meta }: PresenceFeedOptions<M>,
+  topics: readonly string[],
+  refusedTopics: string[],
+): FeedPart => {
+  const get = (topic: string, id: string): readonly unknown[] | undefined => {
+    const metas = from.list(topic).get(id) ?? []
+    const visible = metas.map((meta) => select(meta, { topic, id })).filter((meta) => meta !== undefined)
+    return visible.length > 0 ? visible : undefined
+  }
+  const entries = (topic: string): readonly (readonly [string, unknown])[] =>
+    entriesOf(from.list(topic).keys(), (id) => get(topic, id))
+  const changed = new ChangedKeys({ get, entries }, topics)
+
+  /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
+  const isVisible = (topic: string, { kind, id, meta, previous }: Change<M>): boolean => {
+    const before = kind === 'updated' ? select(previous as M, { topic, id }) : undefined
+    return JSON.stringify(before) !== JSON.stringify(select(meta, { topic, id }))
+  }
+  const changesOf = (topic: string): Observable<unknown> =>
+    from.changes$(topic).pipe(
+      filter((change) => isVisible(topic, change)),
+      tap(({ id }) => changed.add(topic, id)),
+    )
+  return {
+    changes$: merge(...topics.map(changesOf)),
+    take: () => ({ presence: changed.take(), refusedTopics: refusedTopics.splice(0) }),
+  }
+}

@@ -1,0 +1,45 @@
+import type { ClusterFeedMessage, MapChanges, MemberView } from '../../api/feed/message.js'
+import { SortedMap } from '../../lib/sorted-map.js'
+
+/** Maps by their names. */
+type Maps = SortedMap<SortedMap<unknown>>
+
+/** What a browser knows after some messages of a feed. A part that a message does not change stays the same object. */
+export interface FeedState {
+  readonly members: SortedMap<MemberView>
+  readonly values: Maps
+  readonly maps: Maps
+  readonly presence: Maps
+  readonly refusedTopics: readonly string[]
+}
+
+export const emptyState: FeedState = {
+  members: SortedMap.empty(),
+  values: SortedMap.empty(),
+  maps: SortedMap.empty(),
+  presence: SortedMap.empty(),
+  refusedTopics: [],
+}
+
+/** The state after a message. Nothing is copied, so the time depends on the size of the message. */
+export const applyMessage = (known: FeedState, message: ClusterFeedMessage): FeedState => {
+  const state = message.kind === 'all' ? emptyState : known
+  let { members } = state
+  for (const member of message.members ?? []) members = members.with(member.name, member)
+  for (const name of message.forgotten ?? []) members = members.without(name)
+  return {
+    members,
+    values: applyChanges(state.values, message.values),
+    maps: applyChanges(state.maps, message.maps),
+    presence: applyChanges(state.presence, message.presence),
+    refusedTopics: message.refusedTopics ?? state.refusedTopics,
+  }
+}
+
+const applyChanges = (before: Maps, changes: readonly MapChanges[] = []): Maps =>
+  changes.reduce((maps, { name, isWhole, set, deleted }) => {
+    let map = (isWhole ? undefined : maps.get(name)) ?? SortedMap.empty()
+    for (const [key, value] of set) map = map.with(key, value)
+    for (const key of deleted) map = map.without(key)
+    return map.size === 0 ? maps.without(name) : maps.with(name, map)
+  }, before)
