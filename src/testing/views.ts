@@ -13,7 +13,7 @@ export interface Staleness {
 const liveEntries = (node: Pick<PeerState, 'entries'>, nowMs: number): Map<string, string> => {
   const live = new Map<string, string>()
   for (const entry of node.entries) {
-    if (node.entries.live(entry.key, nowMs) === entry) live.set(entry.key, JSON.stringify(entry.value))
+    if (entry.kind === 'set' && entry.deadlineMs > nowMs) live.set(entry.key, JSON.stringify(entry.value))
   }
   return live
 }

@@ -122,7 +122,7 @@ export class OwnPeer implements PeerState {
 
   /** Continues as a later generation of the same name. The live entries get new versions from 1 on. */
   reissue(generation: Generation, nowMs: number): void {
-    const live = [...this.entries].filter((entry) => this.entries.live(entry.key, nowMs) === entry)
+    const live = [...this.entries].filter(({ kind, deadlineMs }) => kind === 'set' && deadlineMs > nowMs)
     this.generation = generation
     this.heartbeat += 1
     this.maxVersion = 0

@@ -183,17 +183,15 @@ export class Replica extends ReplicaFields {
     const entries = delta.entries.length === 0 ? this.entries : this.keep().entries
     for (const incoming of delta.entries) {
       if (incoming.version <= this.maxVersion) continue
-      const before = entries.get(incoming.key)
-      if (before === undefined && entries.size >= maxEntries) {
+      if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
         reached = incoming.version - 1
         overKeyLimit = true
         break
       }
       const entry = entryOf(incoming, nowMs)
-      const change = changeBetween(before, entry)
+      const change = changeBetween(entries.put(entry), entry)
       if (change !== undefined) changes.push(change)
       if (entry.deadlineMs !== Infinity) expiring.push(entry)
-      entries.put(entry)
     }
     const advanced = reached > this.maxVersion || this.gcVersion > gcVersion
     if (advanced) this.changed(nowMs)

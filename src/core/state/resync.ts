@@ -39,7 +39,7 @@ export class Resync {
   /** Drops the tombstones that the peer has collected, and expired values. This makes space before the entries of the delta. */
   collect(delta: Delta, nowMs: number): void {
     if (!this.isContinuedBy(delta)) return
-    for (const entry of [...this.entries]) {
+    for (const entry of this.entries) {
       if (entry.version > delta.gcVersion) break
       if (entry.kind !== 'set' || entry.deadlineMs <= nowMs) this.entries.drop(entry)
     }

@@ -1,24 +1,28 @@
 import type { Entry } from './entry.js'
+import { EntryLog } from './entry-log.js'
 
-/** The log drops obsolete entries when its length exceeds twice the number of keys plus this margin. */
+/** The log is compacted when its length exceeds twice the number of keys plus this margin. */
 const spare = 16
 
 /**
  * The keys of one node, by key and by version. Scuttlebutt needs "all entries newer than version v" (van Renesse et al. 2008, section
  * 3.2).
  *
- * A log holds the entries in the order of their versions. An overwritten entry stays in the log until the log is compacted. So a write
+ * A log holds the entries in the order of their versions. An overwritten entry leaves a hole until the log is compacted. So a write
  * takes constant time on average, and finding a version takes logarithmic time.
+ *
+ * Two reads of one entry may return different objects. Use `holds` to see whether an entry is current.
  */
 export class VersionedMap {
-  readonly #byKey = new Map<string, Entry>()
-  #log: Entry[] = []
+  /** The index of each key in the log. */
+  readonly #indexes = new Map<string, number>()
+  #log = new EntryLog()
   #bytes = 0
   #valueCount = 0
 
   /** The number of keys, tombstones included. */
   get size(): number {
-    return this.#byKey.size
+    return this.#indexes.size
   }
 
   /** The number of keys that have a value. */
@@ -36,7 +40,8 @@ export class VersionedMap {
   }
 
   get(key: string): Entry | undefined {
-    return this.#byKey.get(key)
+    const index = this.#indexes.get(key)
+    return index === undefined ? undefined : this.#log.at(index)
   }
 
   /** The entry of a key, if it is a value that has not expired. */
@@ -47,86 +52,95 @@ export class VersionedMap {
 
   /** Whether this is the current entry of its key. */
   holds(entry: Entry): boolean {
-    return this.get(entry.key) === entry
+    const index = this.#indexes.get(entry.key)
+    return index !== undefined && this.#log.has(index, entry)
   }
 
-  /** Adds a write. Its version must be higher than all before. */
-  put(entry: Entry): void {
-    this.#count(this.get(entry.key), -1)
+  /** Adds a write. Its version must be higher than all before. Returns the entry that it replaces. */
+  put(entry: Entry): Entry | undefined {
+    const index = this.#indexes.get(entry.key)
+    const before = index === undefined ? undefined : this.#erase(index)
+    this.#indexes.set(entry.key, this.#log.push(entry))
     this.#count(entry, 1)
-    this.#byKey.set(entry.key, entry)
-    this.#log.push(entry)
-    this.#compact()
+    if (before !== undefined) this.#compact()
+    return before
   }
 
   /** Replaces an entry by another with the same key and version, as when it expires. */
   replace(before: Entry, after: Entry): void {
     this.#count(before, -1)
     this.#count(after, 1)
-    this.#byKey.set(after.key, after)
-    this.#log[this.#indexAfter(before.version) - 1] = after
+    this.#log.set(this.#indexes.get(before.key) as number, after)
   }
 
   /** Removes a key without a tombstone. Only for versions that the gc version covers, and for a copy that is not visible yet. */
   drop(entry: Entry): void {
     if (!this.holds(entry)) return
-    this.#byKey.delete(entry.key)
-    this.#count(entry, -1)
+    this.#erase(this.#indexes.get(entry.key) as number)
+    this.#indexes.delete(entry.key)
     this.#compact()
   }
 
   /** Removes the tombstones above `fromVersion` and up to `toVersion`. */
   dropTombstones(fromVersion: number, toVersion: number): void {
-    const covered = this.#log.slice(this.#indexAfter(fromVersion), this.#indexAfter(toVersion))
-    for (const entry of covered) if (entry.kind !== 'set') this.drop(entry)
+    this.eachSince(fromVersion, (entry) => {
+      if (entry.version > toVersion) return false
+      if (entry.kind !== 'set') this.drop(entry)
+      return true
+    })
   }
 
   /** Frees the memory. Deadlines may still refer to a map that is no longer used. */
   clear(): void {
-    this.#log = []
-    this.#byKey.clear()
+    this.#log = new EntryLog()
+    this.#indexes.clear()
     this.#valueCount = 0
     this.#bytes = 0
   }
 
-  /** Visits the entries above `version` in ascending order until `visit` returns false. Returns whether it visited all. */
+  /**
+   * Visits the entries above `version` in ascending order until `visit` returns false. Returns whether it visited all. `visit` may
+   * replace or drop the entry that it gets.
+   */
   eachSince(version: number, visit: (entry: Entry) => boolean): boolean {
-    for (let i = this.#indexAfter(version); i < this.#log.length; i++) {
-      const entry = this.#log[i] as Entry
-      if (this.holds(entry) && !visit(entry)) return false
+    const log = this.#log // compaction makes a new log, and leaves this one as it is
+    for (let index = log.indexAfter(version); index < log.length; index++) {
+      const entry = log.at(index)
+      if (entry !== undefined && !visit(entry)) return false
     }
     return true
   }
 
   /** About how many entries are above `version`: overwritten ones may count as well. */
   depthSince(version: number): number {
-    return this.#log.length - this.#indexAfter(version)
+    return this.#log.length - this.#log.indexAfter(version)
   }
 
-  /** All entries by ascending version. */
+  /** All entries by ascending version. The caller may replace or drop the entry that it gets. */
   *[Symbol.iterator](): IterableIterator<Entry> {
-    for (const entry of this.#log) if (this.holds(entry)) yield entry
+    const log = this.#log
+    for (let index = 0; index < log.length; index++) {
+      const entry = log.at(index)
+      if (entry !== undefined) yield entry
+    }
   }
 
-  #count(entry: Entry | undefined, sign: 1 | -1): void {
-    if (entry === undefined) return
+  #erase(index: number): Entry {
+    const entry = this.#log.at(index) as Entry
+    this.#log.erase(index)
+    this.#count(entry, -1)
+    return entry
+  }
+
+  #count(entry: Entry, sign: 1 | -1): void {
     this.#bytes += sign * entry.bytes
     if (entry.kind === 'set') this.#valueCount += sign
   }
 
   #compact(): void {
-    if (this.#log.length > 2 * this.size + spare) this.#log = this.#log.filter((entry) => this.holds(entry))
-  }
-
-  /** The index of the first log entry above `version`. */
-  #indexAfter(version: number): number {
-    let low = 0
-    let high = this.#log.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.#log[middle] as Entry).version <= version) low = middle + 1
-      else high = middle
-    }
-    return low
+    if (this.#log.length <= 2 * this.size + spare) return
+    const log = new EntryLog()
+    for (const entry of this) this.#indexes.set(entry.key, log.push(entry))
+    this.#log = log
   }
 }

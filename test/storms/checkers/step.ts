@@ -41,7 +41,7 @@ export const peersOf = (step: Step): readonly HeldPeer[] => {
   const peers = Array.from(step.node.peers.all(), (replica) => {
     const before = known.get(replica.name)
     const entries = [...replica.entries]
-    if (before?.length === entries.length && before.every((entry, i) => entry === entries[i]))
+    if (before?.length === entries.length && before.every((entry, i) => isSame(entry, entries[i]!)))
       return { replica, entries: before }
     known.set(replica.name, entries)
     return { replica, entries }
@@ -49,6 +49,14 @@ export const peersOf = (step: Step): readonly HeldPeer[] => {
   last = { step, peers }
   return peers
 }
+
+const isSame = (a: Entry, b: Entry): boolean =>
+  a.key === b.key &&
+  a.version === b.version &&
+  a.kind === b.kind &&
+  a.value === b.value &&
+  a.deadlineMs === b.deadlineMs &&
+  a.bytes === b.bytes
 
 /** The effects of one kind. */
 export const only = <K extends Effect['kind']>(
