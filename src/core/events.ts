@@ -92,6 +92,9 @@ export interface Diagnostic {
     | 'map-outdated' // this node has missed deletions that the cluster has forgotten, and drops old entries of a shared map
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs
+    | 'job-failed' // the work or the lock of a job threw, or all its attempts were interrupted
+    | 'job-late' // a run waits for a node that can run it, or for a run that does not end
+    | 'job-skipped' // runs of a job were too late to start
     | 'stopped' // the application writes to a node that has stopped
     | 'internal-error' // the library or a part of its environment threw, and this node stops
     | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses
@@ -102,7 +105,7 @@ export interface Diagnostic {
   readonly peer?: PeerName
   /** The address, as `host:port`. */
   readonly address?: string
-  /** The key, for `large-entry`, `value-refused`, `unknown-key` and `sink`. */
+  /** The key, for `large-entry`, `value-refused`, `unknown-key` and `sink`; the name of the job, for `job-...`. */
   readonly key?: string
   /** The number of messages, for `messages-lost` and `messages-missed`. */
   readonly count?: number

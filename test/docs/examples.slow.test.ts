@@ -45,7 +45,12 @@ const said: Record<string, readonly RegExp[]> = {
     /^a name of 600 letters: 400 .*too long \(limits\.maxKeyBytes = 512\)$/m,
   ],
   sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
-  'scheduled-jobs': [/^node-cron at /m, /^croner at /m, /^nest at /m, /^\d+ runs, 0 of them twice$/m],
+  'scheduled-jobs': [
+    /^ada: import$/m,
+    /^(?![^]*(bob|cem|dan): import)/,
+    /^dan has replaced bob$/m,
+    /^\d+ reports, 0 skipped, 0 doubled$/m,
+  ],
   'cache-invalidation': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(
     (cache) => new RegExp(`^${cache}: ada has deleted it, and bob has none any more$`, 'm'),
   ),

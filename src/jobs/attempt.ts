@@ -1,0 +1,56 @@
+import {
+  catchError,
+  defer,
+  EMPTY,
+  endWith,
+  from,
+  fromEvent,
+  ignoreElements,
+  isObservable,
+  type Observable,
+  of,
+  takeUntil,
+  tap,
+} from 'rxjs'
+import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
+
+/** How an attempt has ended. */
+export type Outcome = Pick<JobEvent, 'kind' | 'error'>
+
+/** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
+export const attempt$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
+  const work$ = defer(() => endOf(work(run), run.signal))
+  const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
+  if (lock === undefined) {
+    return work$.pipe(
+      endWith<Outcome>({ kind: 'completed' }),
+      catchError((error: unknown) => of(thrown(error))),
+    )
+  }
+  return defer(async (): Promise<Outcome> => {
+    const call: { working?: Promise<void> } = {}
+    try {
+      await lock(run, () => {
+        call.working ??= work$.forEach(() => undefined)
+        call.working.catch(() => undefined) // the lock may not await it
+        return call.working
+      })
+      await call.working
+      return { kind: call.working === undefined ? 'locked' : 'completed' }
+    } catch (error) {
+      if (call.working === undefined) return { kind: 'aborted', error }
+      await Promise.allSettled([call.working])
+      return thrown(error)
+    }
+  })
+}
+
+/** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
+const endOf = (result: unknown, signal: AbortSignal): Observable<never> => {
+  if (isObservable(result)) {
+    const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
+    return result.pipe(takeUntil(aborted$), ignoreElements())
+  }
+  const isPromise = typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
+  return isPromise ? from(result as PromiseLike<unknown>).pipe(ignoreElements()) : EMPTY
+}

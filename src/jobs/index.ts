@@ -1,0 +1,18 @@
+/**
+ * Scheduled and one-time jobs that run on one node of the cluster, through deploys and crashes.
+ *
+ * @see docs/scheduled-jobs.md
+ * @module
+ */
+export { createJobs, JobError } from './create-jobs.js'
+export type {
+  JobEvent,
+  JobLock,
+  JobOptions,
+  JobRun,
+  Jobs,
+  JobsOptions,
+  JobWork,
+  OnceOptions,
+  ScheduleOptions,
+} from './types.js'

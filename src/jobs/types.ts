@@ -1,0 +1,121 @@
+import type { Observable, Unsubscribable } from 'rxjs'
+
+/** Jobs that run on one of the nodes that have registered them. Each run starts once, unless its node dies or the network splits. */
+export interface Jobs {
+  /**
+   * Runs `work` at the times of a cron expression. Runs of one job follow each other and do not overlap. Unsubscribing removes the job
+   * from this node, after a run that has begun.
+   *
+   * @param name Identifies the job in the cluster.
+   * @param expression Five fields, or six with seconds first, in the syntax of croner.
+   * @throws `ConfigError` for an invalid expression, time zone or option, or if this node has scheduled the name already.
+   * @example jobs.schedule('report', '0 3 * * *', ({ scheduledAt }) => sendReport(scheduledAt), { timezone: 'Europe/Berlin' })
+   */
+  schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable
+  /**
+   * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
+   * call it later.
+   *
+   * Rejects with a `JobError` if the work has failed, a `ConfigError` for an invalid option, or a `LifecycleError` if this node stops
+   * first.
+   *
+   * @example await jobs.once('import:2027-01', importPrices)
+   */
+  once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
+  /** The start and the end of each attempt on this node. No replay. Completes when the node stops. */
+  readonly runs$: Observable<JobEvent>
+}
+
+/** The work of a job. It ends when it returns, when its promise settles, or when its Observable ends. */
+export type JobWork = (run: JobRun) => unknown
+
+/** One attempt at one run of a job. */
+export interface JobRun {
+  /** The name of the job. */
+  readonly name: string
+  /** The same on all nodes and in all attempts, like `report@2027-01-05T02:00:00.000Z`. For `once`, the name. */
+  readonly id: string
+  /** The time that the expression gives, also if the run is late. For `once`, the time of the call on this node. */
+  readonly scheduledAt: Date
+  /** Starts at 1. A higher number means that another attempt may have done a part of the work. */
+  readonly attempt: number
+  /** Aborts when this node stops, or learns that another node has taken over the run. */
+  readonly signal: AbortSignal
+}
+
+/** The start or the end of an attempt. */
+export interface JobEvent extends Omit<JobRun, 'signal'> {
+  /**
+   * - `started`, `completed`.
+   * - `failed`: the work threw. The run is not repeated.
+   * - `aborted`: this node stopped or lost the run, or the lock threw. The cluster repeats the run unless it has ended elsewhere.
+   * - `locked`: the lock did not call the work. The run is not repeated.
+   */
+  readonly kind: 'started' | 'completed' | 'failed' | 'aborted' | 'locked'
+  /** What the work or the lock threw. */
+  readonly error?: unknown
+}
+
+/**
+ * Guards a run with a lock outside the cluster. It calls and awaits `work`, or resolves without the call if the run is taken. If it
+ * rejects without the call, another attempt follows after 5 s.
+ */
+export type JobLock = (run: JobRun, work: () => Promise<void>) => Promise<unknown>
+
+/** The options of `createJobs`. */
+export interface JobsOptions {
+  /**
+   * The path of a file in which this node keeps the records of the runs, so that they survive a stop of the whole cluster.
+   *
+   * @defaultValue The records are in the memory of the nodes.
+   */
+  readonly file?: string | undefined
+}
+
+/** The options of every job. */
+export interface JobOptions {
+  /**
+   * Only nodes with this role run the job.
+   *
+   * @defaultValue All nodes that have registered the job.
+   */
+  readonly role?: string | undefined
+  /**
+   * For work that must never run twice.
+   *
+   * @defaultValue No lock: during a partition, each side may run the job.
+   */
+  readonly lock?: JobLock | undefined
+  /**
+   * A run fails after this many interrupted attempts, at least 1. So a job that kills its process does not do so for ever.
+   *
+   * @defaultValue `5`
+   */
+  readonly maxAttempts?: number | undefined
+}
+
+/** The options of `schedule`. */
+export interface ScheduleOptions extends JobOptions {
+  /**
+   * The IANA time zone of the expression, like `'Europe/Berlin'`.
+   *
+   * @defaultValue `'UTC'`, so that machines with different settings agree.
+   */
+  readonly timezone?: string | undefined
+  /**
+   * Of the runs that are later than this, only the newest starts. The others are reported as skipped. In milliseconds, 0 or more.
+   *
+   * @defaultValue `60000`
+   */
+  readonly catchUpMs?: number | undefined
+}
+
+/** The options of `once`. */
+export interface OnceOptions extends JobOptions {
+  /**
+   * How long the cluster remembers that the job has ended. A later call runs it again. In milliseconds, at least 1000.
+   *
+   * @defaultValue `Infinity`
+   */
+  readonly keepMs?: number | undefined
+}

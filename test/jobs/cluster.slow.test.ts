@@ -1,0 +1,261 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createGossip } from 'grapevine-rx'
+import { createJobs, JobError, type JobLock, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { Fleet, overlapping } from './fleet.js'
+
+const everySecond = '* * * * * *'
+const every10s = '*/10 * * * * *'
+
+/** Three nodes with one job. */
+const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): Fleet =>
+  new Fleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
+
+const range = (first: number, last: number): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i)
+const kindsOf = (list: readonly { readonly kind: string }[]): string[] => list.map(({ kind }) => kind)
+
+describe('a long job', () => {
+  test('never overlaps itself, and its late runs follow in order', () => {
+    const fleet = scheduling(everySecond, 2500)
+    fleet.cluster.advanceBy(25_000)
+    expect(overlapping(fleet.calls)).toEqual([])
+    expect([fleet.seconds, fleet.diagnostics]).toEqual([range(1, 9), []])
+  })
+
+  test('with catchUpMs 0 goes on with the newest run, and reports the skipped ones', () => {
+    const fleet = scheduling(everySecond, 2550, { catchUpMs: 0 })
+    fleet.cluster.advanceBy(10_000)
+    expect(fleet.seconds).toEqual([1, 4, 6, 9])
+    expect(kindsOf(fleet.diagnostics)).toEqual(['job-skipped', 'job-skipped', 'job-skipped'])
+    expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z until before 2026-01-01T00:00:04/)
+  })
+
+  test('ends on its node before that node leaves, and the next run waits for it', () => {
+    const fleet = scheduling(everySecond, 4000)
+    const first = fleet.untilNextCall()
+    fleet.cluster.leave(first.node)
+    const second = fleet.untilNextCall()
+    expect(first.endMs).toBeCloseTo(first.startMs + 4000)
+    expect(second.startMs).toBeGreaterThan(first.endMs)
+    expect([fleet.seconds, second.attempt, fleet.cluster.names.length]).toEqual([[1, 2], 1, 2])
+  })
+
+  test('that never ends is reported', () => {
+    const fleet = scheduling(every10s, 1e9)
+    fleet.cluster.advanceBy(90_000)
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10], ['job-late']])
+  })
+})
+
+describe('an interrupted run', () => {
+  test.each<[string, (fleet: Fleet, node: string) => unknown]>([
+    ['crashes', ({ cluster }, node) => cluster.crash(node)],
+    ['outlasts the timeout of leave', ({ cluster }, node) => cluster.gossip(node).leave({ timeoutMs: 500 })],
+    [
+      'restarts under its name',
+      (fleet, node) => {
+        fleet.cluster.crash(node)
+        fleet.start(node)
+      },
+    ],
+  ])('starts again as attempt 2 when its node %s', (_, interrupt) => {
+    const fleet = scheduling(every10s, 3000)
+    interrupt(fleet, fleet.untilNextCall().node)
+    fleet.cluster.advanceBy(14_000)
+    expect(fleet.events.map(({ kind, attempt }) => `${kind} ${attempt}`).join(', ')).toBe(
+      'started 1, aborted 1, started 2, completed 2, started 1, completed 1',
+    )
+    expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[10, 10, 20], []])
+  })
+
+  test('fails after maxAttempts, so a job that kills its process spares the last node', () => {
+    const fleet = scheduling('0 * * * * *', 3000, { maxAttempts: 2 })
+    for (let i = 0; i < 2; i++) fleet.cluster.crash(fleet.untilNextCall().node)
+    fleet.untilNextCall()
+    expect(fleet.seconds).toEqual([60, 60, 120])
+    expect(fleet.diagnostics).toMatchObject([
+      { kind: 'job-failed', message: expect.stringMatching(/2 attempts/) as string },
+    ])
+  })
+
+  test('is aborted on a node that wakes from a pause, and no other run is doubled', () => {
+    const fleet = scheduling(every10s, 3000)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.pause(node)
+    fleet.cluster.advanceBy(25_000)
+    fleet.cluster.resume(node)
+    fleet.start('d')
+    fleet.cluster.advanceBy(10_000)
+    expect(fleet.seconds).toEqual([10, 10, 20, 30, 40])
+  })
+
+  test.each([50, 150])('is not begun by a node that pauses %i ms after its claim', (afterMs) => {
+    const fleet = scheduling(every10s, 0)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
+    fleet.cluster.pause(node)
+    fleet.cluster.advanceBy(8000)
+    fleet.cluster.resume(node)
+    fleet.cluster.advanceBy(5000)
+    expect(fleet.seconds).toEqual([10, 20, 30])
+  })
+})
+
+test('a run that throws is reported once, no node repeats it, and the next run starts', () => {
+  const error = new Error('no printer')
+  const fail = (): never => {
+    throw error
+  }
+  const fleet = new Fleet(({ jobs }) => jobs.schedule('report', every10s, fail)).startThree()
+  fleet.cluster.advanceBy(25_000)
+  expect(kindsOf(fleet.events)).toEqual(['started', 'failed', 'started', 'failed'])
+  expect(fleet.events[1]?.error).toBe(error)
+  expect(kindsOf(fleet.diagnostics)).toEqual(['job-failed', 'job-failed'])
+  expect(fleet.diagnostics[0]?.message).toMatch(/report@2026-01-01T00:00:10.000Z.*no printer/)
+})
+
+describe('the nodes that run a job', () => {
+  test.each(['a', 'b', 'c'])('are those that have registered it: only %s', (only) => {
+    const fleet = new Fleet(({ name, jobs, work }) => name === only && jobs.schedule('report', every10s, work()))
+    fleet.startThree().cluster.advanceBy(25_000)
+    expect(fleet.calls.map(({ node }) => node)).toEqual([only, only])
+  })
+
+  test('have its role; without one the run is reported, and waits for such a node', () => {
+    const fleet = scheduling('0 0 * * * *', 0, { role: 'worker' })
+    for (const name of fleet.cluster.names) fleet.cluster.time(name).step(3_590_000)
+    fleet.cluster.advanceBy(90_000)
+    expect(new Set(kindsOf(fleet.diagnostics))).toEqual(new Set(['job-late']))
+    fleet.start('worker', { options: { roles: ['worker'] }, clockOffsetMs: 3_590_000 })
+    expect(fleet.untilNextCall()).toMatchObject({ node: 'worker', scheduledMs: 3_600_000 })
+  })
+
+  test('exclude a node that has unsubscribed, after its run', () => {
+    const removals = new Map<string, () => void>()
+    const fleet = new Fleet(({ name, jobs, work }) => {
+      const job = jobs.schedule('report', everySecond, work(2000))
+      removals.set(name, () => job.unsubscribe())
+    }).startThree()
+    const { node } = fleet.untilNextCall()
+    removals.get(node)?.()
+    expect(fleet.untilNextCall().node).not.toBe(node)
+    expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[1, 2], []])
+  })
+
+  test('exclude a node that cannot write the record', () => {
+    const first = scheduling(every10s, 0).untilNextCall().node
+    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
+    const limited = { options: { limits: { maxEntryBytes: 100 } } }
+    for (const name of ['a', 'b', 'c']) fleet.start(name, name === first ? limited : {})
+    expect(fleet.untilNextCall().node).not.toBe(first)
+    expect(fleet.diagnostics[0]?.message).toMatch(/cannot coordinate the job/)
+  })
+})
+
+test('a deploy that changes the expression does not make up for earlier times of the new one', () => {
+  const fleet = new Fleet(({ name, jobs, work }) =>
+    jobs.schedule('report', `${name === 'old' ? 10 : 20} * * * * *`, work()),
+  )
+  fleet.start('old')
+  fleet.cluster.advanceBy(30_000)
+  fleet.start('new')
+  fleet.cluster.advanceBy(3000)
+  fleet.cluster.leave('old')
+  fleet.untilNextCall()
+  expect(fleet.seconds).toEqual([10, 80])
+})
+
+test('each side of a partition runs the job, and afterwards one node does', () => {
+  const fleet = scheduling(every10s, 0)
+  fleet.cluster.advanceBy(11_000)
+  fleet.cluster.network.partition(['a'])
+  fleet.cluster.advanceBy(20_000)
+  fleet.cluster.network.heal()
+  fleet.cluster.advanceBy(20_000)
+  expect(fleet.seconds).toEqual([10, 20, 20, 30, 30, 40, 50])
+})
+
+describe('once', () => {
+  /** Each node calls `once` at its start, and logs how that ended. */
+  const calling = (options: OnceOptions = {}, fails = false) => {
+    const outcomes = new Map<string, unknown>()
+    const fleet: Fleet = new Fleet(({ name, jobs, work }) =>
+      jobs.once('import', fails ? () => Promise.reject(new Error('no file')) : work(2000), options).then(
+        () => outcomes.set(name, fleet.nowMs),
+        (error: unknown) => outcomes.set(name, error),
+      ),
+    )
+    return { fleet: fleet.startThree(), outcomes }
+  }
+
+  test('runs on one node, and resolves after that on all nodes, also after all have been replaced', async () => {
+    const { fleet, outcomes } = calling()
+    await fleet.cluster.advanceByAsync(5000)
+    for (const name of ['a', 'b', 'c']) {
+      fleet.start(`new-${name}`)
+      await fleet.cluster.advanceByAsync(1000)
+      fleet.cluster.leave(name)
+      await fleet.cluster.advanceByAsync(1000)
+    }
+    expect([fleet.calls.length, outcomes.size]).toEqual([1, 6])
+    for (const resolvedMs of outcomes.values()) expect(resolvedMs).toBeGreaterThanOrEqual(fleet.calls[0]!.endMs)
+  })
+
+  test('rejects on all nodes if the work rejects', async () => {
+    const { fleet, outcomes } = calling({}, true)
+    await fleet.cluster.advanceByAsync(5000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'failed'])
+    const { node, error } = fleet.events[1]!
+    const expected = new JobError(`the job "import" failed on ${node}:7000: Error: no file`)
+    expect([...outcomes.values()].map(String)).toEqual([expected, expected, expected].map(String))
+    expect(outcomes.get(node)).toMatchObject({ code: 'JOB', cause: error })
+  })
+
+  test('resolves on the other nodes after one of them has repeated the work of a crashed node', async () => {
+    const { fleet, outcomes } = calling()
+    fleet.cluster.crash(fleet.untilNextCall().node)
+    await fleet.cluster.advanceByAsync(10_000)
+    expect(fleet.calls.map(({ attempt }) => attempt)).toEqual([1, 2])
+    for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeGreaterThanOrEqual(fleet.calls[1]!.endMs)
+  })
+
+  test('runs again after keepMs', async () => {
+    const { fleet } = calling({ keepMs: 5000 })
+    await fleet.cluster.advanceByAsync(10_000)
+    fleet.start('d')
+    expect(fleet.untilNextCall()).toMatchObject({ node: 'd', attempt: 1 })
+  })
+
+  test('with a file does not run again after the whole cluster has stopped', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'jobs-'))
+    const work = jest.fn()
+    try {
+      for (let start = 0; start < 2; start++) {
+        const gossip = createGossip({ cluster: 'jobs' })
+        const { once } = createJobs(gossip, { file: join(folder, 'jobs.json') })
+        await Promise.all([once('import', work), once('import', work), gossip.start()]).finally(() => gossip.leave())
+      }
+    } finally {
+      rmSync(folder, { recursive: true })
+    }
+    expect(work).toHaveBeenCalledTimes(1)
+  })
+
+  test('repeats the attempt if the lock throws, without calling the work', async () => {
+    const lock: JobLock = ({ attempt }, work) => (attempt === 1 ? Promise.reject(new Error('no database')) : work())
+    const { fleet, outcomes } = calling({ lock })
+    await fleet.cluster.advanceByAsync(12_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'completed'])
+    expect([fleet.calls.length, outcomes.size]).toEqual([1, 3])
+    expect(fleet.diagnostics[0]?.message).toMatch(/the lock of "import" failed.*no database/)
+  })
+
+  test('rejects if the lock refuses to repeat an interrupted attempt, because the work may be incomplete', async () => {
+    const { fleet, outcomes } = calling({ lock: ({ attempt }, work) => (attempt === 1 ? work() : Promise.resolve()) })
+    fleet.cluster.crash(fleet.untilNextCall().node)
+    await fleet.cluster.advanceByAsync(10_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'locked'])
+    for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeInstanceOf(JobError)
+  })
+})

@@ -1,0 +1,94 @@
+import type { Diagnostic, Gossip } from 'grapevine-rx'
+import { createJobs, type JobEvent, type JobRun, type Jobs } from 'grapevine-rx/jobs'
+import {
+  type NodeOptions,
+  SimulatedCluster,
+  type SimulatedClusterOptions,
+  simulationEpochMs,
+} from 'grapevine-rx/testing'
+import { finalize, type Observable, timer } from 'rxjs'
+
+/** A call of the work. Times are those of the simulation, whatever the clock of the node says. */
+export interface Call {
+  readonly job: string
+  readonly node: string
+  readonly attempt: number
+  readonly scheduledMs: number
+  readonly startMs: number
+  endMs: number
+}
+
+export interface Member {
+  readonly name: string
+  readonly gossip: Gossip
+  readonly jobs: Jobs
+  /** Work that takes this long, and is logged in `calls`. */
+  readonly work: (durationMs?: number) => (run: JobRun) => Observable<unknown>
+}
+
+/** Simulated processes that run the same code at their start, and all that their jobs did. */
+export class Fleet {
+  readonly cluster: SimulatedCluster
+  readonly calls: Call[] = []
+  readonly events: (JobEvent & { readonly node: string })[] = []
+  readonly diagnostics: Diagnostic[] = []
+
+  constructor(
+    private readonly main: (member: Member) => unknown,
+    options: SimulatedClusterOptions = {},
+  ) {
+    this.cluster = new SimulatedCluster(options)
+  }
+
+  get nowMs(): number {
+    return this.cluster.scheduler.now()
+  }
+
+  /** The scheduled times of the calls, in seconds. */
+  get seconds(): number[] {
+    return this.calls.map(({ scheduledMs }) => scheduledMs / 1000)
+  }
+
+  start(name: string, options?: NodeOptions): Member {
+    const gossip = this.cluster.start(name, options)
+    const jobs = createJobs(gossip)
+    jobs.runs$.subscribe((event) => this.events.push({ ...event, node: name }))
+    gossip.diagnostics$.subscribe((one) => one.kind.startsWith('job-') && this.diagnostics.push(one))
+    const member: Member = {
+      name,
+      gossip,
+      jobs,
+      work:
+        (durationMs = 0) =>
+        (run) =>
+          this.#work$(name, run, durationMs),
+    }
+    this.main(member)
+    return member
+  }
+
+  startThree(): this {
+    for (const name of ['a', 'b', 'c']) this.start(name)
+    return this
+  }
+
+  /** Advances until the work is called once more. */
+  untilNextCall(): Call {
+    const count = this.calls.length
+    this.cluster.runUntil(() => this.calls.length > count, 120_000, 10)
+    const call = this.calls[count]
+    if (call === undefined) throw new Error('the work was not called')
+    return call
+  }
+
+  #work$(node: string, { name: job, attempt, scheduledAt }: JobRun, durationMs: number): Observable<unknown> {
+    const scheduledMs = scheduledAt.getTime() - simulationEpochMs
+    const call: Call = { job, node, attempt, scheduledMs, startMs: this.nowMs, endMs: Infinity }
+    this.calls.push(call)
+    return timer(durationMs, this.cluster.time(node)).pipe(finalize(() => (call.endMs = this.nowMs)))
+  }
+}
+
+/** The calls of one job that began before the previous one had ended. */
+export const overlapping = (calls: readonly Call[]): Call[] =>
+  calls.filter((call, i) => call.startMs < (calls[i - 1]?.endMs ?? 0))
