@@ -19,7 +19,10 @@ export type Outcome = Pick<JobEvent, 'kind' | 'error'>
 
 /** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
 export const attempt$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
-  const work$ = defer(() => endOf(work(run), run.signal))
+  const work$ = defer(() => {
+    run.signal.throwIfAborted() // the node may have stopped while the lock waited
+    return endOf(work(run), run.signal)
+  })
   const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
   if (lock === undefined) {
     return work$.pipe(

@@ -2,9 +2,8 @@ import { Subject, Subscription } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import { didYouMean } from '../lib/options.js'
 import { show } from '../lib/show.js'
-import { createSharedMap } from '../shared-map/index.js'
 import { Job, type JobContext, type JobDefinition } from './job.js'
-import { runRecord } from './progress.js'
+import { createRecords } from './progress.js'
 import { Timetable } from './timetable.js'
 import type { JobEvent, JobOptions, Jobs, JobsOptions, JobWork, OnceOptions, ScheduleOptions } from './types.js'
 
@@ -27,7 +26,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
   checkOptions('createJobs', options, ['file'])
   if (nodesWithJobs.has(gossip))
     throw new ConfigError('this node has jobs already: create them once, and pass them around')
-  const records = createSharedMap(gossip, 'grapevine-rx:jobs', { schema: runRecord, file: options.file })
+  const records = createRecords(gossip, options.file)
   nodesWithJobs.add(gossip)
   const events = new Subject<JobEvent>()
   const context: JobContext = { gossip, flags: gossip.namespace('jobs'), records, emit: (event) => events.next(event) }

@@ -69,7 +69,7 @@ export class Job {
   #attempt: Attempt | undefined
   #checksWithoutNode = 0
   #thrown: unknown
-  #state: 'registered' | 'removed' | 'closed' = 'registered'
+  #isRemoved = false
 
   constructor(
     private readonly context: JobContext,
@@ -77,7 +77,7 @@ export class Job {
   ) {
     const { key, timetable } = definition
     this.#progress = new Progress(context.records, key, timetable, Math.floor(this.#nowMs()))
-    this.#receiving = context.records.value$(key).subscribe((record) => this.#guarded(() => this.#receive(record)))
+    this.#receiving = context.records.value$(key).subscribe(() => this.#abortIfOvertaken())
     this.#checkAfter(0)
   }
 
@@ -87,8 +87,8 @@ export class Job {
 
   /** Closes the job, after the attempt of this node if there is one. */
   remove(): void {
-    if (this.#state !== 'registered') return
-    this.#state = 'removed'
+    if (this.#isRemoved) return
+    this.#isRemoved = true
     if (this.#attempt === undefined) this.#close()
   }
 
@@ -101,7 +101,7 @@ export class Job {
   }
 
   #close(): void {
-    this.#state = 'closed'
+    this.#isRemoved = true
     this.#attempt = undefined
     this.#timer?.unsubscribe()
     this.#receiving.unsubscribe()
@@ -109,11 +109,10 @@ export class Job {
     this.definition.closed(this.#progress.latest, this.#thrown)
   }
 
-  #receive(record: RunRecord | undefined): void {
-    if (record !== undefined) this.#progress.receive(record)
+  #abortIfOvertaken(): void {
     // A lock may have refused the other node, so with a lock this node goes on.
-    if (this.definition.lock === undefined && this.#attempt !== undefined && this.#isOvertaken())
-      this.#attempt.controller.abort()
+    if (this.#attempt === undefined || this.definition.lock !== undefined) return
+    if (this.#isOvertaken()) this.#attempt.controller.abort()
   }
 
   #check(): void {
@@ -156,7 +155,7 @@ export class Job {
     const { key, role } = this.definition
     this.#checks = undefined
     this.#attempt = undefined
-    if (this.#state === 'removed') return this.#close()
+    if (this.#isRemoved) return this.#close()
     this.#checkAfter(delayMs)
     if (role === undefined || gossip.members.get(gossip.name)?.roles.includes(role) === true) flags.set(key, false)
   }
@@ -193,7 +192,7 @@ export class Job {
     const { run, record } = attempt
     // A node that wakes from a long pause is no owner. A node that has begun to drain since its claim does this last run.
     const isAwake = gossip.status.kind === 'draining' || gossip.owners(key, { role }).includes(gossip.name)
-    if (!isAwake || this.#isOvertaken()) return this.#rest(checkIntervalMs)
+    if (!isAwake || run.signal.aborted || this.#isOvertaken()) return this.#rest(checkIntervalMs)
     const untilNextMs = Math.max(0, (timetable?.after(record.atMs) ?? Infinity) - this.#nowMs())
     const lateMs = Math.min(untilNextMs + lateAfterMs, longRunMs)
     const message = `${show(run.id)} has run for ${Math.round(lateMs / 1000)} s, and later runs wait for it: give its work a timeout`

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createGossip } from 'grapevine-rx'
 import { createJobs, JobError, type JobLock, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { concat, throwError } from 'rxjs'
 import { Fleet, overlapping } from './fleet.js'
 
 const everySecond = '* * * * * *'
@@ -79,15 +80,44 @@ describe('an interrupted run', () => {
     ])
   })
 
-  test('is aborted on a node that wakes from a pause, and no other run is doubled', () => {
+  test('is aborted on a node that wakes from a pause and finds that another node repeats it', () => {
+    const fleet = scheduling('0 * * * * *', 30_000)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.pause(node)
+    fleet.untilNextCall()
+    fleet.cluster.resume(node)
+    fleet.cluster.advanceBy(35_000)
+    expect(fleet.events.map(({ kind, attempt }) => `${kind} ${attempt}`)).toEqual([
+      'started 1',
+      'started 2',
+      'aborted 1',
+      'completed 2',
+    ])
+  })
+
+  test('that ends after a long pause does not make the cluster repeat the runs since then', () => {
     const fleet = scheduling(every10s, 3000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
     fleet.cluster.advanceBy(25_000)
     fleet.cluster.resume(node)
-    fleet.start('d')
     fleet.cluster.advanceBy(10_000)
     expect(fleet.seconds).toEqual([10, 10, 20, 30, 40])
+  })
+
+  test('that fails after a pause does not end the attempt that replaces it', () => {
+    const fleet: Fleet = new Fleet(({ jobs, work }) => {
+      const fail$ = throwError(() => new Error('timeout'))
+      jobs.schedule('report', '0 * * * * *', (run) =>
+        run.attempt === 1 ? concat(work(1000)(run), fail$) : work(10_000)(run),
+      )
+    }).startThree()
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.pause(node)
+    fleet.untilNextCall()
+    fleet.cluster.resume(node)
+    fleet.cluster.advanceBy(15_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'started', 'failed', 'completed'])
   })
 
   test.each([50, 150])('is not begun by a node that pauses %i ms after its claim', (afterMs) => {
@@ -164,6 +194,25 @@ test('a deploy that changes the expression does not make up for earlier times of
   fleet.cluster.leave('old')
   fleet.untilNextCall()
   expect(fleet.seconds).toEqual([10, 80])
+})
+
+test('two nodes that register a due job at the same moment and both claim it run it once', () => {
+  const fleet = new Fleet(() => undefined, { link: { latencyMs: 150 } })
+  const members = [fleet.start('a'), fleet.start('b')]
+  fleet.cluster.advanceBy(9990)
+  for (const { jobs, work } of members) jobs.schedule('report', every10s, work())
+  fleet.cluster.advanceBy(5000)
+  expect(fleet.seconds).toEqual([10])
+})
+
+test('the first run of a job is not lost if its only node is replaced at that time', () => {
+  const fleet = new Fleet(({ name, jobs, work }) => name !== 'web' && jobs.schedule('report', every10s, work()))
+  for (const name of ['web', 'old']) fleet.start(name)
+  fleet.cluster.advanceBy(9000)
+  fleet.cluster.leave('old')
+  fleet.cluster.advanceBy(3000)
+  fleet.start('new')
+  expect(fleet.untilNextCall()).toMatchObject({ node: 'new', scheduledMs: 10_000 })
 })
 
 test('each side of a partition runs the job, and afterwards one node does', () => {

@@ -26,7 +26,7 @@ const churn = (seed: number) => {
     cluster.runUntil(() => gossip.status.kind === 'joined', 30_000, 10)
   }
   const kill = (name: string, vanishes: boolean): void => {
-    const isBusy = () => calls.some(({ node, endMs }) => node === name && endMs > fleet.nowMs - quietMs)
+    const isBusy = () => calls.slice(-100).some(({ node, endMs }) => node === name && endMs > fleet.nowMs - quietMs)
     cluster.runUntil(() => !isBusy(), 60_000, 5)
     if (vanishes) for (const other of cluster.names) cluster.network.setLink(other, name, { loss: 1 })
     if (vanishes) for (const other of cluster.names) cluster.network.cut(name, other)
