@@ -41,18 +41,17 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     },
   })
 
-  const register = (definition: JobDefinition): Job => {
-    const { key, closed } = definition
+  const register = (given: JobDefinition): Job => {
     if (gossip.status.kind === 'stopped') throw new LifecycleError('this node has been stopped')
-    if (jobs.has(key)) throw new ConfigError(`this node has a job ${show(definition.name)} already`)
-    const job = new Job(context, {
-      ...definition,
-      closed: (record, cause) => {
-        jobs.delete(key)
-        closed(record, cause)
-      },
-    })
-    jobs.set(key, job)
+    const closed: JobDefinition['closed'] = (record, cause) => {
+      jobs.delete(given.key)
+      given.closed(record, cause)
+    }
+    const definition = { ...given, closed }
+    const existing = jobs.get(given.key)
+    existing?.redefine(definition)
+    const job = existing ?? new Job(context, definition)
+    jobs.set(given.key, job)
     return job
   }
 

@@ -8,7 +8,7 @@
 // The record says which run is next, so a node with a slow clock or a new node neither repeats nor misses one. The claim of a node ends
 // when the node fails or leaves, and the next node finds the open record. This is no consensus: it needs claims to arrive in 200 ms.
 import type { Subscription } from 'rxjs'
-import type { Gossip, Namespace, Peer } from '../index.js'
+import { ConfigError, type Diagnostic, type Gossip, type Namespace, type Peer } from '../index.js'
 import { messageOf, show, stackOf } from '../lib/show.js'
 import { attempt$, type Outcome } from './attempt.js'
 import { Progress, type Records, type RunRecord } from './progress.js'
@@ -61,7 +61,7 @@ interface Attempt {
 
 /** One job on one node. */
 export class Job {
-  readonly #progress: Progress
+  #progress: Progress
   readonly #receiving: Subscription
   #timer: Subscription | undefined
   /** How many checks the claim of this node has passed; `undefined` without a claim. */
@@ -73,11 +73,10 @@ export class Job {
 
   constructor(
     private readonly context: JobContext,
-    private readonly definition: JobDefinition,
+    private definition: JobDefinition,
   ) {
-    const { key, timetable } = definition
-    this.#progress = new Progress(context.records, key, timetable, Math.floor(this.#nowMs()))
-    this.#receiving = context.records.value$(key).subscribe(() => this.#abortIfOvertaken())
+    this.#progress = this.#progressFromNow()
+    this.#receiving = context.records.value$(definition.key).subscribe(() => this.#abortIfOvertaken())
     this.#checkAfter(0)
   }
 
@@ -85,11 +84,19 @@ export class Job {
     return this.#checks !== undefined
   }
 
-  /** Closes the job, after the attempt of this node if there is one. */
+  /** Closes the job as soon as this node has no claim. */
   remove(): void {
     if (this.#isRemoved) return
     this.#isRemoved = true
-    if (this.#attempt === undefined) this.#close()
+    if (!this.hasClaim) this.#close()
+  }
+
+  /** Registers the name again while the removed job still runs. A second `Job` would overlap with that run. */
+  redefine(definition: JobDefinition): void {
+    if (!this.#isRemoved) throw new ConfigError(`this node has a job ${show(definition.name)} already`)
+    this.definition = definition
+    this.#progress = this.#progressFromNow()
+    this.#isRemoved = false
   }
 
   /** Closes the job at once, because the node has stopped. */
@@ -98,6 +105,11 @@ export class Job {
     this.#close()
     attempt?.controller.abort()
     if (attempt?.hasStarted === true) this.#emit(attempt.run, { kind: 'aborted' })
+  }
+
+  #progressFromNow(): Progress {
+    const { key, timetable } = this.definition
+    return new Progress(this.context.records, key, timetable, Math.floor(this.#nowMs()))
   }
 
   #close(): void {
@@ -112,7 +124,7 @@ export class Job {
   #abortIfOvertaken(): void {
     // A lock may have refused the other node, so with a lock this node goes on.
     if (this.#attempt === undefined || this.definition.lock !== undefined) return
-    if (this.#isOvertaken()) this.#attempt.controller.abort()
+    if (this.#progress.isPast(this.#attempt.record)) this.#attempt.controller.abort()
   }
 
   #check(): void {
@@ -121,7 +133,7 @@ export class Job {
     if (!records.isReady) return this.#checkAfter(checkIntervalMs)
     this.#progress.begin(gossip.name)
     const waitMs = this.#progress.dueMs - this.#nowMs()
-    if (waitMs === Infinity) return this.#close()
+    if (waitMs === Infinity || this.#isRemoved) return this.#close()
     if (waitMs > 0 || !this.#mayClaim()) return this.#rest(waitMs > 0 ? Math.min(waitMs, maxSleepMs) : checkIntervalMs)
     if (this.#checks === undefined) {
       flags.set(key, true)
@@ -138,11 +150,7 @@ export class Job {
     this.#checksWithoutNode = first === undefined ? this.#checksWithoutNode + 1 : 0
     if (this.#checksWithoutNode === lateAfterMs / checkIntervalMs) {
       const nodes = role === undefined ? 'no node that takes work' : `no node with the role ${show(role)}`
-      flags.report({
-        kind: 'job-late',
-        message: `the job ${show(name)} is due, but ${nodes} has registered it`,
-        key: name,
-      })
+      this.#report('job-late', `the job ${show(name)} is due, but ${nodes} has registered it`)
     }
     const isRival = ({ name: member, status }: Peer): boolean =>
       member !== gossip.name && status === 'alive' && flags.value(member, key) === true
@@ -174,7 +182,7 @@ export class Job {
       const message =
         `the job ${show(name)} skips its runs from ${isoOf(dueMs)} until before ${isoOf(atMs)}, because they are more than ` +
         '"catchUpMs" late: its runs take longer than its interval, or no node was there to run it'
-      this.context.flags.report({ kind: 'job-skipped', message, key: name })
+      this.#report('job-skipped', message)
     }
     const record: RunRecord = { atMs, attempt: isRepeated ? latest.attempt + 1 : 1, node, state: 'open' }
     this.#progress.write(record)
@@ -187,16 +195,16 @@ export class Job {
   }
 
   #start(attempt: Attempt): void {
-    const { gossip, flags } = this.context
-    const { name, key, role, timetable, work, lock } = this.definition
+    const { gossip } = this.context
+    const { key, role, timetable, work, lock } = this.definition
     const { run, record } = attempt
     // A node that wakes from a long pause is no owner. A node that has begun to drain since its claim does this last run.
     const isAwake = gossip.status.kind === 'draining' || gossip.owners(key, { role }).includes(gossip.name)
-    if (!isAwake || run.signal.aborted || this.#isOvertaken()) return this.#rest(checkIntervalMs)
+    if (!isAwake || this.#progress.isPast(record)) return this.#rest(checkIntervalMs)
     const untilNextMs = Math.max(0, (timetable?.after(record.atMs) ?? Infinity) - this.#nowMs())
     const lateMs = Math.min(untilNextMs + lateAfterMs, longRunMs)
     const message = `${show(run.id)} has run for ${Math.round(lateMs / 1000)} s, and later runs wait for it: give its work a timeout`
-    this.#after(lateMs, () => flags.report({ kind: 'job-late', message, key: name }))
+    this.#after(lateMs, () => this.#report('job-late', message))
     attempt.hasStarted = true
     this.#emit(run, { kind: 'started' })
     if (this.#attempt !== attempt) return // a subscriber has stopped the node
@@ -214,22 +222,15 @@ export class Job {
       this.#fail(record, 'an attempt was interrupted, and the lock refuses another: check whether the work is complete')
     } else if (kind !== 'aborted') this.#progress.write({ ...record, state: 'completed' }, this.definition.keepMs)
     else if (!run.signal.aborted) {
-      const message = `the lock of ${show(run.id)} failed in attempt ${run.attempt}: ${stackOf(error)}`
-      this.context.flags.report({ kind: 'job-failed', message, key: run.name })
+      this.#report('job-failed', `the lock of ${show(run.id)} failed in attempt ${run.attempt}: ${stackOf(error)}`)
     }
     this.#rest(kind === 'aborted' && !run.signal.aborted ? retryDelayMs : 0)
     this.#emit(run, outcome)
   }
 
   #fail(record: RunRecord, reason: string, details = reason): void {
-    const { name, keepMs } = this.definition
-    const message = `${show(this.#idOf(record))} failed, and does not run again: ${details}`
-    this.context.flags.report({ kind: 'job-failed', message, key: name })
-    this.#progress.write({ ...record, state: 'failed', error: reason.slice(0, maxErrorLength) }, keepMs)
-  }
-
-  #isOvertaken(): boolean {
-    return this.#progress.latest?.node !== this.context.gossip.name
+    this.#report('job-failed', `${show(this.#idOf(record))} failed: ${details}`)
+    this.#progress.write({ ...record, state: 'failed', error: reason.slice(0, maxErrorLength) }, this.definition.keepMs)
   }
 
   #idOf({ atMs }: RunRecord): string {
@@ -239,6 +240,10 @@ export class Job {
 
   #emit({ name, id, scheduledAt, attempt }: JobRun, outcome: Outcome): void {
     this.context.emit({ name, id, scheduledAt, attempt, ...outcome })
+  }
+
+  #report(kind: Diagnostic['kind'], message: string): void {
+    this.context.flags.report({ kind, message, key: this.definition.name })
   }
 
   #nowMs(): number {
@@ -260,8 +265,10 @@ export class Job {
       step()
     } catch (cause) {
       const { name, key } = this.definition
-      const message = `this node cannot coordinate the job ${show(name)}, and tries again: ${messageOf(cause)}`
-      this.context.flags.report({ kind: 'job-failed', message, key: name })
+      this.#report(
+        'job-failed',
+        `this node cannot coordinate the job ${show(name)}, and tries again: ${messageOf(cause)}`,
+      )
       if (this.#attempt !== undefined) return
       this.#checks = undefined
       this.context.flags.delete(key) // so that another node goes ahead

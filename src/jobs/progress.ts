@@ -71,6 +71,12 @@ export class Progress {
     return timetable.after(Math.max(latest.atMs, Math.min(registeredMs, (latest.nextMs ?? Infinity) - 1)))
   }
 
+  /** Whether another node has taken over the attempt of this record, or has ended its run. */
+  isPast(record: RunRecord): boolean {
+    const { latest } = this
+    return latest !== undefined && isAhead(latest, record)
+  }
+
   /** Writes the first record of a schedule. Without it, a node that starts after the first run was due would not know of that run. */
   begin(node: string): void {
     if (this.timetable === undefined || this.latest !== undefined) return
@@ -79,8 +85,7 @@ export class Progress {
 
   /** Does nothing if the cluster is further already. */
   write(record: RunRecord, keepMs = Infinity): void {
-    const { latest } = this
-    if (latest !== undefined && !isAhead(record, latest)) return
+    if (this.isPast(record)) return
     const nextMs = this.timetable?.after(record.atMs) ?? Infinity
     store(this.records, this.key, {
       ...record,

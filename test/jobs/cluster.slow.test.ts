@@ -196,6 +196,17 @@ test('a deploy that changes the expression does not make up for earlier times of
   expect(fleet.seconds).toEqual([10, 80])
 })
 
+test('a job that is scheduled anew during its run follows the new expression after that run', () => {
+  const fleet = new Fleet(() => undefined)
+  const { jobs, work } = fleet.start('a')
+  const first = jobs.schedule('report', every10s, work(3000))
+  fleet.untilNextCall()
+  first.unsubscribe()
+  jobs.schedule('report', '*/4 * * * * *', work())
+  fleet.cluster.advanceBy(7000)
+  expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[10, 12, 16], []])
+})
+
 test('two nodes that register a due job at the same moment and both claim it run it once', () => {
   const fleet = new Fleet(() => undefined, { link: { latencyMs: 150 } })
   const members = [fleet.start('a'), fleet.start('b')]
