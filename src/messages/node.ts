@@ -12,7 +12,7 @@ import type { Received } from './types.js'
 /** The target of a broadcast. */
 export const allPeers = Symbol('all peers')
 
-type Target = PeerName | typeof allPeers
+type Target = PeerName | readonly PeerName[] | typeof allPeers
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
@@ -88,7 +88,7 @@ export class MessageNode {
 
   send(target: Target, topic: string, value: unknown, isPaced = false): void {
     const content = ['message', topic, box(this.context.topics.encode(topic, value))] as const
-    this.#outbox.sendMessage(this.#peersOf(target), this.#outbox.pack(content, target === allPeers), isPaced)
+    this.#outbox.sendMessage(this.#peersOf(target), this.#outbox.pack(content, typeof target !== 'string'), isPaced)
   }
 
   sendPaced(target: Target, topic: string, value: unknown): Promise<void> {
@@ -144,7 +144,8 @@ export class MessageNode {
   }
 
   #peersOf(target: Target): Iterable<PeerName> {
-    return target === allPeers ? this.context.directory.listed : [target]
+    if (target === allPeers) return this.context.directory.listed
+    return typeof target === 'object' ? target : [target]
   }
 
   #take(peer: PeerName, content: Content): void {

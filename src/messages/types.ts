@@ -79,8 +79,11 @@ export interface Messages {
 
   /** The messages about a topic. Hot, no replay; completes when the node stops. */
   of$<T = unknown>(topic: string): Observable<Received<T>>
-  /** Sends to one peer, or to this node by its own name. The message waits up to 3 s for gossip to list a new peer. */
-  send(peer: PeerName, topic: string, value?: unknown): void
+  /**
+   * Sends to one peer, or to this node by its own name. The message waits up to 3 s for gossip to list a new peer. A list of peers is
+   * a broadcast to these only: the node encodes the value once.
+   */
+  send(peer: PeerName | readonly PeerName[], topic: string, value?: unknown): void
   /** Sends to all peers that take messages, but not to this node. A failed peer gets the message if it recovers in time. */
   broadcast(topic: string, value?: unknown): void
   /**
@@ -143,7 +146,7 @@ export interface Messages {
 /** {@link Messages} whose topics and values a schema describes. */
 export interface TypedMessages<S extends MessageSchema> extends Pick<Messages, 'peers$' | 'lost$' | 'gaps$' | 'close'> {
   of$<K extends keyof S & string>(topic: K): Observable<Received<QuestionOf<S[K]>>>
-  send<K extends keyof S & string>(peer: PeerName, topic: K, value: QuestionOf<S[K]>): void
+  send<K extends keyof S & string>(peer: PeerName | readonly PeerName[], topic: K, value: QuestionOf<S[K]>): void
   broadcast<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): void
   sendPaced<K extends keyof S & string>(peer: PeerName, topic: K, value: QuestionOf<S[K]>): Promise<void>
   broadcastPaced<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): Promise<void>

@@ -60,6 +60,16 @@ test('a sender replaces a connection that silently drops everything, as after a 
   expect(b.received).toEqual([0, 1])
 })
 
+test('send with a list reaches only those peers, and one that has left causes no diagnostic', async () => {
+  const { cluster, a, b, c } = await startThree()
+  a.send([b.name], 'x', 1)
+  cluster.leave('c')
+  await advanceAsync(cluster, 1000)
+  a.send([b.name, c.name], 'x', 2)
+  cluster.advanceBy(100)
+  expect([b.received, c.received, a.lost.length, a.diagnostics]).toEqual([[1, 2], [], 1, []])
+})
+
 test('a node with a lower maxMessageBytes receives the larger messages of its peers', async () => {
   const { cluster, b } = await startThree({ maxMessageBytes: 4096 })
   cluster.start('d')
