@@ -1,74 +1,255 @@
 import {
   Adapter,
-  type ClusterMessage,
-  type ClusterResponse,
-  ClusterAdapterWithHeartbeat,
-  MessageType,
+  type BroadcastFlags,
+  type BroadcastOptions,
+  type Room,
+  type Session as Restored,
 } from 'socket.io-adapter'
-import type { PeerName } from '../../index.js'
-import type { Listener, Packet, Servers, ShortEvent } from './servers.js'
+import type { Recovery } from './recovery.js'
+import type { Command, LocalSockets, Relay } from './relay.js'
+import type { Routes } from './routes.js'
+import type { Servers } from './servers.js'
+import type { Session, Sessions } from './sessions.js'
+import { eventType, interrupt, type IoNamespace, type IoSocket, type Packet, type Selection } from './socket-io.js'
 
-/** The limit of Node's timers. Gossip replaces the heartbeats of the base class. */
-const never = 2 ** 31 - 1
+/** What all namespaces of one Socket.IO server share. */
+export interface Parts {
+  readonly servers: Servers
+  readonly routes: Routes
+  readonly sessions: Sessions
+  readonly recovery: Recovery
+  readonly relay: Relay
+}
 
-/** `PacketType.EVENT` of the Socket.IO protocol. */
-const eventType = 2
+/** A client chooses its session id and its offset. Real ones are much shorter, and longer ones are not worth sending to all servers. */
+const maxIdLength = 64
 
-/**
- * One namespace of a Socket.IO server. The base class does the work; this one tells it which servers there are and carries its messages.
- * The base class knows each server by the name of its node.
- */
-export class GossipAdapter extends ClusterAdapterWithHeartbeat implements Listener {
+/** One namespace of a Socket.IO server. It passes operations to the relay. Its base class, the in-memory adapter, serves the local sockets. */
+export class GossipAdapter extends Adapter implements LocalSockets {
+  declare readonly nsp: IoNamespace
+  /** `undefined` without connection state recovery. */
+  readonly #lifetimeMs: number | undefined
+  /** The sessions of the connected sockets, by their ids. */
+  readonly #sessions = new Map<string, Session>()
+  /** The sockets whose own rooms were announced before they connected. */
+  readonly #announcedIds = new Set<string>()
+
   constructor(
-    private readonly namespace: { readonly name: string },
-    private readonly servers: Servers,
+    namespace: IoNamespace,
+    private readonly parts: Parts,
   ) {
-    super(namespace, { heartbeatInterval: never, heartbeatTimeout: Infinity })
+    super(namespace)
+    this.#lifetimeMs = namespace.server._opts.connectionStateRecovery?.maxDisconnectionDuration
   }
 
   override init(): void {
-    this.servers.add(this.namespace.name, this)
+    const { nsp, parts } = this
+    parts.relay.add(nsp.name, this)
+    this.on('create-room', (room: Room) => parts.routes.hold(nsp.name, room))
+    this.on('delete-room', (room: Room) => parts.routes.release(nsp.name, room))
+    // `io.adapter()` replaces an adapter without closing it.
+    nsp.use((socket, next) => (nsp.adapter === this ? void this.#admit(socket, next) : next()))
+    nsp.prependListener('connect', (socket) => nsp.adapter === this && this.#connect(socket))
   }
 
   override close(): void {
-    super.close()
-    this.servers.remove(this.namespace.name, this)
+    this.parts.relay.remove(this.nsp.name, this)
   }
 
-  receive(peer: PeerName, packet: Packet): void {
-    if (Array.isArray(packet)) return this.#emitLocally(packet)
-    this.onMessage({ ...packet, uid: peer })
-    // The base class adds the sender of any message, and removes one that closes its namespace. Only gossip decides that here.
-    this.updateServer(peer)
+  override serverCount(): Promise<number> {
+    return Promise.resolve(1 + this.parts.servers.live.length)
   }
 
-  /** The base class learns about servers from their messages only, so this makes one up. */
-  updateServer(peer: PeerName): void {
-    const type = this.servers.has(peer) ? MessageType.HEARTBEAT : MessageType.ADAPTER_CLOSE
-    this.onMessage({ uid: peer, nsp: this.namespace.name, type })
+  // Rooms
+
+  override addAll(id: string, rooms: Set<Room>): Promise<void> | void {
+    const session = this.#sessions.get(id)
+    if (session !== undefined) for (const room of rooms) this.parts.sessions.join(session, room)
+    void super.addAll(id, rooms)
+    return this.parts.routes.announced?.then(() => undefined)
   }
 
-  protected override doPublish(message: ClusterMessage): Promise<string> {
-    this.servers.send(undefined, shorten(message))
-    return Promise.resolve('')
+  override del(id: string, room: Room): void {
+    const session = this.#sessions.get(id)
+    if (session !== undefined) this.parts.sessions.leave(session, room)
+    void super.del(id, room)
   }
 
-  protected override doPublishResponse(peer: PeerName, response: ClusterResponse): Promise<void> {
-    this.servers.send(peer, response)
-    return Promise.resolve()
+  /** A socket that still has its session here was disconnected on purpose. */
+  override delAll(id: string): void {
+    const session = this.#detach(id)
+    if (session !== undefined) this.parts.sessions.remove(session)
+    if (this.#announcedIds.delete(id)) this.parts.routes.release(this.nsp.name, id)
+    super.delAll(id)
   }
 
-  #emitLocally([, data, rooms, except, flags = {}]: ShortEvent): void {
-    const options = { rooms: new Set(rooms), except: new Set(except), flags }
-    Adapter.prototype.broadcast.call(this, { type: eventType, data }, options)
+  // Operations on all servers
+
+  override broadcast(packet: Packet, options: BroadcastOptions): void {
+    // With recovery, `socket.emit` comes here, too. The callback for its acknowledgement is on that socket alone.
+    if (packet.id !== undefined) super.broadcast(packet, options)
+    else this.parts.relay.emit(this.#selectionOf(options), packet.data, options.flags ?? {})
+  }
+
+  override broadcastWithAck(
+    packet: Packet,
+    options: BroadcastOptions,
+    count: (clients: number) => void,
+    ack: (answer: unknown) => void,
+  ): void {
+    const { relay, servers } = this.parts
+    // Socket.IO needs exactly as many counts as `serverCount` says now. The relay reports one, for all servers together.
+    servers.live.forEach(() => count(0))
+    relay
+      .askClients$(this.#selectionOf(options), packet.data, options.flags ?? {})
+      .subscribe((report) => servers.guard(() => (report[0] === 'count' ? count(report[1]) : ack(report[1]))))
+  }
+
+  override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
+    return this.parts.relay.fetchSockets(this.#selectionOf(options), options.flags ?? {})
+  }
+
+  override addSockets(options: BroadcastOptions, rooms: Room[]): void {
+    this.#command(options, ['join', rooms])
+  }
+
+  override delSockets(options: BroadcastOptions, rooms: Room[]): void {
+    this.#command(options, ['leave', rooms])
+  }
+
+  override disconnectSockets(options: BroadcastOptions, close: boolean): void {
+    this.#command(options, ['disconnect', close])
+  }
+
+  override serverSideEmit(data: unknown[]): void {
+    const { relay, servers } = this.parts
+    if (typeof data.at(-1) !== 'function') return relay.emitToServers(this.nsp.name, data)
+    const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
+    void relay.askServers(this.nsp.name, data).then(({ error, answers }) => servers.guard(() => ack(error, answers)))
+  }
+
+  // Operations on the local sockets
+
+  deliver(selection: Selection, data: readonly unknown[], flags: BroadcastFlags, offset: string | undefined): void {
+    const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
+    super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, optionsOf(selection, flags))
+  }
+
+  ask(
+    selection: Selection,
+    data: readonly unknown[],
+    flags: BroadcastFlags,
+    ack: (answer: unknown) => void,
+  ): [number, () => void] {
+    const packet: Packet = { type: eventType, data } // the base class adds the id
+    let clients = 0
+    super.broadcastWithAck(packet, optionsOf(selection, flags), (count) => (clients = count), ack)
+    return [clients, () => this.nsp.sockets.forEach(({ acks }) => acks.delete(packet.id as number))]
+  }
+
+  execute(selection: Selection, command: Command): void {
+    const options = optionsOf(selection)
+    if (command[0] === 'disconnect') super.disconnectSockets(options, command[1])
+    else if (command[0] === 'join') super.addSockets(options, command[1])
+    else super.delSockets(options, command[1])
+  }
+
+  find(selection: Selection): Promise<IoSocket[]> {
+    return super.fetchSockets(optionsOf(selection)) as Promise<IoSocket[]>
+  }
+
+  receiveFromServer(data: readonly unknown[]): void {
+    this.nsp._onServerSideEmit(data)
+  }
+
+  // Connections and their recovery
+
+  override persistSession({ sid, data }: Pick<Restored, 'sid' | 'data'>): void {
+    const session = this.#detach(sid)
+    if (session === undefined) return
+    session.data = data
+    session.expiresMs = this.parts.sessions.nowMs + session.lifetimeMs
+  }
+
+  /** The missed events follow when the socket has connected, so none from the time of its middlewares is lost. */
+  override async restoreSession(pid: string, offset: string): Promise<Restored> {
+    const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
+    const session = isPlausible
+      ? await this.parts.recovery.restore({ namespace: this.nsp.name, pid, offset })
+      : undefined
+    // An earlier attempt of the client may still be in a middleware. Its end would take the new socket out of all rooms.
+    if (session === undefined || this.sids.has(session.sid)) return null as never // as the base class does
+    return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
+  }
+
+  /** Lets a client wait until the other servers send the packets for it here. */
+  async #admit(socket: IoSocket, next: () => void): Promise<void> {
+    const { servers, routes, recovery } = this.parts
+    if (routes.isEnabled && !socket.recovered) {
+      this.#announcedIds.add(socket.id)
+      routes.hold(this.nsp.name, socket.id)
+    }
+    await Promise.all([servers.started(), routes.announced])
+    // The client keeps its session id, and tries again at another server.
+    if (recovery.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
+    next()
+  }
+
+  #connect(socket: IoSocket): void {
+    const { relay, sessions } = this.parts
+    relay.add(this.nsp.name, this) // the namespace may have been cleaned up while the client was connecting
+    if (this.#lifetimeMs === undefined) return
+    const session = socket.recovered ? sessions.get(socket.pid) : this.#createSession(socket)
+    if (session === undefined || session.arrival !== undefined) return this.#refuse(socket)
+    for (const room of session.rooms) if (!socket.rooms.has(room)) sessions.leave(session, room)
+    for (const room of socket.rooms) sessions.join(session, room)
+    session.socket = socket
+    session.connections += 1
+    session.lifetimeMs = this.#lifetimeMs
+    this.#sessions.set(socket.id, session)
+    try {
+      for (const { id, data } of session.events) socket.packet({ type: eventType, data: [...data, id] })
+    } catch {
+      this.#refuse(socket) // the `emit` of that event has thrown the same error
+    }
+  }
+
+  /** Until its first event, the client presents the offset of its former session. */
+  #createSession({ pid, id, handshake }: IoSocket): Session {
+    const { offset } = handshake.auth
+    const session = this.parts.sessions.add(pid, id, this.nsp.name, [])
+    if (typeof offset === 'string' && offset.length <= maxIdLength) session.offset = offset
+    return session
+  }
+
+  /**
+   * The session has ended or moved while the socket was in its middlewares. The socket gets no event, because that would advance the
+   * client's offset. It disconnects after the application has added its listeners.
+   */
+  #refuse(socket: IoSocket): void {
+    this.delAll(socket.id)
+    socket.join = () => undefined
+    queueMicrotask(() => this.parts.servers.guard(() => interrupt(socket)))
+  }
+
+  #detach(id: string): Session | undefined {
+    const session = this.#sessions.get(id)
+    this.#sessions.delete(id)
+    if (session !== undefined) session.socket = undefined
+    return session
+  }
+
+  #command(options: BroadcastOptions, command: Command): void {
+    this.parts.relay.command(this.#selectionOf(options), command, options.flags ?? {})
+  }
+
+  #selectionOf({ rooms, except }: BroadcastOptions): Selection {
+    return { namespace: this.nsp.name, rooms: [...rooms], except: [...(except ?? [])] }
   }
 }
 
-const shorten = (message: ClusterMessage): Packet => {
-  if (message.type !== MessageType.BROADCAST || message.data.requestId !== undefined) return message
-  const { type, data } = message.data.packet as { readonly type: number; readonly data: unknown }
-  const { rooms, except, flags } = message.data.opts
-  if (type !== eventType) return message
-  const isPlain = except.length === 0 && Object.keys({ ...flags }).length === 0
-  return isPlain ? [message.nsp, data, rooms] : [message.nsp, data, rooms, except, flags]
-}
+const optionsOf = ({ rooms, except }: Selection, flags: BroadcastFlags = {}): BroadcastOptions => ({
+  rooms: new Set(rooms),
+  except: new Set(except),
+  flags,
+})

@@ -1,109 +1,242 @@
-import { type BroadcastFlags, type ClusterMessage, type ClusterResponse, MessageType } from 'socket.io-adapter'
-import type { Gossip, Namespace, PeerName } from '../../index.js'
+import { delay, endWith, ignoreElements, type Observable, race, Subject, takeUntil, timer } from 'rxjs'
+import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
-import type { Messages } from '../../messages/index.js'
+import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
 
-/**
- * A broadcast without acknowledgements, which nearly all messages are. It leaves out the nested objects of a `ClusterMessage`,
- * because writing and parsing JSON is the largest cost of the adapter.
- */
-export type ShortEvent = [namespace: string, data: unknown, rooms: string[], except?: string[], flags?: BroadcastFlags]
+export type Node = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'peers$' | 'joined' | 'delayLeave'>
 
-export type Packet = ClusterMessage | ShortEvent
-
-/** The adapter of one namespace. */
-export interface Listener {
-  receive(peer: PeerName, packet: Packet): void
-  /** A peer has become a server, or has ceased to be one. */
-  updateServer(peer: PeerName): void
+/** What this server knows about another one. */
+interface Server {
+  /** `undefined` if it has introduced itself before gossip lists it. */
+  status: Peer['status'] | undefined
+  /** The id of its last event. All earlier events for this server have arrived. */
+  lastId: string | undefined
+  /** It has delivered all its events, so its silence hides none. */
+  hasFinished: boolean
 }
 
-const topic = 'grapevine-rx/socket.io'
-const serverKey = 'server'
+type Phase = 'starting' | 'running' | 'finished'
+
+interface SyncAnswer {
+  readonly lastId: string
+  /** Only for a server that starts. */
+  readonly servers: readonly PeerName[]
+}
+
+/** Clients and operations wait at most this long for the start, so a cluster that cannot be reached does not block them. */
+const startTimeoutMs = 5000
+/** A failed server may still deliver events for this long. After that, `messages` reports them as a gap. */
+const redeliveryMs = 45_000
 
 /**
- * Connects all namespaces of this node with the other servers.
+ * The other Socket.IO servers of one name, and the calls between them.
  *
- * Clients choose the names and the number of dynamic namespaces, so gossip must not carry them. A server publishes one key, and also
- * answers for the namespaces that it does not have.
+ * Each server publishes one gossip key. Gossip takes some time, so a new server also introduces itself to all others before it accepts
+ * clients or sends anything. Otherwise its first clients would miss events, and its first events would miss clients.
  */
 export class Servers {
-  readonly #keys: Namespace
-  readonly #listeners = new Map<string, readonly Listener[]>()
-  #peers: ReadonlySet<PeerName> = new Set()
+  /** The receivers of events. A failed server gets them if it comes back in time. */
+  all: readonly PeerName[] = []
+  /** The servers that can answer questions. */
+  live: readonly PeerName[] = []
+  readonly added$ = new Subject<PeerName>()
+  readonly removed$ = new Subject<PeerName>()
+  /** Emits when the messages of this node have closed. */
+  readonly closed$: Observable<unknown>
+  readonly keys: Namespace
+  /** The topic of events and commands, and the prefix of all other topics. */
+  readonly topic: string
+
+  readonly #servers = new Map<PeerName, Server>()
+  readonly #askSync: (peer: PeerName, phase: Phase) => Observable<SyncAnswer>
+  readonly #idPrefix = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
+  /** The work that waits for the start. `undefined` afterwards. */
+  #waiting: (() => void)[] | undefined = []
+  #lastId = this.#idPrefix
+  #events = 0
+  #phase: Phase = 'starting'
+  #nextSync: Promise<readonly PeerName[]> | undefined
 
   constructor(
-    private readonly gossip: Pick<Gossip, 'name' | 'namespace' | 'status'>,
-    private readonly messages: Messages,
+    readonly gossip: Node,
+    readonly messages: Messages,
+    private readonly name: string,
   ) {
-    this.#keys = gossip.namespace('socket.io')
-    this.#keys.values$(serverKey).subscribe((servers) => this.#follow([...servers.keys()]))
-    messages.of$<Packet>(topic).subscribe(({ peer, value }) => this.#guard(peer, () => this.#receive(peer, value)))
+    this.keys = gossip.namespace('socket.io')
+    this.topic = `grapevine-rx/socket.io/${name}`
+    this.closed$ = endOf(messages.peers$)
+    this.#askSync = this.defineRequest('sync', (phase: Phase, { peer }) => {
+      const server = phase === 'finished' ? this.#servers.get(peer) : this.#add(peer)
+      if (server !== undefined) server.hasFinished = phase === 'finished'
+      return { lastId: this.#lastId, servers: phase === 'starting' ? this.live : [] }
+    })
   }
 
-  has(peer: PeerName): boolean {
-    return this.#peers.has(peer)
+  /** Announces this server, and follows the others. */
+  start(): void {
+    const { gossip, keys, name, closed$ } = this
+    keys.set(name, true)
+    const changes: Observable<unknown>[] = [keys.values$(name), gossip.peers$]
+    for (const changes$ of changes) changes$.pipe(takeUntil(closed$)).subscribe(() => this.#followGossip())
+    closed$.subscribe(() => this.all.forEach((peer) => this.#remove(peer)))
+    // A node that stops closes its messages, too, and takes no more writes.
+    closed$.pipe(delay(0, keys.scheduler), takeUntil(endOf(gossip.peers$))).subscribe(() => keys.set(name, false))
+    race(this.#introduce(), timer(startTimeoutMs, keys.scheduler), closed$).subscribe(() => {
+      for (const work of this.#waiting ?? []) this.guard(work) // includes work that is added meanwhile
+      this.#waiting = undefined
+    })
   }
 
-  add(namespace: string, listener: Listener): void {
-    if (this.#listeners.size === 0) this.#keys.set(serverKey, true)
-    this.#listeners.set(namespace, [...(this.#listeners.get(namespace) ?? []), listener])
-    for (const peer of this.#peers) listener.updateServer(peer)
+  /** Runs work in the order of the calls, as soon as this server and the others know each other. Usually that is at once. */
+  whenStarted(work: () => void): void {
+    if (this.#waiting === undefined) work()
+    else this.#waiting.push(work)
   }
 
-  remove(namespace: string, listener: Listener): void {
-    const others = this.#listeners.get(namespace)?.filter((other) => other !== listener) ?? []
-    if (others.length > 0) this.#listeners.set(namespace, others)
-    else this.#listeners.delete(namespace)
-    if (this.#listeners.size === 0 && this.gossip.status.kind !== 'stopped') this.#keys.delete(serverKey)
+  started(): Promise<void> {
+    return new Promise((resolve) => this.whenStarted(resolve))
   }
 
-  /** Sends to one server, or to all. A value may be too long or circular, and Socket.IO has no way to tell the caller. */
-  send(peer: PeerName | undefined, packet: Packet | ClusterResponse): void {
-    try {
-      if (peer === undefined) this.messages.broadcast(topic, packet)
-      else this.messages.send(peer, topic, packet)
-    } catch (cause) {
-      process.emitWarning(`a Socket.IO packet stays on this server: ${messageOf(cause)}`, 'GrapevineWarning')
-    }
+  /** Answers a kind of request, and returns the function that asks another server. */
+  defineRequest<Q, A>(kind: string, handler: RequestHandler<Q, A>) {
+    const topic = `${this.topic}/${kind}`
+    this.messages.answer(topic, handler)
+    return (peer: PeerName, question: Q, timeoutMs?: number) =>
+      this.messages.request<A>(peer, topic, question, { timeoutMs })
   }
 
-  #follow(servers: readonly PeerName[]): void {
-    const before = this.#peers
-    this.#peers = new Set(servers.filter((name) => name !== this.gossip.name))
-    for (const peer of [...before, ...this.#peers]) {
-      if (before.has(peer) === this.has(peer)) continue
-      for (const listener of [...this.#listeners.values()].flat()) this.#guard(peer, () => listener.updateServer(peer))
-    }
+  /** Like `defineRequest`, for any number of answers. */
+  defineStream<Q, A>(kind: string, handler: StreamHandler<Q, A>) {
+    const topic = `${this.topic}/${kind}`
+    this.messages.answerStream(topic, handler)
+    return (peer: PeerName, question: Q) => this.messages.stream<A>(peer, topic, question)
   }
 
-  #receive(peer: PeerName, packet: Packet): void {
-    const listeners = this.#listeners.get(Array.isArray(packet) ? packet[0] : packet.nsp)
-    if (listeners !== undefined) for (const listener of listeners) listener.receive(peer, packet)
-    else if (!Array.isArray(packet)) this.#answerWithoutNamespace(peer, packet)
+  /** An id for the next event of this server. It is unique in the cluster. Other servers never see the id of a local event. */
+  nextId(isLocal: boolean): string {
+    const id = this.#idPrefix + (++this.#events).toString(36)
+    if (!isLocal) this.#lastId = id
+    return id
   }
 
-  #answerWithoutNamespace(peer: PeerName, message: ClusterMessage): void {
-    const requestId = 'data' in message && 'requestId' in message.data ? message.data.requestId : undefined
-    if (requestId === undefined) return
-    const header = { uid: this.gossip.name, nsp: message.nsp }
-    if (message.type === MessageType.FETCH_SOCKETS) {
-      this.send(peer, { ...header, type: MessageType.FETCH_SOCKETS_RESPONSE, data: { requestId, sockets: [] } })
-    } else if (message.type === MessageType.SERVER_SIDE_EMIT) {
-      this.send(peer, { ...header, type: MessageType.ADAPTER_CLOSE }) // ends the wait without adding a response
-    } else if (message.type === MessageType.BROADCAST && this.#listeners.size > 0) {
-      // Socket.IO needs exactly one count from each server, and a node whose server has closed is none.
-      this.send(peer, { ...header, type: MessageType.BROADCAST_CLIENT_COUNT, data: { requestId, clientCount: 0 } })
-    }
+  /** Notes that all events of a server up to this one have arrived. */
+  received(peer: PeerName, id: string): void {
+    const server = this.#servers.get(peer)
+    if (server !== undefined) server.lastId = id
   }
 
-  /** Socket.IO calls the application's listeners and callbacks from here, and a packet may be malformed. */
-  #guard(peer: PeerName, work: () => void): void {
+  get lastIds(): [PeerName, string | undefined][] {
+    return [...this.#servers].map(([peer, { lastId }]) => [peer, lastId])
+  }
+
+  /**
+   * Makes a round trip to all servers. Messages keep their order, so each server has then read what this one sent before the call, and
+   * this one has read what they sent before the call. Resolves to the silent servers, for which that is not certain.
+   */
+  sync(): Promise<readonly PeerName[]> {
+    // Clients connect and recover in crowds, so the calls of one moment share a round trip.
+    return (this.#nextSync ??= new Promise((resolve) => {
+      this.keys.scheduler.schedule(() => {
+        this.#nextSync = undefined
+        resolve(Promise.resolve().then(() => this.#syncNow())) // after what earlier microtasks send
+      })
+    }))
+  }
+
+  /** Tells all servers that no event of this one is on its way any more. */
+  async finish(): Promise<void> {
+    await this.started()
+    this.#phase = 'finished'
+    await this.#syncNow()
+  }
+
+  /** Socket.IO calls the application's listeners from the work of other servers, and their messages may be malformed. */
+  guard(work: () => void): void {
     try {
       work()
     } catch (cause) {
-      const message = `Socket.IO or one of its listeners threw at an event of ${peer}: ${messageOf(cause)}`
-      this.#keys.report({ kind: 'handler-failed', peer, message })
+      this.keys.report({
+        kind: 'handler-failed',
+        message: `Socket.IO or one of its listeners threw: ${messageOf(cause)}`,
+      })
     }
   }
+
+  /** Of two servers that start together, the second to reach a third server learns of the first from its answer. */
+  async #introduce(): Promise<void> {
+    await this.gossip.joined().catch(() => undefined)
+    const asked = new Set<PeerName>()
+    while (this.all.some((peer) => !asked.has(peer))) {
+      for (const peer of this.all) asked.add(peer)
+      await this.#syncNow()
+    }
+    if (this.#phase === 'starting') this.#phase = 'running'
+  }
+
+  async #syncNow(): Promise<readonly PeerName[]> {
+    const silent: PeerName[] = []
+    const syncWith = (peer: PeerName): Promise<void> =>
+      this.#askSync(peer, this.#phase)
+        .forEach(({ lastId, servers }) => {
+          this.received(peer, lastId)
+          for (const other of servers) if (this.gossip.peers.get(other)?.status !== 'left') this.#add(other)
+        })
+        .catch((error: unknown) => {
+          const status = this.#servers.get(peer)?.status ?? 'left'
+          if (status === 'left' || codeOf(error) === 'NO_HANDLER') this.#remove(peer)
+          else silent.push(peer)
+        })
+    await Promise.all(this.all.map(syncWith))
+    return silent.filter((peer) => this.#mayHoldEvents(peer))
+  }
+
+  #mayHoldEvents(peer: PeerName): boolean {
+    const { status, since = 0 } = this.gossip.peers.get(peer) ?? {}
+    const isLongGone = status === 'failed' && this.keys.clock().wallMs - since > redeliveryMs
+    return this.#servers.get(peer)?.hasFinished === false && !isLongGone
+  }
+
+  /** A missing key removes no server, because a node that raises its generation begins without keys. */
+  #followGossip(): void {
+    const { peers } = this.gossip
+    for (const peer of new Set([...this.all, ...peers.keys()])) {
+      const status = peers.get(peer)?.status
+      const isServer = this.keys.value(peer, this.name)
+      const hasEnded = status === undefined || status === 'left' || isServer === false
+      const server = !hasEnded && isServer === true ? this.#add(peer) : this.#servers.get(peer)
+      if (server === undefined) continue
+      // A server that has introduced itself stays while gossip still shows no node of its name, or an earlier one.
+      if (isServer === false || (hasEnded && status !== server.status)) this.#remove(peer)
+      else server.status = status
+    }
+    this.#updateLists()
+  }
+
+  #add(peer: PeerName): Server | undefined {
+    if (peer !== this.gossip.name && !this.#servers.has(peer)) {
+      this.#servers.set(peer, { status: this.gossip.peers.get(peer)?.status, lastId: undefined, hasFinished: false })
+      this.#updateLists()
+      this.added$.next(peer)
+    }
+    return this.#servers.get(peer)
+  }
+
+  #remove(peer: PeerName): void {
+    this.#servers.delete(peer)
+    this.#updateLists()
+    this.removed$.next(peer)
+  }
+
+  #updateLists(): void {
+    this.all = [...this.#servers.keys()]
+    this.live = this.all.filter((peer) => this.#servers.get(peer)?.status !== 'failed')
+  }
 }
+
+const endOf = (values$: Observable<unknown>): Observable<unknown> => values$.pipe(ignoreElements(), endWith(undefined))
+
+export const codeOf = (error: unknown): RequestError['code'] | undefined =>
+  error instanceof RequestError ? error.code : undefined
+
+/** Whether a call has failed because its server is gone, and its clients with it. */
+export const isGone = (error: unknown): boolean => codeOf(error) === 'GONE' || codeOf(error) === 'NO_HANDLER'

@@ -1,4 +1,4 @@
-// With unresponsive.slow.test.ts, this covers the 26 behaviors that socket.io-adapter tests for its cluster adapter.
+// Real connections. The other files of this folder run in virtual time.
 import { filter, firstValueFrom } from 'rxjs'
 import { io as connect } from 'socket.io-client'
 import { clients, connected, ioOf, nodes, once, sockets, startServers, stopServers, until } from './servers.js'
@@ -76,7 +76,27 @@ describe('broadcasts', () => {
   })
 })
 
+test('a broadcast reaches the local sockets before the next line runs', async () => {
+  const heard: unknown[] = []
+  clients[a]!.on('x', (value) => heard.push(value))
+  const batch = [1, 2]
+  ioOf(a).to('room').emit('x', 'before the join')
+  void sockets[a]!.join('room')
+  ioOf(a).to('room').emit('x', batch)
+  batch.length = 0
+  sockets[a]!.emit('x', 'second')
+  ioOf(a).to('room').emit('x', 'goodbye')
+  sockets[a]!.disconnect()
+  await once(clients[a]!, 'disconnect')
+  expect(heard).toEqual([[1, 2], 'second', 'goodbye'])
+})
+
 describe('broadcasts with acknowledgements', () => {
+  test('emitWithAck with the flag local does not wait for the other servers', async () => {
+    clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
+    expect(await ioOf(a).local.timeout(5000).emitWithAck('ask')).toEqual([a])
+  })
+
   test('emitWithAck collects plain and binary answers from all clients', async () => {
     clients.forEach((client, i) => client.on('ask', (answer: (value: unknown) => void) => answer(i)))
     clients.forEach((client, i) => client.on('bytes', (answer: (value: unknown) => void) => answer(Buffer.from([i]))))
@@ -147,13 +167,9 @@ describe('sockets of all servers', () => {
     expect(await ioOf(a).fetchSockets()).toHaveLength(3)
   })
 
-  test('socket data that cannot be sent causes a warning, not an unhandled rejection', async () => {
-    const warn = jest.spyOn(process, 'emitWarning').mockReturnValue()
+  test('fetchSockets rejects with the reason if the data of a socket cannot travel', async () => {
     sockets[b]!.data = { id: 1n }
-    await expect(ioOf(a).timeout(50).fetchSockets()).rejects.toThrow('timeout')
-    await until(() => warn.mock.calls.length > 0)
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining('BigInt'), 'GrapevineWarning')
-    warn.mockRestore()
+    await expect(ioOf(a).fetchSockets()).rejects.toThrow('BigInt')
   })
 
   test('fetchSockets finds all sockets, those of a room, or local ones', async () => {
@@ -188,9 +204,9 @@ describe('servers', () => {
     expect((await ioOf(a).serverSideEmitWithAck('ask')).sort()).toEqual([1, 2])
   })
 
-  test('serverSideEmitWithAck does not wait for a server that closes meanwhile', async () => {
+  test('serverSideEmitWithAck does not wait for a server that stops meanwhile', async () => {
     ioOf(b).on('ask', (answer: (value: number) => void) => answer(b))
-    ioOf(c).on('ask', () => void ioOf(c).close())
+    ioOf(c).on('ask', () => void nodes[c]!.gossip.stop())
     expect(await ioOf(a).serverSideEmitWithAck('ask')).toEqual([b])
   })
 

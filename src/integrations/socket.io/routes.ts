@@ -1,0 +1,113 @@
+import { EMPTY, filter, finalize, retry, startWith, Subject, takeUntil, timer } from 'rxjs'
+import type { Room } from 'socket.io-adapter'
+import type { PeerName } from '../../index.js'
+import type { Servers } from './servers.js'
+import type { Selection } from './socket-io.js'
+
+/** Rooms that a server has gained and lost, as hashes. */
+type Change = readonly [added: readonly number[], removed: readonly number[]]
+
+const firstRetryMs = 250
+const maxRetryMs = 30_000
+
+/**
+ * Which servers have which rooms, for the option `routeByRoom`.
+ *
+ * A server with the option streams its rooms to each other server. A sender leaves a server out only while that stream runs. So a
+ * server without the option, a new server, and one whose stream was interrupted all get every packet.
+ */
+export class Routes {
+  /** Resolves when all live servers know the rooms that this one holds now. `undefined` without the option. */
+  announced: Promise<unknown> | undefined
+  readonly #tables = new Map<PeerName, Set<number>>()
+  /** How many holders each hash has on this server. */
+  readonly #holders = new Map<number, number>()
+  readonly #unannounced = new Set<number>()
+  readonly #changes = new Subject<Change>()
+  #suspensions = 0
+
+  constructor(
+    private readonly servers: Servers,
+    readonly isEnabled: boolean,
+  ) {
+    const roomsOf = servers.defineStream<undefined, Change>('rooms', () =>
+      isEnabled ? this.#changes.pipe(startWith<Change>([[...this.#holders.keys()], []])) : EMPTY,
+    )
+    const delay = (_: unknown, failures: number) =>
+      timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (failures - 1)), servers.keys.scheduler)
+    servers.added$.subscribe((peer) => {
+      roomsOf(peer, undefined)
+        .pipe(
+          finalize(() => this.#tables.delete(peer)),
+          retry({ delay, resetOnSuccess: true }),
+          takeUntil(servers.removed$.pipe(filter((removed) => removed === peer))),
+        )
+        .subscribe((change) => servers.guard(() => this.#apply(peer, change)))
+    })
+  }
+
+  /** Those of the servers that may have selected sockets. */
+  select(peers: readonly PeerName[], { namespace, rooms }: Selection): readonly PeerName[] {
+    if (this.#tables.size === 0 || rooms.length === 0 || this.#suspensions > 0) return peers
+    const hashes = rooms.map((room) => hashOf(namespace, room))
+    return peers.filter((peer) => {
+      const table = this.#tables.get(peer)
+      return table === undefined || hashes.some((hash) => table.has(hash))
+    })
+  }
+
+  /** Asks for the packets of a room, until as many calls of `release` have followed. */
+  hold(namespace: string, room: Room): void {
+    if (this.isEnabled) this.#count(hashOf(namespace, room), 1)
+  }
+
+  release(namespace: string, room: Room): void {
+    if (this.isEnabled) this.#count(hashOf(namespace, room), -1)
+  }
+
+  /** Sends every packet to all servers until they have announced the rooms that a `socketsJoin` of this server has just created. */
+  suspend(): void {
+    if (!this.isEnabled && this.#tables.size === 0) return
+    this.#suspensions += 1
+    // A server may answer the first round trip in the turn of the command, which is before it announces the rooms.
+    void this.servers
+      .sync()
+      .then(() => this.servers.sync())
+      .then(() => (this.#suspensions -= 1))
+  }
+
+  #count(hash: number, difference: number): void {
+    const before = this.#holders.get(hash) ?? 0
+    if (before + difference > 0) this.#holders.set(hash, before + difference)
+    else this.#holders.delete(hash)
+    if (before > 0 && this.#holders.has(hash)) return
+    if (this.#unannounced.size === 0) queueMicrotask(() => this.#announce())
+    this.#unannounced.add(hash)
+    if (before === 0) this.announced = this.servers.sync()
+  }
+
+  #announce(): void {
+    const hashes = [...this.#unannounced]
+    this.#unannounced.clear()
+    const isHeld = (hash: number): boolean => this.#holders.has(hash)
+    this.#changes.next([hashes.filter(isHeld), hashes.filter((hash) => !isHeld(hash))])
+  }
+
+  #apply(peer: PeerName, [added, removed]: Change): void {
+    const table = this.#tables.get(peer) ?? new Set()
+    for (const hash of added) table.add(hash)
+    for (const hash of removed) table.delete(hash)
+    this.#tables.set(peer, table)
+  }
+}
+
+/**
+ * FNV-1a, cut to 30 bits. Clients choose names, so a name may be long, or no string at all. A collision costs only a needless packet.
+ * All versions of this package must compute the same hash.
+ */
+const hashOf = (namespace: string, room: unknown): number => {
+  const name = `${namespace}\0${typeof room === 'string' || typeof room === 'number' ? room : ''}`
+  let hash = 0x811c9dc5
+  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
+  return hash >>> 2
+}

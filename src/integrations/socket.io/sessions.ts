@@ -1,0 +1,175 @@
+import { type Subscription, takeUntil, timer } from 'rxjs'
+import type { Room } from 'socket.io-adapter'
+import type { Routes } from './routes.js'
+import type { Servers } from './servers.js'
+import { interrupt, type IoSocket, type Selection } from './socket-io.js'
+
+/** An event that a client may have missed. The sessions of a server share it. */
+export interface StoredEvent {
+  /** The client gets it as the last argument, and presents it as its offset when it returns. */
+  readonly id: string
+  readonly data: readonly unknown[]
+  readonly storedMs: number
+}
+
+/** What a server keeps about one client in one namespace. It outlives connections, and it is on one server at a time. */
+export interface Session {
+  readonly pid: string
+  readonly sid: string
+  readonly namespace: string
+  readonly rooms: Set<Room>
+  data: unknown
+  /** All events for the client after the one with the id `offset`, in the order of delivery. */
+  events: StoredEvent[]
+  offset: string | undefined
+  /** `undefined` while the client is away. */
+  socket: IoSocket | undefined
+  /** How often the client has connected to this server. */
+  connections: number
+  /** `maxDisconnectionDuration` of Socket.IO. */
+  lifetimeMs: number
+  /** Counts while the client is away. */
+  expiresMs: number
+  /** While the session moves to this server: resolves when that has succeeded or failed. */
+  arrival: Promise<void> | undefined
+}
+
+const sweepIntervalMs = 5000
+const everyRoom = Symbol('every room')
+
+/**
+ * The sessions on this server. Each one collects the events for its rooms, whether its client is connected or not.
+ *
+ * A session that lacks an event must end, because its client would otherwise recover with something missing.
+ */
+export class Sessions {
+  readonly #byPid = new Map<string, Session>()
+  /** By namespace, then by room. */
+  readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<Session>>>()
+  #sweep: Subscription | undefined
+
+  constructor(
+    private readonly servers: Servers,
+    private readonly routes: Routes,
+  ) {}
+
+  get all(): Session[] {
+    return [...this.#byPid.values()]
+  }
+
+  get nowMs(): number {
+    return this.servers.keys.clock().monotonicMs
+  }
+
+  get(pid: string): Session | undefined {
+    return this.#byPid.get(pid)
+  }
+
+  /** Adds a session without events, which does not expire yet. */
+  add(pid: string, sid: string, namespace: string, rooms: Iterable<Room>): Session {
+    const session: Session = {
+      pid,
+      sid,
+      namespace,
+      rooms: new Set(),
+      data: undefined,
+      events: [],
+      offset: undefined,
+      socket: undefined,
+      connections: 0,
+      lifetimeMs: Infinity,
+      expiresMs: Infinity,
+      arrival: undefined,
+    }
+    this.#byPid.set(pid, session)
+    this.#addToIndex(session, everyRoom)
+    for (const room of rooms) this.join(session, room)
+    this.#sweep ??= timer(sweepIntervalMs, sweepIntervalMs, this.servers.keys.scheduler)
+      .pipe(takeUntil(this.servers.closed$))
+      .subscribe(() => this.#removeExpired())
+    return session
+  }
+
+  has(session: Session): boolean {
+    return this.#byPid.get(session.pid) === session
+  }
+
+  /** Ends a session on this server. A connected client connects again, and so learns of it. */
+  remove(session: Session): void {
+    if (!this.has(session)) return
+    this.#byPid.delete(session.pid)
+    for (const room of session.rooms) this.#removeFromIndex(session, room)
+    this.#removeFromIndex(session, everyRoom)
+    this.disconnect(session)
+  }
+
+  disconnect({ socket }: Session): void {
+    if (socket !== undefined) this.servers.guard(() => interrupt(socket))
+  }
+
+  join(session: Session, room: Room): void {
+    if (session.rooms.has(room) || !this.has(session)) return
+    session.rooms.add(room)
+    this.#addToIndex(session, room)
+  }
+
+  leave(session: Session, room: Room): void {
+    if (this.has(session) && session.rooms.delete(room)) this.#removeFromIndex(session, room)
+  }
+
+  select({ namespace, rooms, except }: Selection): Session[] {
+    const index = this.#index.get(namespace)
+    if (index === undefined) return []
+    const inRooms =
+      rooms.length <= 1
+        ? index.get(rooms.length === 0 ? everyRoom : (rooms[0] as Room))
+        : new Set(rooms.flatMap((room) => [...(index.get(room) ?? [])]))
+    return [...(inRooms ?? [])].filter((session) => !except.some((room) => session.rooms.has(room)))
+  }
+
+  /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
+  store(selection: Selection, id: string, data: readonly unknown[], isLocal: boolean): void {
+    if (this.#byPid.size === 0) return
+    const event = { id, data, storedMs: this.nowMs }
+    for (const { events, arrival } of this.select(selection)) if (!isLocal || arrival === undefined) events.push(event)
+  }
+
+  /** Drops the events up to the offset of a returning client. Returns `false` if the session does not reach back that far. */
+  confirm(session: Session, offset: string): boolean {
+    const index = session.events.findLastIndex(({ id }) => id === offset)
+    dropEvents(session, index + 1)
+    return session.offset === offset
+  }
+
+  #removeExpired(): void {
+    const { nowMs } = this
+    for (const session of this.#byPid.values()) {
+      if (session.socket !== undefined) {
+        const recent = session.events.findIndex(({ storedMs }) => storedMs + session.lifetimeMs > nowMs)
+        dropEvents(session, recent === -1 ? session.events.length : recent)
+      } else if (session.expiresMs <= nowMs) this.remove(session)
+    }
+    if (this.#byPid.size > 0) return
+    this.#sweep?.unsubscribe()
+    this.#sweep = undefined
+  }
+
+  #addToIndex(session: Session, room: Room | typeof everyRoom): void {
+    const index = this.#index.get(session.namespace) ?? new Map<typeof room, Set<Session>>()
+    this.#index.set(session.namespace, index.set(room, (index.get(room) ?? new Set<Session>()).add(session)))
+    if (room !== everyRoom) this.routes.hold(session.namespace, room)
+  }
+
+  #removeFromIndex(session: Session, room: Room | typeof everyRoom): void {
+    const index = this.#index.get(session.namespace)
+    index?.get(room)?.delete(session)
+    if (index?.get(room)?.size === 0) index.delete(room)
+    if (index?.size === 0) this.#index.delete(session.namespace)
+    if (room !== everyRoom) this.routes.release(session.namespace, room)
+  }
+}
+
+/** The session remembers the id of the last dropped event, so a client in a quiet room can still recover. */
+const dropEvents = (session: Session, count: number): void => {
+  session.offset = session.events.splice(0, count).at(-1)?.id ?? session.offset
+}

@@ -1,0 +1,324 @@
+import { seededRandom } from '../../../src/lib/random.js'
+import { type Client, type Node, Site, type SiteOptions } from './simulated.js'
+
+let site: Site
+afterEach(() => site.close())
+
+/** Three servers, and a client of `a` in a room. */
+const start = async (options: SiteOptions = {}) => {
+  site = new Site({ recovery: {}, ...options })
+  const [a, b, c] = await site.startThree()
+  return { a, b, c, client: await site.connect(a, ['room']) }
+}
+
+describe.each([
+  ['without routing', false],
+  ['with routing by room', true],
+])('%s', (_, routeByRoom) => {
+  test.each(['a', 'b'] as const)(
+    'a client of a returns to %s with its id, rooms, data and missed events',
+    async (name) => {
+      const { client, ...servers } = await start({ routeByRoom })
+      const { id } = client.socket
+      const socket = client.onServer()
+      socket.data = { user: 'ada' }
+      servers.c.to('room').emit('x', 'before')
+      await site.advance(20)
+      client.drop()
+      socket.emit('x', 'to the socket')
+      servers.c.to('room').emit('x', Buffer.from([1]))
+      servers.c.emit('x', 'to all')
+      servers.c.except('room').emit('x', 'excepted')
+      servers.c.to('other').emit('x', 'other room')
+      servers.c.of('/other').emit('x', 'other namespace')
+      servers.c.volatile.emit('x', 'volatile')
+      expect(await site.reconnect(client, servers[name])).toBe(true)
+      servers.c.to('room').emit('x', 'after')
+      await site.advance(20)
+      expect(client.heard).toEqual(['before', 'to the socket', Buffer.from([1]), 'to all', 'after'])
+      expect([client.socket.id, client.onServer().rooms, client.onServer().data]).toEqual([
+        id,
+        new Set([id, 'room']),
+        { user: 'ada' },
+      ])
+    },
+  )
+
+  test.each(['a', 'b'] as const)(
+    'a client returns to %s before a has noticed the drop, and has one socket',
+    async (name) => {
+      const { client, ...servers } = await start({ routeByRoom })
+      client.cut()
+      servers.c.to('room').emit('x', 1)
+      await site.advance(20)
+      expect(await site.reconnect(client, servers[name])).toBe(true)
+      expect([client.heard, (await site.settle(servers.c.fetchSockets())).length]).toEqual([[1], 1])
+    },
+  )
+
+  test('a client recovers at a new server after all former servers have left', async () => {
+    const { client, a, b, c } = await start({ routeByRoom })
+    client.drop()
+    let last = a
+    for (const [i, old] of [a, b, c].entries()) {
+      old.to('room').emit('x', i)
+      last = await site.start(`new-${i}`)
+      await site.settle(last.gossip.joined())
+      await site.settle(site.shutDown(old))
+    }
+    expect([await site.reconnect(client, last), client.heard, site.diagnostics]).toEqual([true, [0, 1, 2], []])
+  })
+
+  test.each([
+    ['old', 'a'],
+    ['new', 'b'],
+  ])('events that reach the %s server late arrive once and in order', async (_, slow) => {
+    const { client, b, c } = await start({ routeByRoom })
+    site.cluster.network.cut('c', slow)
+    c.to('room').emit('x', 1)
+    await site.advance(20)
+    client.drop()
+    client.reconnect(b)
+    for (const value of [2, 3, 4]) {
+      c.to('room').emit('x', value)
+      await site.advance(50)
+    }
+    site.cluster.network.heal()
+    await site.advance(500)
+    expect([client.socket.recovered, client.heard]).toEqual([true, [1, 2, 3, 4]])
+  })
+
+  test('a client is not recovered if a server that cannot be reached still has an event for it', async () => {
+    const { client, b, c } = await start({ routeByRoom })
+    site.cluster.network.cut('c', 'a')
+    c.to('room').emit('x', 1)
+    await site.advance(20)
+    client.drop()
+    expect(await site.reconnect(client, b)).toBe(false)
+  })
+
+  test('a connected client loses nothing while its server and a sender are each paused for 8 s', async () => {
+    const { client, b, c } = await start({ routeByRoom })
+    site.cluster.pause('a')
+    for (let i = 0; i < 8; i++) {
+      b.to('room').emit('x', i)
+      await site.advance(1000)
+    }
+    site.cluster.resume('a')
+    await site.advance(3000)
+    site.cluster.pause('c')
+    await site.advance(8000)
+    site.cluster.resume('c')
+    c.to('room').emit('x', 8)
+    await site.advance(3000)
+    expect([client.socket.connected, client.heard]).toEqual([true, [0, 1, 2, 3, 4, 5, 6, 7, 8]])
+  })
+
+  test.each([1, 2, 3])(
+    'in a storm of deploys, drops and slow links, clients get each event once (seed %i)',
+    async (seed) => {
+      site = new Site({ recovery: {}, routeByRoom, seed })
+      const random = seededRandom(seed)
+      const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!
+      const servers: Node[] = [...(await site.startThree())]
+      const clients: Client[] = []
+      for (let i = 0; i < 8; i++) clients.push(await site.connect(pick(servers), [`room-${i % 2}`]))
+      const ids = clients.map(({ socket }) => socket.id)
+      const sent: { room: number; from: string; number: number }[] = []
+      const deploy = async (i: number): Promise<void> => {
+        const fresh = await site.start(`new-${i}`)
+        await fresh.gossip.joined()
+        const old = servers.shift()!
+        servers.push(fresh)
+        await site.shutDown(old)
+      }
+      const reconnectAll = (chance: number): void => {
+        for (const client of clients)
+          if (client.socket.io.engine.readyState === 'closed' && random() < chance) client.reconnect(pick(servers))
+      }
+      const deploys: Promise<void>[] = []
+      for (let number = 0; number < 600; number++) {
+        const from = pick(servers)
+        sent.push({ room: number % 2, from: from.name, number })
+        from.to(`room-${number % 2}`).emit('x', sent.at(-1))
+        if (number % 100 === 20) deploys.push(deploy(number))
+        if (random() < 0.03) site.cluster.network.cut(pick(servers).name, pick(servers).name)
+        if (random() < 0.1) site.cluster.network.heal()
+        const victim = pick(clients)
+        if (random() < 0.15 && victim.socket.io.engine.readyState === 'open') {
+          if (random() < 0.3)
+            victim.cut() // the server does not notice
+          else victim.drop()
+          victim.socket.io.engine.close()
+        }
+        reconnectAll(0.2)
+        await site.advance(Math.floor(random() * 12))
+      }
+      site.cluster.network.heal()
+      await site.settle(Promise.all(deploys))
+      await site.until(() => (reconnectAll(1), clients.every(({ socket }) => socket.connected)))
+      await site.advance(1000)
+
+      const bySender = (events: typeof sent) => events.toSorted((x, y) => x.from.localeCompare(y.from))
+      expect(clients.map(({ socket }) => socket.id)).toEqual(ids)
+      clients.forEach(({ heard }, i) =>
+        expect(bySender(heard as typeof sent)).toEqual(bySender(sent.filter(({ room }) => room === i % 2))),
+      )
+      expect(site.diagnostics).toEqual([])
+    },
+  )
+})
+
+describe('a client recovers', () => {
+  test('after a third server has crashed', async () => {
+    const { client, b, c } = await start()
+    c.to('room').emit('x', 1)
+    await site.advance(20)
+    site.cluster.crash('c')
+    client.drop()
+    b.to('room').emit('x', 2)
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
+  })
+
+  test('if its last event is older than maxDisconnectionDuration', async () => {
+    const { client, b } = await start({ recovery: { maxDisconnectionDuration: 1000 } })
+    await site.advance(7000)
+    client.drop()
+    expect(await site.reconnect(client, b)).toBe(true)
+  })
+
+  test('without the events that a room had before it joined, and with those from before it left', async () => {
+    const { client, a, b } = await start()
+    client.cut()
+    a.to('later').emit('x', 'too early')
+    a.to('room').emit('x', 'in time')
+    a.socketsJoin('later')
+    a.socketsLeave('room')
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['in time']])
+  })
+
+  test('if its server leaves without closing Socket.IO, and that server turns it away', async () => {
+    const { client, a, b } = await start()
+    await site.settle(a.gossip.leave())
+    b.to('room').emit('x', 1)
+    client.reconnect(a)
+    await site.advance(100)
+    expect(client.socket.connected).toBe(false)
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
+  })
+
+  test('if its server and the first choice for the handover leave together', async () => {
+    const { client, a, b, c } = await start()
+    await site.settle(Promise.all([a.gossip.leave(), b.gossip.leave()]))
+    expect(await site.reconnect(client, c)).toBe(true)
+  })
+
+  test('in a dynamic namespace that was cleaned up when it dropped', async () => {
+    const { a, b } = await start()
+    for (const io of [a, b]) {
+      Object.assign(io._opts, { cleanupEmptyChildNamespaces: true })
+      io.of(/^\/document/).on('connection', (socket) => socket.recovered || socket.emit('welcome'))
+    }
+    const client = await site.connect(a, [], '/document')
+    client.cut()
+    b.of('/document').emit('x', 1)
+    expect(await site.reconnect(client, a)).toBe(true)
+    a.of('/document').emit('x', 2)
+    b.of('/document').emit('x', 3)
+    await site.advance(20)
+    const answers = b.of('/document').timeout(5000).emitWithAck('ask')
+    client.socket.on('ask', (answer: (value: number) => void) => answer(4))
+    expect([client.heard, await site.settle(answers)]).toEqual([[1, 2, 3], [4]])
+  })
+
+  test('with the events from the time of its middlewares', async () => {
+    const { client, b } = await start({ recovery: { skipMiddlewares: false } })
+    b.use((_, next) => {
+      b.to('room').emit('x', 1)
+      site.cluster.scheduler.schedule(() => next(), 100)
+    })
+    client.drop()
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
+  })
+
+  test('with more missed events than one message can hold', async () => {
+    const { client, a, b } = await start({ messages: { maxMessageBytes: 8192, maxQueuedBytes: 16_384 } })
+    client.drop()
+    for (let i = 0; i < 100; i++) a.local.emit('x', 'x'.repeat(1000))
+    expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
+  })
+
+  test('although the data of another session cannot travel', async () => {
+    const { client: broken, a, b } = await start()
+    const client = await site.connect(a)
+    broken.onServer().data = { id: 1n }
+    await site.settle(site.shutDown(a))
+    expect([await site.reconnect(broken, b), await site.reconnect(client, b)]).toEqual([false, true])
+    expect(site.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('BigInt')])
+  })
+})
+
+describe('a client is not recovered', () => {
+  test.each<[string, (servers: Awaited<ReturnType<typeof start>>) => unknown]>([
+    ['after maxDisconnectionDuration', () => site.advance(3100)],
+    [
+      'after maxDisconnectionDuration, although its session has moved',
+      ({ a }) => (void site.shutDown(a), site.advance(3100)),
+    ],
+    ['if its server has crashed', () => site.cluster.crash('a')],
+    ['if it was removed from a room meanwhile', ({ c }) => c.socketsLeave('room')],
+    ['if it was added to a room meanwhile', ({ c }) => c.in('room').socketsJoin('other')],
+    ['if it was disconnected meanwhile', ({ c }) => c.in('room').disconnectSockets()],
+    ['if an event was too long for the other servers', ({ c }) => c.to('room').emit('x', 'x'.repeat(10_000))],
+    ['with an unknown offset', ({ client }) => Object.assign(client.socket, { _lastOffset: 'other' })],
+  ])('%s', async (_, happen) => {
+    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, messages: { maxMessageBytes: 8192 } })
+    servers.client.drop()
+    await happen(servers)
+    await site.advance(20)
+    expect(await site.reconnect(servers.client, servers.b)).toBe(false)
+  })
+
+  test('after the server has disconnected it on purpose', async () => {
+    const { client, b } = await start()
+    client.onServer().disconnect()
+    await site.advance(20)
+    expect(await site.reconnect(client, b)).toBe(false)
+  })
+
+  test('with the session of another namespace', async () => {
+    const { client, b } = await start()
+    const { _pid: pid, _lastOffset: offset } = client.socket as unknown as { _pid: string; _lastOffset: string }
+    expect(await site.settle(b.of('/admin').adapter.restoreSession(pid, offset))).toBeNull()
+    expect(client.socket.connected).toBe(true)
+  })
+
+  test('if a middleware refuses it, and it gets none of the missed events', async () => {
+    const { client, b } = await start({ recovery: { skipMiddlewares: false } })
+    b.use((_, next) => next(new Error('log in first')))
+    client.drop()
+    b.emit('x', 'secret')
+    client.reconnect(b)
+    await site.settle(new Promise((resolve) => client.socket.once('connect_error', resolve)))
+    expect([client.heard, client.socket.receiveBuffer]).toEqual([[], []])
+  })
+
+  test('if its session ends during its middlewares', async () => {
+    const { client, b, c } = await start({ recovery: { skipMiddlewares: false } })
+    const disconnected = jest.fn()
+    b.use((_, next) => (b.socketsLeave('room'), next()))
+    b.on('connection', (socket) => socket.on('disconnect', disconnected).emit('x', 'too late'))
+    client.drop()
+    client.reconnect(b)
+    await site.advance(100)
+    expect([client.socket.connected, client.heard, disconnected.mock.calls.length]).toEqual([false, [], 1])
+    expect(await site.reconnect(client, c)).toBe(false)
+  })
+
+  test('if its server has missed events while it was connected, and it learns of that at once', async () => {
+    const { client, a, c } = await start({ messages: { maxQueuedBytes: 4096 } })
+    for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
+    await site.until(() => !client.socket.connected)
+    expect(await site.reconnect(client, a)).toBe(false)
+  })
+})

@@ -1,0 +1,213 @@
+/** Real Socket.IO servers and clients in virtual time. Only the connection between the two, Engine.IO's transport, is simulated. */
+import { EventEmitter } from 'node:events'
+import { Transport } from 'engine.io-client'
+import type { Diagnostic } from 'grapevine-rx'
+import { createMessages, type MessagesOptions } from 'grapevine-rx/messages'
+import { type AdapterOptions, createAdapter } from 'grapevine-rx/socket.io'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Server, type ServerOptions } from 'socket.io'
+import { io as connect, type Socket } from 'socket.io-client'
+
+export interface SiteOptions extends AdapterOptions {
+  readonly seed?: number
+  readonly recovery?: ServerOptions['connectionStateRecovery'] | undefined
+  readonly messages?: MessagesOptions
+}
+
+/** A cluster of servers, and their clients. */
+export class Site {
+  readonly cluster: SimulatedCluster
+  readonly diagnostics: Diagnostic[] = []
+  readonly #clients: Client[] = []
+
+  constructor(private readonly options: SiteOptions = {}) {
+    this.cluster = new SimulatedCluster({ seed: options.seed ?? 1 })
+  }
+
+  /** Starts a node with a server. It greets each client, because a client can recover only after its first event. */
+  async start(name: string, overrides: SiteOptions = {}) {
+    const { recovery, messages: limits, routeByRoom } = { ...this.options, ...overrides }
+    const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status.kind !== 'draining')
+    const gossip = this.cluster.start(name, { seeds })
+    gossip.diagnostics$.subscribe(
+      (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),
+    )
+    const messages = await createMessages(gossip, limits)
+    const adapter = createAdapter(gossip, messages, { routeByRoom })
+    const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
+    if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
+    return Object.assign(io, { name, gossip, messages })
+  }
+
+  async startThree() {
+    const servers = [await this.start('a'), await this.start('b'), await this.start('c')] as const
+    await this.advance(1000)
+    return servers
+  }
+
+  /** Shuts a server down as the guide says. */
+  async shutDown(server: Node): Promise<void> {
+    await server.gossip.drain()
+    await server.close()
+    await server.gossip.leave()
+  }
+
+  /** Resolves when the client has connected, and is in the rooms. */
+  async connect(server: Server, rooms: string[] = [], namespace = '/'): Promise<Client> {
+    const client = this.client(server, namespace)
+    await this.until(() => client.socket.connected)
+    await this.settle(Promise.resolve(client.onServer().join(rooms)))
+    await this.advance(5)
+    return client
+  }
+
+  client(server: Server, namespace = '/'): Client {
+    const client = new Client(this.cluster, server, namespace)
+    this.#clients.push(client)
+    return client
+  }
+
+  /** Connects again, and resolves to `recovered`. */
+  async reconnect(client: Client, server: Server): Promise<boolean> {
+    client.reconnect(server)
+    await this.until(() => client.socket.connected)
+    await this.advance(20)
+    return client.socket.recovered === true
+  }
+
+  advance(ms: number): Promise<void> {
+    return this.cluster.advanceByAsync(ms)
+  }
+
+  async until(condition: () => boolean): Promise<void> {
+    if ((await this.cluster.runUntilAsync(condition, 30_000, 2)) === undefined)
+      throw new Error(`never: ${String(condition)}`)
+  }
+
+  /** Advances until the promise has settled. */
+  async settle<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false
+    promise.finally(() => (isSettled = true)).catch(() => undefined)
+    await this.until(() => isSettled)
+    return promise
+  }
+
+  /** Ends the real timers of Socket.IO. */
+  async close(): Promise<void> {
+    for (const client of this.#clients) client.drop()
+    await this.advance(10)
+  }
+}
+
+export type Node = Awaited<ReturnType<Site['start']>>
+
+export const withEngine = (io: Server): Server => {
+  const connections = new Set<Connection>()
+  const close = (): void => connections.forEach((connection) => connection.close())
+  const engine = Object.assign(new EventEmitter(), { close })
+  engine.on('connection', (connection: Connection) => connections.add(connection))
+  return io.bind(engine as never)
+}
+
+/** The server's end of a connection. */
+class Connection extends EventEmitter {
+  readonly protocol = 4
+  readonly transport = { writable: true }
+  readyState = 'open'
+  /** While this is set, nothing reaches the other end. */
+  isCut = false
+
+  constructor(
+    readonly write: (data: unknown) => void,
+    private readonly closed: () => void,
+  ) {
+    super()
+  }
+
+  close(): void {
+    if (this.readyState !== 'open') return
+    this.readyState = 'closed'
+    this.emit('close', 'transport close')
+    this.closed()
+  }
+}
+
+export class Client {
+  readonly socket: Socket
+  /** The first argument of each event `x`. */
+  readonly heard: unknown[] = []
+  #connection: Connection | undefined
+
+  constructor(
+    cluster: SimulatedCluster,
+    public server: Server,
+    private readonly namespace: string,
+  ) {
+    const transmit = (connection: Connection, work: () => void): void =>
+      void (connection.isCut || cluster.scheduler.schedule(work, 1))
+    const open = (receive: (packet: object) => void, closed: () => void): Connection => {
+      const connection: Connection = new Connection(
+        (data) => transmit(connection, () => receive({ type: 'message', data })),
+        () => transmit(connection, closed),
+      )
+      this.#connection = connection
+      this.server.engine.emit('connection', connection)
+      const handshake = { sid: 'id', upgrades: [], pingInterval: 1e6, pingTimeout: 1e6 }
+      transmit(connection, () => receive({ type: 'open', data: JSON.stringify(handshake) }))
+      return connection
+    }
+
+    class SimulatedTransport extends Transport {
+      readonly name = 'simulated'
+      #end!: Connection
+
+      override doOpen(): void {
+        const isOpen = (): boolean => this.readyState === 'open'
+        this.#end = open(
+          (packet) => isOpen() && this.onPacket(packet as never),
+          () => isOpen() && this.onClose(),
+        )
+        this.onOpen()
+      }
+
+      override write(packets: readonly { data?: unknown }[]): void {
+        for (const { data } of packets) transmit(this.#end, () => this.#end.emit('data', data))
+        this.writable = false
+        queueMicrotask(() => {
+          this.writable = true
+          this.emitReserved('drain')
+        })
+      }
+
+      override doClose(): void {
+        transmit(this.#end, () => this.#end.close())
+      }
+    }
+
+    const options = { transports: [SimulatedTransport], forceNew: true, reconnection: false, timeout: false as never }
+    this.socket = connect(`http://server${namespace}`, options)
+    this.socket.on('x', (value) => this.heard.push(value))
+  }
+
+  onServer() {
+    return this.server.of(this.namespace).sockets.get(this.socket.id!)!
+  }
+
+  /** The network loses everything from now on, and neither end notices. */
+  cut(): void {
+    this.#connection!.isCut = true
+  }
+
+  /** The connection breaks, and both ends notice. */
+  drop(): void {
+    this.cut()
+    this.#connection!.close()
+    this.socket.io.engine.close()
+  }
+
+  reconnect(server: Server): void {
+    this.socket.io.engine.close()
+    this.server = server
+    this.socket.connect()
+  }
+}
