@@ -1,4 +1,4 @@
-import { distinctUntilChanged, map, merge, type Observable, type Observer, type Unsubscribable } from 'rxjs'
+import { distinctUntilChanged, map, merge, type Observable, type Observer, share, type Unsubscribable } from 'rxjs'
 import type { Config } from './options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
@@ -8,7 +8,7 @@ import type { PeerName } from '../core/protocol/message.js'
 import { LifecycleError } from '../lib/errors.js'
 import type { NodeNetwork } from './channels.js'
 import { jsonSizes } from '../network/wire/sizes.js'
-import { inOrder } from '../runtime/in-order.js'
+import { currentState } from '../runtime/in-order.js'
 import type { Diagnostic } from './diagnostic.js'
 import type { GossipEnvironment } from './environment.js'
 import { Lifecycle } from './lifecycle.js'
@@ -18,7 +18,7 @@ import { createNamespace } from './namespace.js'
 import { OwnValues, sinkInto } from './own-values.js'
 import { Ownership } from './ownership.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
-import { currentState, type KeyChange, phiSamples, Streams } from './streams.js'
+import { type KeyChange, phiSamples, Streams } from './streams.js'
 import type { Traffic } from './traffic.js'
 import { TypedValues } from './typed-values.js'
 import type {
@@ -85,7 +85,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     this.peers$ = streams.peerChanges$.pipe(currentState(() => this.peers))
     this.members$ = merge(streams.peerChanges$, streams.selfChanges$).pipe(currentState(() => this.members))
     const ownerChanges$ = merge(streams.peerChanges$, streams.selfChanges$, this.status$)
-    this.#ownership = new Ownership(this.#lifecycle, ownerChanges$.pipe(inOrder()))
+    this.#ownership = new Ownership(this.#lifecycle, ownerChanges$.pipe(share()))
     this.pressure$ = streams.pressure$.pipe(
       currentState((changed) => changed ?? this.node?.writes.pressure ?? noPressure),
     )

@@ -1,4 +1,4 @@
-import { distinctUntilChanged, map, type Observable, skipWhile } from 'rxjs'
+import { distinctUntilChanged, type Observable, skipWhile } from 'rxjs'
 import type { GossipNode } from '../core/node.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { isDraining, rolesOf } from '../core/state/member-entries.js'
@@ -6,6 +6,7 @@ import type { PeerState } from '../core/state/peer-state.js'
 import { ValueError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
 import { show } from '../lib/show.js'
+import { currentState } from '../runtime/in-order.js'
 import type { OwnerOptions } from './types.js'
 
 /** The role of a member that runs no application code. It owns a key only if the caller asks for this role. */
@@ -21,7 +22,7 @@ export interface OwnershipSource {
 
 /** Decides which members are responsible for a key. `Gossip.owner` documents the rules. */
 export class Ownership {
-  /** @param changes$ Emits at once, and whenever the candidates may have changed. */
+  /** @param changes$ Emits whenever the candidates may have changed. */
   constructor(
     private readonly source: OwnershipSource,
     private readonly changes$: Observable<unknown>,
@@ -38,7 +39,7 @@ export class Ownership {
   owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined> {
     const role = checkedRole(key, options)
     return this.changes$.pipe(
-      map(() => highestScoring(key, this.#candidates(role))),
+      currentState(() => highestScoring(key, this.#candidates(role))),
       skipWhile((owner) => owner === undefined),
       distinctUntilChanged(),
     )

@@ -1,14 +1,10 @@
 import {
-  defer,
   endWith,
   filter,
   ignoreElements,
   interval,
-  map,
   merge,
   type Observable,
-  of,
-  type OperatorFunction,
   type SchedulerLike,
   share,
   Subject,
@@ -19,7 +15,6 @@ import type { Diagnostic as Reported, Failure, Heartbeat, MembershipEvent, Press
 import type { PeerName } from '../core/protocol/message.js'
 import type { Effect } from '../core/step.js'
 import { KeyedSubject } from '../lib/keyed-subject.js'
-import { inOrder } from '../runtime/in-order.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
 import { isReserved } from './namespace.js'
 import type { TypedValues } from './typed-values.js'
@@ -76,9 +71,9 @@ export class Streams<V extends object> {
       case 'update': {
         const { update, refused } = this.values.update(effect.update)
         if (update !== undefined) {
-this.#updates.next(update)
-this.#changeKey(update)
-}
+          this.#updates.next(update)
+          this.#changeKey(update)
+        }
         if (refused !== undefined) this.report(refused)
         return
       }
@@ -133,17 +128,6 @@ this.#changeKey(update)
     this.#changesByKey.next(change.key, change)
   }
 }
-
-/**
- * Emits the current state at once, then the new state after each change. `read` reads the state; it gets the change, or `undefined`
- * for the first emission.
- *
- * Changes that a new subscriber causes while it receives the current state wait until it has received it.
- */
-export const currentState =
-  <C, T>(read: (change: C | undefined) => T): OperatorFunction<C, T> =>
-  (changes$: Observable<C>) =>
-    defer(() => merge(changes$, of(undefined)).pipe(map(read), inOrder()))
 
 /**
  * Samples of phi, one each `intervalMs` from the first subscription on. A node computes phi only when asked, so this calls `ask`
