@@ -39,6 +39,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/benchmarks.md',
     load: () => import('./state/main.js'),
   },
+  presence: {
+    description: '300,000 entries on three processes, with joins, leaves and a kill',
+    page: 'docs/presence.md',
+    load: () => import('./presence/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/security.md',
