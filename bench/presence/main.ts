@@ -32,8 +32,9 @@ const onAll = <T>(nodes: readonly ChildProcess[], run: (node: ChildProcess) => P
 
 const untilListed = async (node: ChildProcess, entries: number): Promise<void> => {
   const endMs = nowMs() + 60_000
-  for (let listed; (listed = await call(node, 'listedCount')) < entries; await setTimeout(100)) {
+  for (let listed = 0; listed < entries; listed = await call(node, 'listedCount')) {
     if (nowMs() > endMs) throw new Error(`after 60 s, a process lists only ${listed} of ${entries} entries`)
+    await setTimeout(100)
   }
 }
 

@@ -76,7 +76,7 @@ const commands = {
   /** Resolves to the time at which the entries of a peer leave the lobby after its failure. */
   async untilGone(peer: string): Promise<number> {
     const hasFailed = () => gossip.peers.get(peer)?.status === 'failed'
-    await firstValueFrom(presence.list$(rooms[0]!).pipe(filter(hasFailed)))
+    await firstValueFrom(presence.list$(rooms[0]!).pipe(filter(hasFailed)), { defaultValue: undefined })
     return nowMs()
   },
   /** The latencies and the longest pause since the last call, and the totals so far. */

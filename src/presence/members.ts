@@ -26,8 +26,7 @@ const parseKey = (key: string): { readonly serial: string; readonly topic: strin
 interface Member<M> {
   /** By key. `json` is the metadata before the schema decodes it. */
   readonly entries: Map<string, { readonly entry: PresenceEntry<M>; readonly json: Json }>
-  /** Why the first invalid entry of this member is hidden. */
-  problem?: string
+  hasReportedInvalidEntry: boolean
 }
 
 /** Turns the keys of this node and of the live peers into the entries of the topics. */
@@ -43,7 +42,7 @@ export class Members<M> {
   /** Lists a member with these values. They replace those of its earlier generation. */
   add(peer: PeerName, values: Iterable<readonly [string, Json]>): void {
     this.#unlist(peer)
-    this.#live.set(peer, { entries: new Map() })
+    this.#live.set(peer, { entries: new Map(), hasReportedInvalidEntry: false })
     for (const [key, json] of values) this.#write(peer, key, json)
     this.topics.emit()
   }
@@ -85,13 +84,13 @@ export class Members<M> {
       const { serial, topic, id } = parseKey(key)
       return { topic, id, ref: `${peer}/${serial}`, peer, meta: this.codec.decode(json) as M }
     } catch (cause) {
-      if (member.problem !== undefined) return undefined
-      member.problem =
+      if (member.hasReportedInvalidEntry) return undefined
+      member.hasReportedInvalidEntry = true
+      const message =
         `${peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
         'use compatible schemas on all nodes'
-      const diagnostic = { kind: 'value-refused', message: member.problem, peer } as const
       // Not at once: a subscriber of the diagnostic would see the topics in the middle of a change.
-      this.keys.scheduler.schedule(() => this.keys.report(diagnostic))
+      this.keys.scheduler.schedule(() => this.keys.report({ kind: 'value-refused', message, peer }))
       return undefined
     }
   }

@@ -12,10 +12,9 @@ import {
   takeUntil,
 } from 'rxjs'
 import { ConfigError } from '../../lib/errors.js'
-import type { GossipInstance } from '../gossip.js'
 import type { Gossip } from '../types.js'
 import { type MapFeedOptions, mapsPart } from './maps.js'
-import { membersPart } from './members.js'
+import { membersPart, type Source } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
 import type { FeedPart } from './part.js'
 import { type PresenceFeedOptions, presencePart$ } from './presence.js'
@@ -72,11 +71,11 @@ export function clusterFeed<V extends object, M = unknown>(
   return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence))).pipe(
     switchMap((presencePart) => {
       const parts = [
-        hasMembers ? membersPart(gossip as GossipInstance<V>, keys) : undefined,
+        hasMembers ? membersPart(gossip as Source<V>, keys) : undefined,
         maps && mapsPart(maps),
         presencePart,
       ]
-      return messagesOf(
+      return messagesOf$(
         parts.filter((part) => part !== undefined),
         scheduler,
       )
@@ -85,7 +84,7 @@ export function clusterFeed<V extends object, M = unknown>(
   )
 }
 
-const messagesOf = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {
+const messagesOf$ = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {
   const take = (kind: ClusterFeedMessage['kind']): ClusterFeedMessage => {
     const lists = parts.flatMap((part) => Object.entries(part.take())).filter(([, list]) => list.length > 0)
     return { kind, ...Object.fromEntries(lists) }

@@ -27,7 +27,7 @@ export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): Fee
   }
   const changed = new ChangedKeys(reader, maps.keys())
   return {
-    changes$: merge(...[...maps].map(([name, { keys$ }]) => keys$.pipe(tap((key) => changed.add(name, key))))),
+    changes$: merge(...[...maps].map(([name, { changes$ }]) => changes$.pipe(tap((key) => changed.add(name, key))))),
     take: () => ({ maps: changed.take() }),
   }
 }
@@ -35,7 +35,7 @@ export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): Fee
 interface VisibleMap {
   readonly entries: () => Iterable<readonly [string, unknown]>
   /** The keys that change. */
-  readonly keys$: Observable<string>
+  readonly changes$: Observable<string>
 }
 
 /** With a list of keys, neither the snapshot nor a change of the map does any work for other keys. */
@@ -43,12 +43,12 @@ const visibleMap = ({ from, keys = () => true }: MapFeedOptions): VisibleMap =>
   typeof keys === 'function'
     ? {
         entries: () => [...from.entries()].filter(([key]) => keys(key)),
-        keys$: from.changes$.pipe(
+        changes$: from.changes$.pipe(
           map(({ key }) => key),
           filter((key) => keys(key)),
         ),
       }
     : {
         entries: () => entriesOf(keys, (key) => from.get(key as never)),
-        keys$: merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key)))),
+        changes$: merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key)))),
       }

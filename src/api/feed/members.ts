@@ -2,15 +2,15 @@ import { merge, tap } from 'rxjs'
 import type { MembershipEvent } from '../../core/events.js'
 import { formatAddress } from '../../core/lib/address.js'
 import type { GossipInstance } from '../gossip.js'
-import type { Peer } from '../types.js'
+import type { Gossip, Peer } from '../types.js'
 import type { MemberView } from './message.js'
 import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
 
+/** Every node has these methods, but the public type leaves them out. */
+export type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'jsonEntries' | 'jsonValue' | 'changedKeys$'>
+
 /** The members, their events, and their values under the given keys; by default under all keys of the application. */
-export const membersPart = <V extends object>(
-  gossip: GossipInstance<V>,
-  keys: readonly string[] | undefined,
-): FeedPart => {
+export const membersPart = <V extends object>(gossip: Source<V>, keys: readonly string[] | undefined): FeedPart => {
   const get = (member: string, key: string): unknown => gossip.jsonValue(member, key)
   const entries = (member: string): readonly (readonly [string, unknown])[] =>
     keys === undefined ? gossip.jsonEntries(member) : entriesOf(keys, (key) => get(member, key))

@@ -70,13 +70,13 @@ const presencePart = <M>(
     const before = kind === 'updated' ? select(previous as M, { topic, id }) : undefined
     return JSON.stringify(before) !== JSON.stringify(select(meta, { topic, id }))
   }
-  const changesOf = (topic: string): Observable<unknown> =>
+  const changesOf$ = (topic: string): Observable<unknown> =>
     from.changes$(topic).pipe(
       filter((change) => isVisible(topic, change)),
       tap(({ id }) => changed.add(topic, id)),
     )
   return {
-    changes$: merge(...topics.map(changesOf)),
+    changes$: merge(...topics.map(changesOf$)),
     take: () => ({ presence: changed.take(), refusedTopics: refusedTopics.splice(0) }),
   }
 }

@@ -35,7 +35,7 @@ declare const document: { readonly baseURI: string }
 export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
   return defer(() => {
     const parser = new EventParser()
-    return bodyOf(url, request).pipe(
+    return bodyOf$(url, request).pipe(
       timeout({ each: silenceMs }),
       concatMap((text) => parser.push(text).map((data) => JSON.parse(data) as T)),
     )
@@ -53,7 +53,7 @@ export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: 
 }
 
 /** The text of a response, piece by piece. Its end is an error, too. */
-const bodyOf = (url: string, request: EventStreamOptions['request']): Observable<string> =>
+const bodyOf$ = (url: string, request: EventStreamOptions['request']): Observable<string> =>
   new Observable((subscriber) => {
     const abort = new AbortController()
     const read = async (): Promise<never> => {
