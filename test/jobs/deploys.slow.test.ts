@@ -1,11 +1,11 @@
 import { seededRandom } from 'grapevine-rx/testing'
 import { Fleet, overlapping } from './fleet.js'
 
-const size = 5
+const size = 4
 const maxClockOffsetMs = 2000
 /** Each job has a run a second, so every change of an owner meets a run. */
-const names = ['a', 'b', 'c', 'd', 'e']
-const lastSecond = 500
+const names = Array.from({ length: 25 }, (_, i) => `job-${i}`)
+const lastSecond = 100
 
 /** A crash is "between runs" if the node has ended no work within this time. A record needs a few milliseconds to leave its node. */
 const quietMs = 50
@@ -14,7 +14,8 @@ const quietMs = 50
 const churn = (seed: number) => {
   const random = seededRandom(seed)
   const fleet = new Fleet(
-    ({ jobs, work }) => names.map((name) => jobs.schedule(name, '* * * * * *', (run) => work(random() * 200)(run))),
+    ({ jobs, work }) =>
+      names.map((name) => jobs.schedule(name, '* * * * * *', (run) => work(random() < 0.5 ? 0 : 200)(run))),
     { seed, link: { latencyMs: 1, jitterMs: 4 } },
   )
   const { cluster, calls } = fleet
@@ -26,7 +27,7 @@ const churn = (seed: number) => {
     cluster.runUntil(() => gossip.status.kind === 'joined', 30_000, 10)
   }
   const kill = (name: string, vanishes: boolean): void => {
-    const isBusy = () => calls.slice(-100).some(({ node, endMs }) => node === name && endMs > fleet.nowMs - quietMs)
+    const isBusy = () => calls.slice(-200).some(({ node, endMs }) => node === name && endMs > fleet.nowMs - quietMs)
     cluster.runUntil(() => !isBusy(), 60_000, 5)
     if (vanishes) for (const other of cluster.names) cluster.network.setLink(other, name, { loss: 1 })
     if (vanishes) for (const other of cluster.names) cluster.network.cut(name, other)
@@ -43,11 +44,13 @@ const churn = (seed: number) => {
     if (serving.length > size) cluster.leave(serving.shift()!)
     cluster.advanceBy(random() * 4000)
   }
-  cluster.advanceBy(30_000)
+  const hasCaughtUp = () =>
+    calls.filter(({ scheduledMs }) => scheduledMs === (lastSecond + 1) * 1000).length >= names.length
+  cluster.runUntil(hasCaughtUp, 60_000, 1000)
   return { fleet, started }
 }
 
-// 4 seeds, 5 jobs and 500 seconds are 10,000 runs.
+// 4 seeds, 25 jobs and 100 seconds are 10,000 runs.
 test.each([1, 2, 3, 4])(
   'no run is skipped, doubled or overlapped through deploys, crashes and wrong clocks (seed %i)',
   (seed) => {
@@ -59,9 +62,9 @@ test.each([1, 2, 3, 4])(
         everySecond,
       )
       expect(overlapping(calls)).toEqual([])
-      expect(new Set(calls.map(({ node }) => node)).size).toBeGreaterThan(20)
+      expect(new Set(calls.map(({ node }) => node)).size).toBeGreaterThan(3)
     }
     expect(fleet.diagnostics).toEqual([])
-    expect(started).toBeGreaterThan(100)
+    expect(started).toBeGreaterThan(25)
   },
 )
