@@ -68,6 +68,7 @@ export default defineConfig(
   {
     name: 'integrations',
     files: [
+      'src/jobs/**/*.ts',
       'src/messages/**/*.ts',
       'src/integrations/{gossiper,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
     ],

@@ -8,6 +8,7 @@ import { firstValueFrom, Subject } from 'rxjs'
 const reports = new Subject<number>()
 const reportedMs: number[] = []
 reports.subscribe((scheduledMs) => reportedMs.push(scheduledMs))
+const nextReport = () => firstValueFrom(reports, { defaultValue: undefined })
 
 /** What each process does at its start. */
 const startProcess = async (name: string, seed?: { readonly address: { readonly port: number } }) => {
@@ -29,13 +30,13 @@ const startProcess = async (name: string, seed?: { readonly address: { readonly 
 const ada = await startProcess('ada')
 const processes = [ada, await startProcess('bob', ada)]
 for (const name of ['cem', 'dan']) {
-  await firstValueFrom(reports)
+  await nextReport()
   processes.push(await startProcess(name, processes.at(-1)))
   const old = processes.shift()
   await old?.leave() // waits for a running job, and hands over the records
   console.log(`${name} has replaced ${old?.name}`)
 }
-await firstValueFrom(reports)
+await nextReport()
 await Promise.all(processes.map((gossip) => gossip.leave()))
 
 const seconds = (Math.max(...reportedMs) - Math.min(...reportedMs)) / 1000 + 1

@@ -21,7 +21,7 @@ export type Outcome = Pick<JobEvent, 'kind' | 'error'>
 export const attempt$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
   const work$ = defer(() => {
     run.signal.throwIfAborted() // the node may have stopped while the lock waited
-    return endOf(work(run), run.signal)
+    return endOf$(work(run), run.signal)
   })
   const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
   if (lock === undefined) {
@@ -49,10 +49,10 @@ export const attempt$ = (run: JobRun, work: JobWork, lock: JobLock | undefined):
 }
 
 /** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
-const endOf = (result: unknown, signal: AbortSignal): Observable<never> => {
+const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
   if (isObservable(result)) {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
-    return result.pipe(takeUntil(aborted$), ignoreElements())
+    return result.pipe(ignoreElements(), takeUntil(aborted$))
   }
   const isPromise = typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
   return isPromise ? from(result as PromiseLike<unknown>).pipe(ignoreElements()) : EMPTY

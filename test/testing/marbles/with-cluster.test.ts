@@ -70,7 +70,7 @@ describe('withCluster', () => {
   })
 
   test('the last column lasts as long as any other, also where the stream ends in it', () => {
-    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
+    withCluster({ nodes: ['a'], columnMs: 1000 }, ({ expectStream }) => {
       expectStream(timer(3200)).toBe('---(v|)', { v: 0 })
       expectStream(NEVER.pipe(takeUntil(timer(3999)))).toBe('---|')
     })
