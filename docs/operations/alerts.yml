@@ -4,13 +4,13 @@ groups:
   - name: grapevine
     rules:
       - alert: GrapevineNodeNotJoined
-        expr: grapevine_joined == 0
+        expr: grapevine_joined + grapevine_draining == 0
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has not found its cluster'
-          description: Check that its seeds run and that it can connect to them.
+          summary: '{{ $labels.instance }} has not joined its cluster'
+          description: The diagnostic not-joined in its log gives the reason.
 
       - alert: GrapevineClusterSplit
         expr: max by (job) (grapevine_members{status="alive"}) != min by (job) (grapevine_members{status="alive"})

@@ -30,13 +30,9 @@ export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }:
   )
 }
 
-/** The seeds without this node's own address. */
-export const otherSeeds = ({ seeds }: Config, address: Address): Config['seeds'] =>
-  seeds.filter((seed) => !isSameAddress(seed, address))
-
 /** The diagnostic for a node that is its own only seed. This is valid, because all nodes may share one list of seeds. */
 export const selfAsOnlySeed = (config: Config, address: Address): Diagnostic | undefined => {
-  if (config.seeds.length === 0 || otherSeeds(config, address).length > 0) return undefined
+  if (config.seeds.length === 0 || !config.seeds.every((seed) => isSameAddress(seed, address))) return undefined
   const own = formatAddress(address)
   const message = `the only seed, ${own}, is this node itself: it waits for other nodes to contact it; to join an existing cluster, add another seed`
   return { kind: 'self-as-seed', message, address: own }

@@ -21,6 +21,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   keys: 'error',
   seeds: 'error',
   unencrypted: 'warning',
+  'not-joined': 'warning',
   unreachable: 'warning',
   transport: 'warning',
   'self-as-seed': 'info',

@@ -9,6 +9,7 @@ import {
   merge,
   queueScheduler,
   ReplaySubject,
+  skip,
   Subject,
   switchMap,
   takeUntil,
@@ -31,7 +32,7 @@ import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
 import { codecOf } from './security/codec-of.js'
 import type { GossipEnvironment } from './environment.js'
 import { advertisedAddress, isDiscovered, movedHost } from './local-address.js'
-import { followSeeds } from './follow-seeds.js'
+import { type Place, seedLists } from './seeds.js'
 import { NodeKeys } from './security/node-keys.js'
 import { type OwnValues } from './own-values.js'
 import { Running } from './running.js'
@@ -46,7 +47,7 @@ import { messageOf, show, stackOf } from '../lib/show.js'
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
 
-/** How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. */
+/** How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. A process that may hold the name gets longer. */
 const nameCheckMs = 1000
 
 /** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
@@ -142,7 +143,8 @@ export class Lifecycle<V extends object> {
   }
 
   get takesWork(): boolean {
-    return !this.#isDraining && !this.config.settings.isObserver
+    if (this.#isDraining || this.config.settings.isObserver) return false
+    return this.#running?.node.isViewStale(this.environment.clock()) === false
   }
 
   start(): Promise<void> {
@@ -209,7 +211,8 @@ export class Lifecycle<V extends object> {
     refuseLoopbackOnNetwork(config, address)
     refuseTooSmallMessages(config, address)
     const now = environment.clock()
-    const running = new Running(config, environment, address, now)
+    const place = { advertised: address, bound }
+    const running = new Running(config, environment, place, now)
     this.#running = running
     this.#bound = bound
     this.#starting ??= Promise.resolve() // `start` has nothing left to do
@@ -225,10 +228,7 @@ export class Lifecycle<V extends object> {
     this.streams.changeSelf()
     this.keys.run(running)
     this.own.start(running, now)
-    if (config.seeds$ !== undefined && !this.isStopping) {
-      const unsubscribe = followSeeds(config.seeds$, config, running, (diagnostic) => this.report(diagnostic))
-      this.#stopped$.subscribe({ next: unsubscribe, error: unsubscribe })
-    }
+    if (!this.isStopping) this.#followSeeds(running, place)
     if (isDiscovered(config, bound)) this.#watchAddress(running, bound)
     for (const found of [selfAsOnlySeed(config, address), unencrypted(config, address, environment.transport)]) {
       if (found !== undefined) running.report(found)
@@ -249,7 +249,9 @@ export class Lifecycle<V extends object> {
 
   async #startOnce(): Promise<void> {
     await this.#listen()
-    const timeout$ = timer(nameCheckMs, this.environment.scheduler)
+    const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(
+      filter(() => this.#running?.node.isNameContested !== true),
+    )
     await firstValueFrom(merge(this.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
@@ -272,6 +274,14 @@ export class Lifecycle<V extends object> {
     const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
     return firstValueFrom(defer(step).pipe(takeUntil(this.#stopped$), throwIfEmpty(stopped)))
+  }
+
+  #followSeeds(running: Running, place: Place): void {
+    const { config, environment } = this
+    const report = (diagnostic: Reported): void => this.report(diagnostic)
+    seedLists({ ...environment, ...place, config, joined$: this.#joined, report })
+      .pipe(skip(config.seeds$ === undefined ? 1 : 0), takeUntil(this.#stopped$)) // the node was created with the fixed seeds
+      .subscribe({ next: (seeds) => running.replaceSeeds(seeds), error: (cause: unknown) => this.#abort(cause) })
   }
 
   #watchAddress(running: Running, bound: Address): void {

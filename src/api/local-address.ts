@@ -1,6 +1,6 @@
-import { isIPv4, isIPv6 } from 'node:net'
+import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { isWildcard } from '../lib/hosts.js'
+import { isLoopback, isWildcard } from '../lib/hosts.js'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
 import { BindError, ConfigError } from '../lib/errors.js'
@@ -18,6 +18,17 @@ export const isDiscovered = ({ advertise }: Config, bound: Address): boolean =>
 export const movedHost = (current: Address, bound: Address): string | undefined => {
   const external = externalHosts(bound)
   return external.length === 1 && external[0] !== current.host ? external[0] : undefined
+}
+
+/** Whether a host is an address of this machine. A node that is bound to every interface listens there. */
+export const isOfThisMachine = (host: string): boolean => {
+  if (isLoopback(host)) return true
+  if (isIP(host) === 0) return false
+  try {
+    return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host))
+  } catch {
+    return false // no file descriptor is left; a joining node asks again with its next lookup
+  }
 }
 
 const reachedHost = (bound: Address): string => {

@@ -13,17 +13,18 @@ import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import type { TransportProblem } from '../network/transport/transport.js'
 import { admitted } from './security/admission.js'
-import { otherSeeds } from './checks.js'
+import { describeSeeds, type Place } from './seeds.js'
 import type { GossipEnvironment } from './environment.js'
 import { Handshake } from './security/handshake.js'
 import { problemInput } from './problem-input.js'
 import type { Json } from '../core/lib/json.js'
 
 /** Creates the state machine of a new generation. */
-export const createNode = (config: Config, address: Address, random: Random, now: Instant): GossipNode => {
+export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode => {
   const { settings } = config
+  const address = place.advertised
   const name = config.name ?? formatAddress(address)
-  const seeds = config.seeds$ === undefined ? otherSeeds(config, address) : undefined
+  const seeds = config.seeds$ === undefined ? describeSeeds(config.seeds, place) : undefined
   const generation = makeGeneration(now.wallMs, random)
   // A late reply to an earlier generation must not match an exchange of this one.
   const firstExchange = 1 + (generation % 2 ** 16)
@@ -48,11 +49,11 @@ export class Running implements Stepper {
   constructor(
     private readonly config: Config,
     private readonly environment: GossipEnvironment,
-    readonly address: Address,
+    place: Place,
     now: Instant,
   ) {
     const { random, transport, clock } = environment
-    this.node = createNode(config, address, random, now)
+    this.node = createNode(config, place, random, now)
     if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, config, clock)
   }
 

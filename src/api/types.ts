@@ -32,7 +32,7 @@ export interface NodeStatus {
   /**
    * - `idle`: `start` has not been called.
    * - `joining`: the node looks for the cluster.
-   * - `joined`: the node has found the cluster, or knows that it is the first node.
+   * - `joined`: the node has found the cluster and holds its state, or has founded one.
    * - `draining`: the node takes no new work, and still communicates. It may follow any status above.
    * - `stopped`: the application stopped the node, the start failed, or the node stopped on its own.
    */
@@ -146,10 +146,12 @@ export interface Gossip<V extends object = AnyValues> {
    */
   start(): Promise<void>
   /**
-   * Resolves when the node has found the cluster, or knows that it is the first node: no seed answers, or there is none. Then `peers`
-   * contains the nodes that the cluster knew. May be called before `start`.
+   * Resolves when the node has found the cluster and holds its peers and values, or has founded a cluster. May be called before `start`.
    *
-   * Rejects if the node stops before, with the reason.
+   * It stays pending while the seeds refuse the node, or do not answer a node that is none of them. `diagnostics$` then reports
+   * `not-joined` with the reason. Rejects if the node stops before, with the reason.
+   *
+   * @see docs/deploys.md
    */
   joined(): Promise<void>
   /**
@@ -238,7 +240,7 @@ export interface Gossip<V extends object = AnyValues> {
   /**
    * The member that is responsible for a key: this node or a peer. Nodes that see the same members give the same answer, without a
    * message. A node that joins takes over its share of the keys. A node that drains, leaves or fails gives up its keys, and no other
-   * key moves.
+   * key moves. After a pause above `pauseToleranceMs`, a node owns nothing until it has heard from a peer.
    *
    * `undefined` if there is no candidate, before this node has joined, and after it has stopped.
    *

@@ -67,7 +67,8 @@ export interface Diagnostic {
     | 'keys' // a new list of keys is invalid; the old one stays in use
     | 'seeds' // the stream of seeds emitted an invalid list, or failed
     | 'unencrypted' // messages cross a network without encryption
-    | 'unreachable' // a seed does not answer
+    | 'not-joined' // the node has neither found nor founded a cluster
+    | 'unreachable' // a seed does not answer, and the node knows no member
     | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent
     | 'self-as-seed' // a seed leads to this node
     | 'address-unreachable' // no peer reaches this node at the address that it advertises

@@ -47,7 +47,6 @@ export class GossipNode implements StateMachine {
   readonly #observer: Observer | undefined
   readonly #suspendedTime: SuspendedTime
   #effects: Effect[] = []
-  #hasJoined: boolean
   /** Whether this step changed the peers, their addresses or their roles. */
   #havePeersChanged = false
 
@@ -63,7 +62,6 @@ export class GossipNode implements StateMachine {
     this.lastFailures = parts.context.lastFailures
     this.stats = new StatsCollector(parts)
     this.#observer = environment.settings.isObserver ? new Observer(parts, identity) : undefined
-    this.#hasJoined = parts.seeds.noneAnswers
     this.#suspendedTime = new SuspendedTime(now)
   }
 
@@ -80,9 +78,19 @@ export class GossipNode implements StateMachine {
     return this.#observer !== undefined
   }
 
-  /** Whether this node has found the cluster, or knows that it is the first node: no seed answers, or there is none. */
+  /** Whether this node has found the cluster and holds its state, or has founded one: see `Joining`. */
   get hasJoined(): boolean {
-    return this.#observer?.hasView ?? this.#hasJoined
+    return this.#observer?.hasView ?? this.#parts.joining.hasJoined
+  }
+
+  /** Whether this node waits for the answer of a process that may have its name. */
+  get isNameContested(): boolean {
+    return this.#parts.claim.isContested
+  }
+
+  /** Whether this node has woken from a long pause, and has not refreshed its view yet. */
+  isViewStale(now: Instant): boolean {
+    return this.#parts.waking.isStale(now.monotonicMs, this.#suspendedTime.since(now))
   }
 
   /** How long a reply of a peer may take, by the measured round-trip times. */
@@ -92,13 +100,15 @@ export class GossipNode implements StateMachine {
 
   /** Handles one input and returns its effects. */
   step(input: Input, now: Instant): readonly Effect[] {
-    const { context, identity, claim, localHealth, deadlines, evaluations, dissemination } = this.#parts
+    const { context, identity, claim, localHealth, deadlines, evaluations, dissemination, exchange, joining, waking } =
+      this.#parts
     context.now = now
     if (input.kind === 'command' && input.command.kind === 'drain') context.emit({ kind: 'draining' })
     if (this.#observer !== undefined) this.#observer.handle(input)
     else if (!identity.yielded) {
       const suspendedMs = this.#suspendedTime.take(now)
       if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
+      waking.noticePause(suspendedMs)
       localHealth.noticePause(input.kind, evaluations.nextMs)
       expireDue(context, this.peers, deadlines, this.writes)
       this.#handle(input)
@@ -106,9 +116,11 @@ export class GossipNode implements StateMachine {
       if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this generation at once
       evaluations.follow(input.kind === 'evaluation')
       this.writes.publishDue()
-      if (!isFromApplication(input) && !claim.isContested) dissemination.push()
+      if (!isFromApplication(input) && !this.#isSilent) dissemination.push()
       if (input.kind === 'sample') context.emit({ kind: 'phi', phis: this.phis() })
-      this.#noticeJoining()
+      if (exchange.lastCompleted > 0 && !this.#isSilent) claim.establish()
+      joining.update()
+      waking.noticeRefresh()
     }
     const effects = this.#effects
     if (this.#havePeersChanged) effects.push({ kind: 'peers' })
@@ -124,10 +136,10 @@ export class GossipNode implements StateMachine {
 
   /** When the node needs a `wake` input, on the monotonic clock. */
   get nextWakeMs(): number {
-    const { claim, deadlines, dissemination, seeds } = this.#parts
+    const { claim, deadlines, dissemination, seeds, joining } = this.#parts
     if (this.isObserver) return deadlines.nextMs
-    const joinMs = this.peers.live.size > 0 ? Infinity : seeds.nextMs
-    const pushMs = claim.isContested ? Infinity : dissemination.nextPushMs
+    const joinMs = Math.min(joining.nextMs, joining.isSearching ? seeds.nextMs : Infinity)
+    const pushMs = this.#isSilent ? Infinity : dissemination.nextPushMs
     return Math.min(deadlines.nextMs, pushMs, this.writes.nextMs, joinMs, claim.nextMs)
   }
 
@@ -141,13 +153,9 @@ export class GossipNode implements StateMachine {
     return new Map([...this.peers.live].map((replica) => [replica.name, phiOf(this.#parts.context, replica)]))
   }
 
-  #noticeJoining(): void {
-    const { context, claim, exchange, seeds } = this.#parts
-    if (claim.isContested) return
-    if (exchange.hasCaughtUp) claim.establish()
-    if (this.#hasJoined || !(exchange.hasCaughtUp || (this.peers.live.size === 0 && seeds.noneAnswers))) return
-    this.#hasJoined = true
-    context.emit({ kind: 'joined' })
+  /** Whether this node must not tell the cluster about itself yet. */
+  get #isSilent(): boolean {
+    return this.#parts.claim.isContested || this.#parts.joining.isFetching
   }
 
   #handle(input: Input): void {
@@ -169,7 +177,7 @@ export class GossipNode implements StateMachine {
         addressChanges.moveTo(input.address)
         return startRound(this.#parts)
       case 'seeds':
-        this.#parts.seeds.replace(input.seeds)
+        this.#parts.seeds.replace(input.seeds, context.now.monotonicMs)
         if (this.peers.live.size === 0) startRound(this.#parts)
         return
       case 'suspected':
@@ -177,6 +185,7 @@ export class GossipNode implements StateMachine {
       case 'message':
         return receiveMessage(this.#parts, input.message, input.channel)
       case 'undecodable':
+        reachability.handleUndecodable(input.error, input.channel)
         return this.#parts.gate.refuse(input.error, input.channel)
       case 'unreachable':
         claim.vacant(input.address)

@@ -14,6 +14,8 @@ import { EvaluationSchedule } from './failure-detection/evaluation-schedule.js'
 import { FailureDetector } from './failure-detection/failure-detector.js'
 import { Identity } from './membership/identity.js'
 import { IndirectProbes } from './failure-detection/indirect-probes.js'
+import { Joining } from './membership/joining.js'
+import { Waking } from './failure-detection/waking.js'
 import { NameClaim } from './membership/name-claim.js'
 import { StateMerger } from './membership/state-merger.js'
 import { ActiveView } from './membership/active-view.js'
@@ -37,7 +39,6 @@ export interface NodeIdentity {
   readonly address: Address
   /** The start time of the node in Unix ms x 1024 + 10 random bits. */
   readonly generation: Generation
-  /** The addresses of the seeds, without this node's own. */
   /** With `undefined`, the node does not found a cluster before its first `seeds` input. */
   readonly seeds: readonly SeedAddress[] | undefined
   /** The number of the first exchange; 1 by default. */
@@ -60,10 +61,11 @@ export const makeParts = (
   own.statusSinceMs = now.monotonicMs
   const context = makeContext(environment, own, now, emit)
   const peers = new PeerTable(context)
-  const seeds = new Seeds(addresses, settings.probeTimeoutMs, settings.seedBackoffCapMs, (peer, seed) => {
+  const seeds = new Seeds(settings.probeTimeoutMs, settings.seedBackoffCapMs, (peer, seed) => {
     const replica = peers.get(peer)
     return replica?.status === 'alive' && isSameAddress(replica.address, seed)
   })
+  if (addresses !== undefined) seeds.replace(addresses, now.monotonicMs)
   const dissemination = new Dissemination(context, peers)
   const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
@@ -71,13 +73,14 @@ export const makeParts = (
   const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
   const claim = new NameClaim(context, (rival) => exchange.initiator.probeRival(rival))
   const identity = new Identity(context, claim)
-  const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, firstExchange)
+  const joining = new Joining(context, peers, seeds, claim)
+  const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, joining, firstExchange)
   const addressChanges = new AddressChanges(context, exchange, seeds, dissemination)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const detector = new FailureDetector(context, peers, exchange, activeView, indirectProbes, suspicions, backoff)
-  const reachability = new Reachability(context, exchange, detector, seeds, peers)
+  const reachability = new Reachability(context, exchange, detector, seeds, joining)
   const evaluations = new EvaluationSchedule(context, reachability, detector)
   return {
     own,
@@ -92,6 +95,8 @@ export const makeParts = (
     claim,
     addressChanges,
     exchange,
+    joining,
+    waking: new Waking(context, peers, exchange),
     localHealth,
     activeView,
     suspicions,

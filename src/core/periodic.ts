@@ -23,11 +23,11 @@ export const startRound = (parts: Parts): void => {
   context.emit({ kind: 'round', round: { contacts, digestPeers: digest.peers } })
 }
 
-/** A node that knows no live peer does not wait for its next round: it asks one seed after another until one answers. */
+/** A node that searches the cluster does not wait for its next round: it asks one seed after another until one answers. */
 export const askNextSeed = (parts: Parts): void => {
-  const { context, own, peers, seeds, exchange } = parts
+  const { context, own, joining, seeds, exchange } = parts
   const nowMs = context.now.monotonicMs
-  if (peers.live.size > 0 || nowMs < seeds.nextMs || own.status !== 'alive') return
+  if (!joining.isSearching || nowMs < seeds.nextMs || own.status !== 'alive') return
   const seed = seeds.pick(context.random, nowMs)
   if (seed !== undefined) exchange.initiator.askSeed(seed, exchange.digest())
 }
@@ -39,6 +39,7 @@ export const beat = (parts: Parts): void => {
   const { now, settings, emit } = context
   own.heartbeat += 1
   own.collect(now.monotonicMs)
+  parts.waking.heartbeat()
   const rival = identity.tick()
   if (rival !== undefined) exchange.initiator.probeAddress(rival)
   writes.emitPressure()

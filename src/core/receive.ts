@@ -9,7 +9,7 @@ export const receiveMessage = (parts: Parts, message: Message, channel: Channel)
   const { context, own, gate, identity, claim, reachability, localHealth, merger, advertisedAddress } = parts
   const { sender } = message
   if (message.type === 'refusal') {
-    const isAnswer = reachability.handleRefusal(message)
+    const isAnswer = reachability.handleRefusal(message, channel)
     if (message.reason !== 'name' || sender.name !== own.name) gate.reportRefusal(message, channel)
     else if (isAnswer) identity.refusedBy(sender)
     return

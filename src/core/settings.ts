@@ -6,6 +6,8 @@ export interface Settings {
   readonly cluster: string
   /** Whether this node only watches the cluster: see `Observer`. */
   readonly isObserver: boolean
+  /** After this time without a member, the node founds a cluster; `undefined` for the default rule of `Joining`. */
+  readonly aloneAfterMs?: number | undefined
   readonly fanout: number
   readonly partners: number
   readonly roundIntervalMs: number

@@ -74,12 +74,12 @@ export type Effect =
   | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic }
   | { readonly kind: 'round'; readonly round: Round }
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
-  /** The peers or their addresses changed. It is the last effect of a step. */
+  /** The peers changed, or the candidates for ownership did. It is the last effect of a step. */
   | { readonly kind: 'peers' }
   | { readonly kind: 'pressure'; readonly pressure: Pressure }
   /** The phi of each live peer, after a `sample`. */
   | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
-  /** The node has found the cluster, or knows that it is the first node. Emitted once at most. */
+  /** The node has found the cluster and holds its state, or has founded one. Emitted once at most. */
   | { readonly kind: 'joined' }
   /** The node has handled a `drain` command. */
   | { readonly kind: 'draining' }

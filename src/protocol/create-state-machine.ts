@@ -54,5 +54,5 @@ export function createStateMachine(
     )
   }
   refuseTooSmallMessages(config, address)
-  return createNode(config, address, random, clock())
+  return createNode(config, { advertised: address, bound: address }, random, clock())
 }

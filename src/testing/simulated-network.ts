@@ -2,7 +2,7 @@ import type { SchedulerLike } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Encoded } from '../core/protocol/codec.js'
 import type { Message } from '../core/protocol/message.js'
-import type { Random } from '../core/lib/random.js'
+import { pickOne, type Random } from '../core/lib/random.js'
 import { BindError } from '../lib/errors.js'
 import { messageBytes } from '../network/wire/codec.js'
 import { arrivals, type LinkRule, perfectLink } from './link.js'
@@ -69,6 +69,7 @@ export class SimulatedNetwork implements Carrier {
   readonly messaging: SimulatedMessaging
   readonly #ends = new Map<string, SimulatedTransport>()
   readonly #links = new Map<string, Partial<LinkRule>>()
+  readonly #names = new Map<string, readonly string[]>()
   readonly #cuts = new Set<string>()
   readonly #connections = new SimulatedConnections()
   readonly #busyUntil: Moments
@@ -114,6 +115,25 @@ export class SimulatedNetwork implements Carrier {
     this.#cuts.add(linkKey(this.#hostOf(from), this.#hostOf(to)))
   }
 
+  /**
+   * Lets a DNS name stand for several hosts, like a headless service. A message to the name goes to one of them at random.
+   *
+   * @example
+   * cluster.network.setDns('pods', ['a', 'b'])
+   * cluster.startMany(['a', 'b'], { seeds: ['pods'] })
+   */
+  setDns(name: string, hosts: readonly string[]): void {
+    this.#names.set(
+      name,
+      hosts.map((host) => this.#hostOf(host)),
+    )
+  }
+
+  /** @internal */
+  resolve(name: string): readonly string[] {
+    return this.#names.get(name) ?? []
+  }
+
   /** Removes the partition, all cuts and all rules of single links. */
   heal(): void {
     this.#groups = undefined
@@ -151,7 +171,10 @@ export class SimulatedNetwork implements Carrier {
   }
 
   /** @internal Delivers or loses a message, according to the rule of its link. */
-  carry(parcel: Parcel): void {
+  carry(sent: Parcel): void {
+    const hosts = this.#names.get(sent.to.host)
+    const host = hosts && pickOne(this.options.random, hosts)
+    const parcel = host === undefined ? sent : { ...sent, to: { host, port: sent.to.port } }
     const { message, encoded, from, to } = parcel
     const bytes = encoded === undefined ? messageBytes(message) : Buffer.byteLength(encoded)
     this.#count(message, bytes)

@@ -1,5 +1,5 @@
 import { type Either, right } from 'fp-ts/lib/Either.js'
-import { Subject } from 'rxjs'
+import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import type { Message } from '../core/protocol/message.js'
 import { BindError } from '../lib/errors.js'
@@ -37,6 +37,8 @@ export interface Carrier {
   readonly messaging: SimulatedMessaging
   readonly bind: (address: Address, transport: SimulatedTransport) => Address
   readonly unbind: (bound: Address) => void
+  /** The hosts behind a DNS name; empty for any other host. */
+  readonly resolve: (name: string) => readonly string[]
   readonly carry: (parcel: Parcel) => void
   /** Does something after the usual latency. */
   readonly later: (work: () => void) => void
@@ -84,6 +86,8 @@ export class SimulatedTransport implements Transport {
       this.#carry(to, message, unreachable, route === 'any' ? () => this.#disconnected(to) : undefined)
     }
   }
+
+  readonly resolve = (host: string): Observable<readonly string[]> => of(this.network.resolve(host))
 
   /** Messages in transit still arrive. */
   readonly close = (): Promise<void> => {

@@ -34,10 +34,8 @@ test.each(Object.entries(transports))(
         { transport: transportOf(itselfFirst(index)) },
       ),
     )
-    const foundThemselves = nodes.map(({ diagnostics$ }) => next(diagnostics$, ({ kind }) => kind === 'self-as-seed'))
     await Promise.all(nodes.map((node) => node.start()))
     await Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === 2)))
-    for (const { message } of await Promise.all(foundThemselves)) expect(message).toMatch('it is asked again')
     await Promise.all(nodes.map((node) => node.stop()))
   },
 )

@@ -56,3 +56,61 @@ describe.each([
     }, 60_000)
   })
 })
+
+describe.each([
+  ['TCP', nssocketTransport],
+  ['UDP', udpTransport],
+])('over %s, behind one DNS name', (_, transportOf) => {
+  const hosts = [1, 2, 3, 4, 5].map((i) => `${subnet}.${i}`)
+  const keyOf = (byte: number): string[] => [Buffer.alloc(32, byte).toString('base64')]
+
+  const pod = (host: string, encryptionKeys = keyOf(1)): Gossip => {
+    const options = { cluster: 'test', host, port, seeds: [`pods.test:${port}`], encryptionKeys }
+    const node = createGossip(options, { transport: transportOf({ lookup: async () => hosts }) })
+    cleanUp(() => node.stop())
+    return node
+  }
+
+  /** The members that a node knows at the moment at which it joins. */
+  const membersAtJoin = async (node: Gossip): Promise<string[]> => {
+    let members: string[] = []
+    node.status$.subscribe(({ kind }) => kind === 'joined' && (members = [...node.members.keys()]))
+    await Promise.all([node.start(), node.joined()])
+    return members
+  }
+
+  test(
+    'pods that start together join together, and later pods know all of them when they join',
+    async () => {
+      const names = hosts.slice(0, 3).map((host) => `${host}:${port}`)
+      expect(await Promise.all(hosts.slice(0, 3).map((host) => membersAtJoin(pod(host))))).toEqual([
+        names,
+        names,
+        names,
+      ])
+      for (let i = 0; i < 5 * starts; i++) {
+        const pair = hosts.slice(3).map((host) => pod(host))
+        for (const members of await Promise.all(pair.map(membersAtJoin))) expect(members.slice(0, 3)).toEqual(names)
+        await Promise.all(pair.map((node) => node.leave()))
+      }
+    },
+    starts * 30_000,
+  )
+
+  test('a pod with the wrong key owns nothing, although it may found a cluster at once', async () => {
+    const old = createGossip(
+      { cluster: 'test', host: hosts[0]!, port, encryptionKeys: keyOf(1) },
+      { transport: transportOf() },
+    )
+    cleanUp(() => old.stop())
+    await old.start()
+    const options = { cluster: 'test', host: hosts[1]!, port, seeds: [`pods.test:${port}`], encryptionKeys: keyOf(2) }
+    const wrong = createGossip(
+      { ...options, bootstrap: { aloneAfterMs: 0 } },
+      { transport: transportOf({ lookup: async () => hosts.slice(0, 2) }) },
+    )
+    cleanUp(() => wrong.stop())
+    await Promise.all([wrong.start(), next(wrong.heartbeats$, ({ heartbeat }) => heartbeat === 5)])
+    expect([wrong.status.kind, wrong.owner('job')]).toEqual(['joining', undefined])
+  })
+})

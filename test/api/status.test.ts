@@ -43,12 +43,6 @@ describe('joined', () => {
     expect(await cluster.until(known)).toBe(20)
   })
 
-  test('resolves when no seed answers: the node is the first', async () => {
-    const a = await cluster.start('a', { seeds: ['b:9000', 'c:9000'] })
-    await expect(cluster.until(a.joined())).resolves.toBeUndefined()
-    expect(a.peers.size).toBe(0)
-  })
-
   test('rejects if the node stops before it joins, or has already stopped', async () => {
     const a = cluster.make('a', { seeds: ['b:9000'] })
     const started = a.start().catch((cause: unknown) => cause)

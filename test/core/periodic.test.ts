@@ -1,6 +1,6 @@
 import { formatAddress } from '../../src/core/lib/address.js'
 import { ActiveView } from '../../src/core/membership/active-view.js'
-import { Seeds } from '../../src/core/membership/seeds.js'
+import { seedsAt } from './support/membership.js'
 import { selectContacts } from '../../src/core/periodic.js'
 import { Parts } from './support/context.js'
 import { addressOf } from './support/make.js'
@@ -22,7 +22,7 @@ const contacted = ({ live, failed = 0, left = 0, seeds = 0, fanout = 1 }: Cluste
   for (const name of named('live', live)) parts.meet(name)
   for (const name of named('failed', failed)) parts.meet(name, { status: 'failed' })
   for (const name of named('left', left)) parts.meet(name, { status: 'left' })
-  const known = new Seeds(named('seed', seeds).map(addressOf), 1000, 10_000)
+  const known = seedsAt(named('seed', seeds).map(addressOf), 1000, 10_000)
   const partners = new ActiveView(parts.context, parts.peers)
   const counts: Record<string, number> = {}
   const rounds: string[][] = []
@@ -75,7 +75,7 @@ describe('a gossip round', () => {
   it('contacts an address once, even if it is both a seed and a live peer', () => {
     const parts = new Parts()
     parts.meet('a')
-    const seeds = new Seeds([addressOf('a'), addressOf('a')], 1, 1)
+    const seeds = seedsAt([addressOf('a'), addressOf('a')], 1, 1)
     const contacts = selectContacts(parts.context, parts.peers, seeds, new ActiveView(parts.context, parts.peers))
     expect(contacts.map(({ address }) => formatAddress(address))).toEqual(['a:1'])
   })

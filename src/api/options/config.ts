@@ -76,6 +76,7 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
       distribution: all.phiDistribution,
       minDeviationMs: all.phiMinDeviationMs,
     },
+    aloneAfterMs: all.bootstrap?.aloneAfterMs,
     isObserver: all.observer ?? false,
   },
 })

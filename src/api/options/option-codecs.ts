@@ -39,6 +39,13 @@ export const optionCodecs = {
   port: where(portsDescription, (input) => portsOf(input) !== undefined),
   advertise: text(261),
   seeds: t.unknown, // checked by `parseSeeds`
+  bootstrap: where(
+    'an object like { aloneAfterMs: 10_000 }, with 0 or more milliseconds',
+    (input) =>
+      t.UnknownRecord.is(input) &&
+      Object.keys(input).length === 1 &&
+      numberIn(0, Infinity, false).is(input['aloneAfterMs']),
+  ),
   roles: where(
     "a list of up to 16 names of 1 to 64 characters, like ['worker']",
     (input) => t.array(text(64)).is(input) && input.length <= 16,

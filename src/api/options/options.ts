@@ -39,15 +39,23 @@ export interface AllOptions<S extends Schema = Schema> {
    */
   readonly advertise?: string | undefined
   /**
-   * The addresses through which this node joins. Each attempt resolves DNS names again. The node ignores its own address, so all
-   * nodes may use the same seeds.
+   * The addresses through which this node joins. Each attempt resolves DNS names again. Give all nodes the same seeds: only a node
+   * that is one of its own seeds, or has none, founds a cluster.
    *
    * Each list of an Observable replaces the one before. The node does not found a cluster before the first list.
    *
-   * @defaultValue No seeds: the node waits for peers to contact it.
+   * @defaultValue No seeds: the node founds a cluster, and waits for peers to contact it.
    * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003'
    */
   readonly seeds?: SeedList | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
+  /**
+   * Replaces the rule by which a node founds a cluster. Use it if the seed is a load balancer, in which a node cannot recognise itself.
+   *
+   * @defaultValue The node founds a cluster only if it is one of its own seeds, and has found no member at the others.
+   * @example bootstrap: { aloneAfterMs: 10_000 }
+   * @see docs/deploys.md
+   */
+  readonly bootstrap?: Bootstrap | undefined
   /**
    * What this node does, for `owner(key, { role })`. Up to 16 names of 1 to 64 characters. Peers see them in `Peer.roles`.
    *
@@ -106,6 +114,15 @@ export interface AllOptions<S extends Schema = Schema> {
    * @defaultValue `defaults.tuning`
    */
   readonly tuning?: Tuning | undefined
+}
+
+/** When a node founds a cluster. */
+export interface Bootstrap {
+  /**
+   * The node founds a cluster if it has found no member for this long, and no seed refuses it. In milliseconds, 0 or more. With
+   * `Infinity`, it never founds one.
+   */
+  readonly aloneAfterMs: number
 }
 
 /** Seeds as a list or a comma-separated string. Each is `host:port`, or a range of ports like `127.0.0.1:9000-9015`. */

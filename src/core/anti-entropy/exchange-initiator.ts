@@ -1,5 +1,6 @@
 import { type Address, formatAddress } from '../lib/address.js'
 import type { Identity } from '../membership/identity.js'
+import type { Joining } from '../membership/joining.js'
 import { heartbeatArrived } from '../membership/lifecycle.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
@@ -29,6 +30,7 @@ export class ExchangeInitiator {
     private readonly digests: DigestBuilder,
     private readonly identity: Identity,
     private readonly seeds: Seeds,
+    private readonly joining: Joining,
     firstExchange?: number,
   ) {
     this.pending = new PendingExchanges(firstExchange)
@@ -41,7 +43,7 @@ export class ExchangeInitiator {
 
   /** Starts an exchange with a seed. Its address may stand for several nodes, so each message takes a new route. */
   askSeed(to: Address, digest: Digest): void {
-    this.seeds.asked(formatAddress(to), this.context.now.monotonicMs)
+    this.seeds.asked(formatAddress(to), this.context.now.monotonicMs, this.joining.mayFound)
     this.#send(to, digest, { route: 'new' })
   }
 
@@ -66,13 +68,13 @@ export class ExchangeInitiator {
   }
 
   /** Removes and returns the exchange of a reply; `undefined` for a repeated or unexpected one. The sender is alive. */
-  settle({ exchange, sender }: ReplyMessage): PendingExchange | undefined {
+  settle({ exchange, sender, isJoining }: ReplyMessage): PendingExchange | undefined {
     const pending = this.pending.settle(exchange)
     if (pending === undefined) return undefined
     const { to, peer, isProbe, isLate, sinceMs } = pending
     const { own, now, roundTrips, lossRate } = this.context
     roundTrips.measured(now.monotonicMs - sinceMs)
-    this.seeds.answered(to, sender)
+    this.seeds.answered(to, sender, isJoining)
     if (sender.name === own.name) this.identity.answered(sender)
     const replica = peer === undefined ? undefined : this.peers.get(peer)
     if (replica?.status === 'alive' && !isProbe && !isLate) lossRate.answered()

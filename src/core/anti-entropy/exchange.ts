@@ -1,12 +1,14 @@
 import { Hearsay } from '../membership/admission.js'
 import type { Identity } from '../membership/identity.js'
+import type { Joining } from '../membership/joining.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
 import type { StateMerger } from '../membership/state-merger.js'
 import type { Delta, DeltasMessage, DigestMessage, ReplyMessage, RumorMessage, Sender } from '../protocol/message.js'
 import { isBacklog } from '../state/backlog.js'
-import { type PeerState, senderOf } from '../state/peer-state.js'
+import { senderOf } from '../state/peer-state.js'
 import type { Channel, Context } from '../step.js'
+import { manyNewPeers } from '../tuning.js'
 import { CatchUp, type MissingDelta } from './missing-delta.js'
 import { Comparison, rememberedGeneration } from './comparison.js'
 import type { SentPositionalDigest } from './positional/encode-peers.js'
@@ -37,8 +39,8 @@ export class Exchange {
   readonly initiator: ExchangeInitiator
   /** The address of the node that started the last exchange with this one. */
   lastInitiator: Sender | undefined
-  /** Whether this node has once compared its state with another node's and had nothing left to fetch. */
-  hasCaughtUp = false
+  /** The number of the latest exchange after which this node knew all peers of the responder; 0 before the first. */
+  lastCompleted = 0
   readonly #budget: MessageBudget
   readonly #digestBuilder: DigestBuilder
   readonly #positionalReader: PositionalDigestReader
@@ -52,12 +54,13 @@ export class Exchange {
     merger: StateMerger,
     private readonly identity: Identity,
     seeds: Seeds,
+    private readonly joining: Joining,
     firstExchange?: number,
   ) {
     this.#budget = new MessageBudget(context, context.own)
     const versions = new VersionsFingerprint(context, peers)
     this.#digestBuilder = new DigestBuilder(context, peers, this.#budget, versions)
-    this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, identity, seeds, firstExchange)
+    this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, identity, seeds, joining, firstExchange)
     this.#catchUp = new CatchUp(context, this.initiator, () => this.digest())
     this.#hearsay = new Hearsay(context, peers)
     this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay)
@@ -95,6 +98,7 @@ export class Exchange {
       cluster: settings.cluster,
       sender: senderOf(own),
       exchange: digest.exchange,
+      isJoining: this.joining.hasJoined ? undefined : true,
       writeRateChange: rateChange === 0 ? undefined : rateChange,
       positional: positional?.reply,
       declined: declined.names,
@@ -113,8 +117,14 @@ export class Exchange {
     const repeated = pending?.sentDigest && this.#digestToRepeat(pending.sentDigest, reply)
     for (const row of reply.rows) this.#receiver.receiveRow(row, sender.name)
     const deltas = pending === undefined ? this.#withoutHearsay(reply, channel) : reply.deltas
+    const peersBefore = this.peers.size
     const isIncomplete = this.#receiver.receiveDeltas(deltas, sender.name, false)
     if (pending !== undefined) this.initiator.acknowledge(pending, sender)
+    if (pending?.isProbe === false) {
+      const hasAllPeers = repeated === undefined && this.peers.size - peersBefore < manyNewPeers
+      if (hasAllPeers) this.lastCompleted = Math.max(this.lastCompleted, reply.exchange)
+      this.joining.replied(reply, hasAllPeers)
+    }
 
     const comparison = new Comparison(this.context, this.peers, reply.declined)
     for (const row of reply.rows) {
@@ -127,7 +137,6 @@ export class Exchange {
     }
     this.#sendDeltas(this.#withoutBacklog(comparison.missing, reply.exchange), channel)
 
-    if (pending?.isProbe === false && !isIncomplete && repeated === undefined) this.hasCaughtUp = true
     if (repeated !== undefined) this.initiator.start(sender.address, repeated(), sender.name)
     else if (isIncomplete) this.#catchUp.requestNext(sender.address)
     else this.#catchUp.exhausted(reply.exchange)
@@ -207,8 +216,9 @@ export class Exchange {
   #pack(missing: readonly MissingDelta[], usedBytes: number): Delta[] {
     // this node may have taken a later generation since the comparison, which restarts its own map
     const { writeRates, own } = this.context
-    const isSecret = (peer: PeerState): boolean => peer === own && this.identity.claim.isContested
-    const current = missing.filter(({ peer, fromVersion }) => fromVersion <= peer.maxVersion && !isSecret(peer))
+    const isSecret = ({ peer, isUnknownPeer }: MissingDelta): boolean =>
+      peer === own && (this.identity.claim.isContested || (isUnknownPeer === true && this.joining.isFetching))
+    const current = missing.filter((delta) => delta.fromVersion <= delta.peer.maxVersion && !isSecret(delta))
     if (current.length === 0) return []
     const { deltas, isCut } = packDepthFirst(current, this.#budget.bytes - usedBytes, this.context)
     if (isCut) writeRates.congested()

@@ -43,7 +43,7 @@ export class AddressChanges {
     const nowMs = now.monotonicMs
     if (nowMs >= this.#searchUntilMs || nowMs - this.#searchedMs < settings.evaluationIntervalMs) return
     this.#searchedMs = nowMs
-    const seed = pickOne(random, this.seeds.addresses)
-    if (seed !== undefined) this.exchange.initiator.askSeed(seed, this.exchange.digest())
+    const seed = pickOne(random, this.seeds.others)
+    if (seed !== undefined) this.exchange.initiator.askSeed(seed.address, this.exchange.digest())
   }
 }

@@ -1,10 +1,13 @@
 import type { Exchange } from '../anti-entropy/exchange.js'
 import { formatAddress, isSameAddress } from '../lib/address.js'
-import type { PeerTable } from '../membership/peer-table.js'
+import type { Joining } from '../membership/joining.js'
 import type { Seeds } from '../membership/seeds.js'
+import type { WireError } from '../protocol/codec.js'
 import type { InnerMessage, RefusalMessage, SuspicionReport } from '../protocol/message.js'
-import type { Context } from '../step.js'
+import type { Channel, Context } from '../step.js'
 import type { FailureDetector } from './failure-detector.js'
+
+const mismatches: readonly WireError['kind'][] = ['refused-key', 'other-key', 'unknown-version', 'not-admitted']
 
 /** Passes exchanges that got no reply to the failure detector and to the seeds: timeouts, refusals and failed connections. */
 export class Reachability {
@@ -13,7 +16,7 @@ export class Reachability {
     private readonly exchange: Exchange,
     private readonly detector: FailureDetector,
     private readonly seeds: Seeds,
-    private readonly peers: PeerTable,
+    private readonly joining: Joining,
   ) {}
 
   /**
@@ -37,13 +40,21 @@ export class Reachability {
   }
 
   /** Ends an exchange that the other node refused. Returns whether this node had started it. */
-  handleRefusal({ exchange }: RefusalMessage): boolean {
+  handleRefusal({ exchange, reason }: RefusalMessage, { from }: Channel): boolean {
     const pending = exchange === undefined ? undefined : this.exchange.initiator.pending.settle(exchange)
+    // A node that cannot read a digest does not know the number of its exchange.
+    const address = exchange === undefined ? from : pending?.to
+    if (address !== undefined && reason !== 'name' && reason !== 'receiver') {
+      this.seeds.refused(address, reason === 'cluster', this.context.now.monotonicMs)
+    }
     if (pending === undefined) return false
-    if (pending.isGivenUp) return true
-    if (!pending.isLate) this.detector.unanswered(pending)
-    this.seeds.failed(pending.to)
+    if (!pending.isGivenUp && !pending.isLate) this.detector.unanswered(pending)
     return true
+  }
+
+  /** Counts a message from a seed as a refusal if it shows another key, version or certificate. */
+  handleUndecodable({ kind }: WireError, { from }: Channel): void {
+    if (mismatches.includes(kind)) this.seeds.refused(from, false, this.context.now.monotonicMs)
   }
 
   /** No connection to that address could be made. */
@@ -51,7 +62,7 @@ export class Reachability {
     const waiting = this.exchange.initiator.pending.settleAllTo(address)
     // one failed attempt to connect, however many exchanges waited for it
     for (const name of new Set(waiting.map(({ peer }) => peer))) this.detector.unreachable(name)
-    if (waiting.some(({ isGivenUp }) => !isGivenUp)) this.#seedFailed(address, detail)
+    if (waiting.some(({ isGivenUp }) => !isGivenUp)) this.#seedFailed(address, 'unreachable', detail)
   }
 
   /** This node could not send to that address. That is a local problem, not a failed probe. */
@@ -83,7 +94,7 @@ export class Reachability {
       giveUpAfterMs,
       this.context.now.monotonicMs,
     )) {
-      this.#seedFailed(to, `no answer within ${Math.round(giveUpAfterMs)} ms`)
+      this.#seedFailed(to, 'silent', `no answer within ${Math.round(giveUpAfterMs)} ms`)
     }
   }
 
@@ -98,8 +109,8 @@ export class Reachability {
     return Math.max(settings.exchangeTimeoutMs, roundTrips.timeoutMs)
   }
 
-  #seedFailed(to: string, detail: string): void {
-    if (!this.seeds.failed(to, this.peers.live.size > 0)) return
+  #seedFailed(to: string, result: 'unreachable' | 'silent', detail: string): void {
+    if (!this.seeds.failed(to, result, this.joining.hasJoined) || !this.joining.isSearching) return
     const message = `the seed ${to} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
     this.context.report({ kind: 'unreachable', message, address: to })
   }

@@ -10,6 +10,12 @@ export interface Address {
 export interface SeedAddress extends Address {
   /** Whether it is one port of a range. Some of those ports are usually unused. */
   readonly isInRange?: boolean
+  /** Whether it is an address of the node itself. */
+  readonly isOwn?: boolean
+  /** Whether it is on the machine of the node, where a closed port proves that no node runs. */
+  readonly isLocal?: boolean
+  /** The DNS name that led to the address. */
+  readonly name?: string | undefined
 }
 
 const longestHost = 253
@@ -65,7 +71,7 @@ export const hostOf = (text: string): string => text.slice(0, text.lastIndexOf('
 export const isSameAddress = (a: Address, b: Address): boolean => a.host === b.host && a.port === b.port
 
 /** The addresses without duplicates, in their order. */
-export const distinct = (addresses: readonly Address[]): Address[] => [
+export const distinct = <A extends Address>(addresses: readonly A[]): A[] => [
   ...new Map(addresses.map((address) => [formatAddress(address), address])).values(),
 ]
 

@@ -2,15 +2,12 @@ import { formatAddress, isSameAddress } from '../lib/address.js'
 import type { Delta, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 
-/** This many probes must remain unanswered before this node takes a name over: one of them, or its answer, may get lost. */
-const probesBeforeTakeover = 4
-
 /**
  * This node's claim to its name.
  *
  * A process that starts under a name in use must not replace the live node. So it asks first: as soon as a peer tells it that another
  * process lives under its name, it asks that process, and sends nobody its own values until the question is settled. If nobody
- * answers, it takes the name over.
+ * listens there, or nobody answers within `pauseToleranceMs`, it takes the name over.
  *
  * The claim is established once other nodes know this process. A node with an established claim refuses every process that asks it under
  * its own name.
@@ -18,7 +15,8 @@ const probesBeforeTakeover = 4
 export class NameClaim {
   #isEstablished = false
   #holder: Sender | undefined
-  #asked = 0
+  /** The sum of the timeouts of the probes. Unlike the clock, it does not count a pause of this node. */
+  #waitedMs = 0
   #nextMs = Infinity
 
   constructor(
@@ -51,14 +49,14 @@ export class NameClaim {
     const isElsewhere = !isSameAddress(address, this.context.own.address)
     if (this.#isEstablished || this.isContested || status !== 'alive' || !isElsewhere) return
     this.#holder = { name, address, generation }
-    this.#asked = 0
+    this.#waitedMs = 0
     this.#askAgain()
   }
 
   /** Asks again when it is time. Returns whether this node takes the name over now, because nobody has answered. */
   tryTakeOver(): boolean {
     if (this.context.now.monotonicMs < this.#nextMs) return false
-    if (this.#asked < probesBeforeTakeover) this.#askAgain()
+    if (this.#waitedMs <= this.context.settings.pauseToleranceMs) this.#askAgain()
     else this.#takeOver()
     return !this.isContested
   }
@@ -66,7 +64,7 @@ export class NameClaim {
   /** No process of this name is at an address (`host:port`): nobody can be reached there, or a peer of another name answers. */
   vacant(address: string): void {
     if (this.#holder === undefined || formatAddress(this.#holder.address) !== address) return
-    this.#asked = probesBeforeTakeover
+    this.#waitedMs = Infinity
     this.#nextMs = -Infinity
   }
 
@@ -89,7 +87,7 @@ export class NameClaim {
 
   #askAgain(): void {
     const { now, roundTrips } = this.context
-    this.#asked += 1
+    this.#waitedMs += roundTrips.timeoutMs
     this.#nextMs = now.monotonicMs + roundTrips.timeoutMs
     this.ask(this.#holder as Sender)
   }

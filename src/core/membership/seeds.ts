@@ -13,23 +13,50 @@ const maxSelfDoublings = 3
 /** A node that knows no live peer asks another seed after this time, without waiting for an answer from the last one. */
 const nextSeedMs = 100
 
-/** A seed is reported after this much silence. A shorter silence is normal when nodes start together. */
-const reportedAfterMs = 10_000
+/** The first seeds are asked without that delay while each fails at once, as closed ports do. The transport limits new addresses. */
+const maxQuickAttempts = 32
 
-interface Seed {
+/** The backoff limit of a node that may found a cluster, so that it does not miss a seed that has just come up. */
+const hurriedBackoffMs = 1000
+
+/** After this much silence a seed is reported, and counts as unused. A shorter silence is normal when nodes start together. */
+export const silentSeedMs = 10_000
+
+/** A node repeats its refusal of a key only once a minute. */
+const refusalLastsMs = 90_000
+
+/** An address through which this node joins, and what the node found there. */
+export interface Seed {
   readonly address: Address
+  /** The DNS name that led to the address. */
+  readonly name: string | undefined
   readonly isInRange: boolean
+  readonly isLocal: boolean
+  /** The result of the last attempt. `unreachable`: no connection could be made. `silent`: no other node replied. */
+  result: 'member' | 'joining' | 'unreachable' | 'silent' | undefined
+  /** The time between the first and the last of the attempts that failed in a row. */
+  failingMs: number
+  /** Set if the node there does not accept this one. */
+  refusal: Refusal | undefined
+}
+
+interface Refusal {
+  readonly isOtherCluster: boolean
+  readonly sinceMs: number
+  readonly untilMs: number
+}
+
+interface SeedState extends Seed {
   askedMs: number
   /** How many digests in a row the seed did not answer. */
   unanswered: number
   notBeforeMs: number
-  /** The peer that answered at this address and advertises it as its own. */
+  /** The member that answered at this address and advertises it as its own. */
   peer: PeerName | undefined
-  /** Whether the last attempt reached no other node. */
-  foundNobody: boolean
+  hasAnswered: boolean
   selfReported: boolean
-  /** When the seed stopped answering; `undefined` while it answers. */
-  silentSinceMs: number | undefined
+  /** When the first of the failed attempts began; `undefined` while the seed answers. */
+  failingSinceMs: number | undefined
   failureReported: boolean
 }
 
@@ -38,100 +65,107 @@ interface Seed {
  * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit.
  */
 export class Seeds {
-  #seeds: readonly Seed[] = []
-  #hasList = false
+  /** Whether the node has got its first list. */
+  hasList = false
+  /** Whether DNS gave any of the addresses, so that more may appear. */
+  hasNames = false
+  /** Since when this node is one of its seeds, on the monotonic clock; `Infinity` if it is not. */
+  ownSinceMs = Infinity
+  #seeds: readonly SeedState[] = []
+  #attempts = 0
+  #lastAskedMs = -Infinity
+  #lastAsked: Seed | undefined
 
   /** @param isAliveAt Whether a peer is alive and still has that address. */
   constructor(
-    addresses: readonly SeedAddress[] | undefined,
     private readonly firstBackoffMs: number,
     private readonly maxBackoffMs: number,
     private readonly isAliveAt: (peer: PeerName, address: Address) => boolean = () => false,
-  ) {
-    if (addresses !== undefined) this.replace(addresses)
-  }
+  ) {}
 
-  get addresses(): readonly Address[] {
-    return this.#seeds.map(({ address }) => address)
+  /** The seeds without this node itself. */
+  get others(): readonly Seed[] {
+    return this.#seeds
   }
 
   /** Replaces the list. A seed that stays keeps its backoff. */
-  replace(addresses: readonly SeedAddress[]): void {
-    this.#hasList = true
-    this.#seeds = distinct(addresses).map(
-      ({ isInRange = false, ...address }: SeedAddress) =>
-        this.#find(formatAddress(address)) ?? {
-          address: Object.freeze(address), // the application sees it in `rounds$`
-          isInRange,
-          askedMs: -Infinity,
-          unanswered: 0,
-          notBeforeMs: -Infinity,
-          peer: undefined,
-          foundNobody: false,
-          selfReported: false,
-          silentSinceMs: undefined,
-          failureReported: false,
-        },
+  replace(addresses: readonly SeedAddress[], nowMs: number): void {
+    this.hasList = true
+    this.hasNames = addresses.some(({ name }) => name !== undefined)
+    this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
+    this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
+      (seed) => this.#find(formatAddress(seed)) ?? untried(seed),
     )
   }
 
-  /** Whether each seed has been tried and led to no other node. True for an empty list. */
-  get noneAnswers(): boolean {
-    return this.#hasList && this.#seeds.every(({ foundNobody }) => foundNobody)
-  }
-
-  /** When a node that knows no live peer should ask the next seed, on the monotonic clock. Its first round asks the first one. */
+  /** When a node that searches the cluster should ask the next seed, on the monotonic clock. Its first round asks the first one. */
   get nextMs(): number {
-    const dueMs = Math.min(...this.#seeds.map(({ notBeforeMs }) => notBeforeMs))
-    const lastMs = Math.max(...this.#seeds.map(({ askedMs }) => askedMs))
-    return lastMs === -Infinity ? Infinity : Math.max(dueMs, lastMs + nextSeedMs)
+    if (this.#attempts === 0) return Infinity
+    const dueMs = Math.min(...this.#leadingToNewPeers().map(({ notBeforeMs }) => notBeforeMs))
+    const isQuick = this.#attempts < maxQuickAttempts && this.#lastAsked?.result === 'unreachable'
+    return Math.max(dueMs, this.#lastAskedMs + (isQuick && dueMs === -Infinity ? 0 : nextSeedMs))
   }
 
-  /**
-   * Returns the due seed that was asked least recently. The address of a known live peer is never due, because it leads
-   * to no new peer.
-   */
+  /** Returns the due seed that was asked least recently. */
   pick(random: Random, nowMs: number): Address | undefined {
-    const due = this.#seeds.filter(
-      ({ notBeforeMs, peer, address }) =>
-        notBeforeMs <= nowMs && (peer === undefined || !this.isAliveAt(peer, address)),
-    )
+    const due = this.#leadingToNewPeers().filter(({ notBeforeMs }) => notBeforeMs <= nowMs)
     const longestMs = Math.min(...due.map(({ askedMs }) => askedMs))
     const longest = due.filter(({ askedMs }) => askedMs === longestMs)
     return pickOne(random, longest)?.address
   }
 
   /** A digest was sent to a seed. */
-  asked(address: string, nowMs: number): void {
+  asked(address: string, nowMs: number, isHurried = false): void {
     const seed = this.#find(address)
     if (seed === undefined) return
+    const maxBackoffMs = Math.min(this.maxBackoffMs, isHurried ? hurriedBackoffMs : Infinity)
     seed.askedMs = nowMs
-    seed.notBeforeMs = nowMs + Math.min(this.maxBackoffMs, this.firstBackoffMs * 2 ** seed.unanswered)
+    seed.notBeforeMs = nowMs + Math.min(maxBackoffMs, this.firstBackoffMs * 2 ** seed.unanswered)
     seed.unanswered += 1
+    this.#attempts += 1
+    this.#lastAskedMs = nowMs
+    this.#lastAsked = seed
   }
 
-  /** Records that another node answered at a seed's address, and ends the seed's backoff. */
-  answered(address: string, sender: Pick<Sender, 'name' | 'address'>): void {
+  /** Records that another node replied at a seed's address. A member ends the backoff. A joining node has to be asked again. */
+  answered(address: string, sender: Pick<Sender, 'name' | 'address'>, isJoining = false): void {
     const seed = this.#find(address)
     if (seed === undefined) return
+    seed.result = isJoining ? 'joining' : 'member'
+    seed.hasAnswered = true
+    seed.failingSinceMs = undefined
+    seed.failingMs = 0
+    seed.failureReported = false
+    const isOneNode = isSameAddress(sender.address, seed.address)
+    if (isOneNode) seed.refusal = undefined
+    seed.peer = isOneNode && !isJoining ? sender.name : undefined
+    if (isJoining) return
     seed.unanswered = 0
     seed.notBeforeMs = -Infinity
-    seed.peer = isSameAddress(sender.address, seed.address) ? sender.name : undefined
-    seed.foundNobody = false
-    seed.silentSinceMs = undefined
-    seed.failureReported = false
   }
 
-  /** Records that a seed did not answer. Returns true once, when the silence is long enough to report. */
-  failed(address: string, hasPeers = false): boolean {
+  /**
+   * Records that a seed did not answer. Returns true once, when the silence is long enough to report. A node that has joined does not
+   * report a seed that never answered, because lists often name more addresses than there are nodes.
+   */
+  failed(address: string, result: 'unreachable' | 'silent', hasJoined = false): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
-    seed.foundNobody = true
-    if (seed.isInRange && hasPeers) return false // an unused port
-    seed.silentSinceMs ??= seed.askedMs
-    if (seed.failureReported || seed.askedMs - seed.silentSinceMs < reportedAfterMs) return false
+    recordFailure(seed, result)
+    // The node that refused is gone, unless the refusal ended this very attempt, as that of a certificate does.
+    const refusedMs = (seed.refusal?.untilMs ?? Infinity) - refusalLastsMs
+    if (result === 'unreachable' && refusedMs < seed.askedMs) seed.refusal = undefined
+    if (seed.failureReported || seed.refusal !== undefined || seed.failingMs < silentSeedMs) return false
     seed.failureReported = true
-    return true
+    return seed.hasAnswered || !hasJoined
+  }
+
+  /** Records that the node at a seed's address refuses this one, or the other way round. */
+  refused(address: string, isOtherCluster: boolean, nowMs: number): void {
+    const seed = this.#find(address)
+    if (seed === undefined) return
+    recordFailure(seed, 'silent')
+    seed.refusal = { isOtherCluster, sinceMs: seed.refusal?.sinceMs ?? nowMs, untilMs: nowMs + refusalLastsMs }
   }
 
   /** Records that a seed led to this node itself. Returns true the first time, for a report. */
@@ -139,15 +173,46 @@ export class Seeds {
     const seed = this.#find(address)
     if (seed === undefined) return false
     const isFirst = !seed.selfReported
-    seed.foundNobody = true
+    recordFailure(seed, 'silent')
     seed.unanswered = Math.min(seed.unanswered, maxSelfDoublings)
     seed.selfReported = true
     return isFirst
   }
 
-  #find(address: string): Seed | undefined {
+  /** The address of a known live member leads to no new peer. */
+  #leadingToNewPeers(): SeedState[] {
+    return this.#seeds.filter(({ peer, address }) => peer === undefined || !this.isAliveAt(peer, address))
+  }
+
+  #find(address: string): SeedState | undefined {
     return this.#seeds.find((seed) => formatAddress(seed.address) === address)
   }
+}
+
+const untried = ({ host, port, name, isInRange = false, isLocal = false }: SeedAddress): SeedState => ({
+  address: Object.freeze({ host, port }), // the application sees it in `rounds$`
+  name,
+  isInRange,
+  isLocal,
+  result: undefined,
+  failingMs: 0,
+  refusal: undefined,
+  askedMs: -Infinity,
+  unanswered: 0,
+  notBeforeMs: -Infinity,
+  peer: undefined,
+  hasAnswered: false,
+  selfReported: false,
+  failingSinceMs: undefined,
+  failureReported: false,
+})
+
+/** Only attempts count, not the time that passes. So a pause of this node does not look like the silence of a seed. */
+const recordFailure = (seed: SeedState, result: 'unreachable' | 'silent'): void => {
+  if (seed.askedMs === -Infinity) return // the exchange was with the peer at that address
+  seed.result = result
+  seed.failingSinceMs ??= seed.askedMs
+  seed.failingMs = seed.askedMs - seed.failingSinceMs
 }
 
 /**

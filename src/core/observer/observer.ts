@@ -43,7 +43,7 @@ export class Observer {
     if (input.kind === 'round') this.#round()
     else if (input.kind === 'message') this.#receive(input.message, input.channel)
     else if (input.kind === 'undecodable') gate.refuse(input.error, input.channel)
-    else if (input.kind === 'seeds') this.parts.seeds.replace(input.seeds)
+    else if (input.kind === 'seeds') this.parts.seeds.replace(input.seeds, context.now.monotonicMs)
     else if (input.kind === 'reported') context.report(input.diagnostic)
     else if (input.kind === 'unreachable') {
       const { address, detail } = input
@@ -55,7 +55,7 @@ export class Observer {
     const { context, peers } = this.parts
     this.#silentRounds += 1
     if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#ask(this.#source)
-    for (const seed of this.parts.seeds.addresses) this.#ask(seed, 'new')
+    for (const { address } of this.parts.seeds.others) this.#ask(address, 'new')
     for (const { address } of peers.live.pick(context.random, 1)) this.#ask(address)
   }
 

@@ -166,6 +166,8 @@ export interface ReplyMessage extends Envelope {
   readonly next?: PeerName | undefined
   /** For an observer: the last failure of the peer that it asked about, in words. */
   readonly why?: string | undefined
+  /** Set while the responder has not joined. Its reply then does not show that a cluster exists. */
+  readonly isJoining?: true | undefined
   /** The change of the initiator's write limit, in writes per 1,000 seconds. */
   readonly writeRateChange?: number | undefined
   /** Answers a positional digest; `null` if the responder could not read it. */

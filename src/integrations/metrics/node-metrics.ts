@@ -76,9 +76,15 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
     {
       name: 'grapevine.joined',
-      description: '1 while this node takes part in the cluster, otherwise 0.',
+      description: '1 while this node has joined and does not drain, otherwise 0.',
       kind: 'gauge',
       read: one(() => Number(gossip.status.kind === 'joined')),
+    },
+    {
+      name: 'grapevine.draining',
+      description: '1 while this node drains, otherwise 0.',
+      kind: 'gauge',
+      read: one(() => Number(gossip.status.kind === 'draining')),
     },
     {
       name: 'grapevine.problems',

@@ -5,7 +5,7 @@ import { plain } from './keyring.js'
  * Tells a sender that its key is not accepted. It is the only message that a node with keys sends unencrypted. It has 9
  * bytes: 0xe2, the id of the expected key, and the id of the received one.
  *
- * Anybody can forge it, so a node only reports it.
+ * Anybody can forge it, so a node only reports it, and founds no cluster while a seed sends it.
  */
 export interface KeyRefusal {
   readonly expected: KeyId

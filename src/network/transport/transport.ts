@@ -1,5 +1,5 @@
 import type { Either } from 'fp-ts/lib/Either.js'
-import type { Observable } from 'rxjs'
+import type { Observable, ObservableInput } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
 import type { Message } from '../../core/protocol/message.js'
@@ -68,6 +68,11 @@ export interface Transport {
   readonly send: (to: Address, message: Message, route?: Route) => void
   /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
   readonly prefetch?: (host: string) => void
+  /**
+   * Returns all IP addresses of a host name, usually as a promise. A joining node then tries each of them, and recognises its own. Without
+   * this function, a node whose seed is a name for several nodes needs the option `bootstrap` to found a cluster.
+   */
+  readonly resolve?: (host: string) => ObservableInput<readonly string[]>
   /** All received messages, the invalid ones included. */
   readonly received$: Observable<Received>
   /** Messages that could not be sent, and connections that were dropped. */

@@ -102,6 +102,7 @@ const reply = converted(
   t.type({
     ...envelope,
     x: exchange,
+    j: optional(t.literal(true)),
     w: optional(integer('the change of a write limit', -maxRate, maxRate)),
     next: optional(observerText),
     why: optional(observerText),
@@ -114,7 +115,7 @@ const reply = converted(
   {
     decode: (wire): ReplyMessage | Invalid => {
       const { c: cluster, s: sender, x: exchange, next, why } = wire
-      const { w: writeRateChange, k: positional, n: declined, deltas } = wire
+      const { j: isJoining, w: writeRateChange, k: positional, n: declined, deltas } = wire
       const rows = decodeRows(wire.rows, sender, wire.g)
       if (rows instanceof Invalid) return rows
       return {
@@ -124,6 +125,7 @@ const reply = converted(
         exchange,
         next,
         why,
+        isJoining,
         writeRateChange,
         positional,
         declined,
@@ -133,8 +135,8 @@ const reply = converted(
     },
     encode: (message: ReplyMessage) => {
       const { type, cluster: c, sender: s, exchange: x, next, why } = message
-      const { writeRateChange: w, positional: k, declined: n, rows, deltas } = message
-      return { v, c, t: type, s, x, w, next, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s), deltas }
+      const { isJoining: j, writeRateChange: w, positional: k, declined: n, rows, deltas } = message
+      return { v, c, t: type, s, x, j, w, next, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s), deltas }
     },
   },
 )

@@ -74,7 +74,10 @@ describe('an Observable of seeds', () => {
       seeds.next('gone:9000')
       cluster.run(1000)
     }
-    expect(diagnostics).toEqual([expect.stringContaining('the seed gone:9000 does not answer')])
+    expect(diagnostics).toEqual([
+      expect.stringContaining('the seed gone:9000 does not answer'),
+      expect.stringContaining('not-joined'),
+    ])
   })
 
   test('an invalid list is reported, and the earlier seeds stay in use', async () => {

@@ -206,21 +206,24 @@ describe('a process that starts under the name of a live node', () => {
 })
 
 describe('a process that comes back at a new address', () => {
-  it.each(['refuses', 'is silent'])('takes its name over at once: the old address %s', (how) => {
-    const { lab, a, b, c } = cluster()
-    c.stop()
-    const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c') })
-    lab.set(again, 'k', 'later')
-    while (!lab.sent.some(({ from }) => from === again)) lab.run(10)
-    if (how === 'refuses') lab.step(again, { kind: 'unreachable', address: c.address, detail: 'refused' })
-    lab.run(how === 'refuses' ? 1000 : 2000)
-    for (const node of [a, b]) {
-      expect(node.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
-      expect(node.eventsOf('c')).toEqual(['joined', 'restarted'])
-      expect(node.diagnostics).toEqual([])
-    }
-    expect(a.map('c')).toEqual({ k: 'later' })
-  })
+  it.each(['refuses', 'is silent'])(
+    'takes its name over, after a tolerated pause at the latest: the old address %s',
+    (how) => {
+      const { lab, a, b, c } = cluster()
+      c.stop()
+      const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c') })
+      lab.set(again, 'k', 'later')
+      while (!lab.sent.some(({ from }) => from === again)) lab.run(10)
+      if (how === 'refuses') lab.step(again, { kind: 'unreachable', address: c.address, detail: 'refused' })
+      lab.run(how === 'refuses' ? 1000 : 5000)
+      for (const node of [a, b]) {
+        expect(node.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
+        expect(node.eventsOf('c')).toEqual(['joined', 'restarted'])
+        expect(node.diagnostics).toEqual([])
+      }
+      expect(a.map('c')).toEqual({ k: 'later' })
+    },
+  )
 
   it('takes it over also if another node has its old address now', () => {
     const { lab, a, c } = cluster()

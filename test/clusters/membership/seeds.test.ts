@@ -1,13 +1,17 @@
 import { delay, filter, map, type Observable, Subject, take } from 'rxjs'
+import type { Diagnostic } from '../../../src/core/events.js'
 import type { Input } from '../../../src/core/step.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
-import { delta, digestFrom, heard, rumorFrom, refusalFrom, replyFrom, row } from '../../support/messages.js'
+import { delta, digestFrom, heard, refusalFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 
 const pace = { roundIntervalMs: 1000, roundJitterMs: 0 }
 const contact = { c: 's:9000' }
+
+/** Leaves out the report that the node has not joined. */
+const aboutSeeds = filter(({ kind }: Diagnostic) => kind !== 'not-joined')
 
 const eachSecond = ({ scheduler }: VirtualTime, count: number): Observable<Input> =>
   gossipRounds(pace, () => 0, scheduler).pipe(take(count))
@@ -43,7 +47,7 @@ describe('a seed that does not answer', () => {
       const message =
         'the seed s:9000 does not answer (refused): the node keeps trying it; start it, or correct "seeds"'
       time
-        .expectObservable(diagnostics$, '20s !')
+        .expectObservable(diagnostics$.pipe(aboutSeeds), '20s !')
         .toBe(reported, { d: { kind: 'unreachable', message, address: 's:9000' } })
     }))
 
@@ -63,7 +67,7 @@ describe('a seed that does not answer', () => {
       const reported = '13250ms d' // 1.5 s after the first digest that follows 10 s of silence
       const message = expect.stringContaining('s:9000 does not answer (no answer within 1500 ms)') as string
       time
-        .expectObservable(diagnostics$, '20s !')
+        .expectObservable(diagnostics$.pipe(aboutSeeds), '20s !')
         .toBe(reported, { d: { kind: 'unreachable', message, address: 's:9000' } })
     }))
 })
@@ -86,7 +90,7 @@ describe('a seed of another cluster', () => {
         'x (x:40000) refuses this node: cluster is test here, other there',
       ) as string
       const refused = { kind: 'refused-by-peer', message: words, address: 'x:40000' }
-      time.expectObservable(diagnostics$, '20s !').toBe(reported, { d: refused })
+      time.expectObservable(diagnostics$.pipe(aboutSeeds), '20s !').toBe(reported, { d: refused })
     }))
 
   test('cannot change anything with an unsolicited refusal', () =>
@@ -110,10 +114,10 @@ describe('a node without peers', () => {
       time.expectObservable(toSeed(sends$), '249ms !').toBe(expected, { s: seeds[0], t: seeds[1], u: seeds[2] })
     }))
 
-  test('asks no seed once it knows a live peer', () =>
+  test('asks no seed once a member has replied', () =>
     inVirtualTime((time) => {
       const heartbeats = heartbeatTicks(1000, time.scheduler)
-      const received = time.hot('200ms n', { n: heard(rumorFrom('b', delta('b', 1))) })
+      const received = time.hot('200ms n', { n: heard(replyFrom('b', { exchange: 1, deltas: [delta('b', 1)] })) })
       const unsub = '   999ms !'
       const { sends$ } = play(time, nodeA(lonely), { rounds: time.hot('r'), heartbeats, received })
       time.expectObservable(toSeed(sends$), unsub).toBe('s', { s: 's:9000' })
@@ -140,7 +144,7 @@ describe('seeds', () => {
       const message =
         'the seed service:9000 was this node itself: it is asked again, as it may stand for several; if not, leave it out'
       time
-        .expectObservable(diagnostics$, '20s !')
+        .expectObservable(diagnostics$.pipe(aboutSeeds), '20s !')
         .toBe(reported, { d: { kind: 'self-as-seed', message, address: 'service:9000' } })
     }))
 
@@ -150,7 +154,7 @@ describe('seeds', () => {
       const rounds = eachSecond(time, 2)
       const received = time.hot('1ms d', { d: forged })
       const { diagnostics$ } = play(time, nodeA({ ...pace, seeds: ['10.0.0.1:9000'] }), { rounds, received })
-      time.expectObservable(diagnostics$, '20s !').toBe('')
+      time.expectObservable(diagnostics$.pipe(aboutSeeds), '20s !').toBe('')
     }))
 })
 

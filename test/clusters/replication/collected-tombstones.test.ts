@@ -97,6 +97,7 @@ describe('a resync that takes many messages (see chitchat 127, 110)', () => {
     lab.delete(owner, 'k1')
     lab.advance(10_000)
     lab.beat(owner)
+    lab.wire = [] // the exchange with which the owner wakes from the jump in time
     return { lab, owner, observer }
   }
 

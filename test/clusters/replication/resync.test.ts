@@ -19,6 +19,7 @@ const withOneBehind = () => {
   lab.delete(owner, 'k3')
   lab.advance(10_000)
   lab.beat(owner)
+  lab.wire = [] // the exchange with which the owner wakes from the jump in time
   lab.set(owner, 'k4', 'new')
   return { lab, owner, behind }
 }

@@ -1,11 +1,11 @@
-import { Seeds } from '../../../src/core/membership/seeds.js'
 import type { ReplyMessage } from '../../../src/core/protocol/message.js'
 import { DigestBuilder } from '../../../src/core/anti-entropy/digest-builder.js'
 import { VersionsFingerprint } from '../../../src/core/anti-entropy/positional/versions-fingerprint.js'
 import { ExchangeInitiator } from '../../../src/core/anti-entropy/exchange-initiator.js'
 import { MessageBudget } from '../../../src/core/anti-entropy/message-budget.js'
 import { addressOf } from '../support/make.js'
-import { makeIdentity, Parts } from '../support/context.js'
+import { Parts } from '../support/context.js'
+import { joiningOf } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
 /** A node that met b at 0, and starts a probe or a round with it at 5000 ms. */
@@ -19,7 +19,8 @@ const asking = ({ isProbe = true } = {}) => {
     new MessageBudget(context, own),
     new VersionsFingerprint(context, peers),
   )
-  const questions = new ExchangeInitiator(context, peers, digests, makeIdentity(context), new Seeds([], 1000, 1000))
+  const { identity, seeds, joining } = joiningOf(parts)
+  const questions = new ExchangeInitiator(context, peers, digests, identity, seeds, joining)
   parts.nowMs = 5000
   if (isProbe) questions.probe(b)
   else questions.start(b.address, digests.makeOf([]), 'b')

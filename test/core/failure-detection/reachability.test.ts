@@ -1,9 +1,8 @@
 import { Reachability } from '../../../src/core/failure-detection/reachability.js'
-import { Seeds } from '../../../src/core/membership/seeds.js'
 import type { DigestMessage, RefusalMessage } from '../../../src/core/protocol/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf } from '../support/make.js'
-import { membershipOf, takeSent } from '../support/membership.js'
+import { channel, joiningOf, membershipOf, takeSent } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'
 
 const seed = addressOf('s')
@@ -13,8 +12,8 @@ const asking = () => {
   const parts = new Parts()
   const p = parts.meet('p')
   const { exchange, detector } = membershipOf(parts)
-  const seeds = new Seeds([seed], 1000, 1000)
-  const reachability = new Reachability(parts.context, exchange, detector, seeds, parts.peers)
+  const { seeds, joining } = joiningOf(parts, [seed])
+  const reachability = new Reachability(parts.context, exchange, detector, seeds, joining)
   const ofP = exchange.initiator.start(p.address, exchange.digest(), 'p')
   const ofSeed = exchange.initiator.start(seed, exchange.digest())
   takeSent(parts)
@@ -38,10 +37,10 @@ describe('a refusal from a node of another cluster', () => {
 
   it('counts as one unanswered probe of the peer that was expected at the address', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
-    reachability.handleRefusal(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP), channel)
     expect(p.failedProbes?.unanswered).toBe(1)
     at(timeoutMs)
-    reachability.handleRefusal(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP), channel)
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
@@ -49,20 +48,20 @@ describe('a refusal from a node of another cluster', () => {
     const { p, reachability, ofP, at, timeoutMs } = asking()
     at(timeoutMs)
     expect(p.failedProbes?.unanswered).toBe(1)
-    reachability.handleRefusal(refusal(ofP))
+    reachability.handleRefusal(refusal(ofP), channel)
     expect(p.failedProbes?.unanswered).toBe(1)
   })
 
   it('prevents the report that the seed is unreachable', () => {
     const { reachability, ofSeed, at, reported } = asking()
-    reachability.handleRefusal(refusal(ofSeed))
+    reachability.handleRefusal(refusal(ofSeed), channel)
     at(60_000)
     expect(reported()).toEqual([])
   })
 
   it.each([undefined, 77])('is ignored if it matches no pending exchange: %p', (exchange) => {
     const { p, reachability } = asking()
-    reachability.handleRefusal(refusal(exchange))
+    reachability.handleRefusal(refusal(exchange), channel)
     expect(p.failedProbes).toBeUndefined()
   })
 })
@@ -88,7 +87,7 @@ describe('an unreachable address', () => {
     const { p, reachability, at, reported } = asking()
     reachability.unsent('p:1', 'EMFILE')
     at(60_000)
-    expect([p.failedProbes, reported()]).toEqual([undefined, ['transport', 'unreachable']]) // `unreachable` is about the seed
+    expect([p.failedProbes, reported()]).toEqual([undefined, ['transport']])
   })
 })
 

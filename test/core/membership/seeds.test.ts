@@ -1,9 +1,10 @@
-import { Seeds } from '../../../src/core/membership/seeds.js'
+import type { Seeds } from '../../../src/core/membership/seeds.js'
 import { addressOf } from '../support/make.js'
+import { seedsAt } from '../support/membership.js'
 
 const firstBackoffMs = 250
 const make = (names: readonly string[], isAlive?: (peer: string) => boolean) =>
-  new Seeds(names.map(addressOf), firstBackoffMs, 4000, isAlive)
+  seedsAt(names.map(addressOf), firstBackoffMs, 4000, isAlive)
 const named = (name: string) => ({ name, address: addressOf(name) })
 
 /** The time and host of each attempt of a node without peers, while no seed answers. */
@@ -72,12 +73,12 @@ describe('seeds', () => {
     const failedAt = (...times: number[]): boolean[] =>
       times.map((atMs) => {
         seeds.asked('a:1', atMs)
-        return seeds.failed('a:1')
+        return seeds.failed('a:1', 'silent')
       })
     expect(failedAt(0, 9000, 10_000, 20_000)).toEqual([false, false, true, false])
     seeds.answered('a:1', named('a'))
     expect(failedAt(30_000, 40_000)).toEqual([false, true])
-    expect([seeds.failed('unknown:1'), seeds.recordSelf('unknown:1')]).toEqual([false, false])
+    expect([seeds.failed('unknown:1', 'silent'), seeds.recordSelf('unknown:1')]).toEqual([false, false])
   })
 
   it('are never due if the list is empty', () => {

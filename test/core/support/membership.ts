@@ -3,6 +3,8 @@ import { FailureDetector } from '../../../src/core/failure-detection/failure-det
 import { IndirectProbes } from '../../../src/core/failure-detection/indirect-probes.js'
 import { StateMerger } from '../../../src/core/membership/state-merger.js'
 import { ActiveView } from '../../../src/core/membership/active-view.js'
+import type { Address } from '../../../src/core/lib/address.js'
+import { Joining } from '../../../src/core/membership/joining.js'
 import { Seeds } from '../../../src/core/membership/seeds.js'
 import { SuspicionBackoff, Suspicions } from '../../../src/core/failure-detection/suspicions.js'
 import type { RumorMessage } from '../../../src/core/protocol/message.js'
@@ -10,13 +12,28 @@ import { Dissemination } from '../../../src/core/dissemination/dissemination.js'
 import { Exchange } from '../../../src/core/anti-entropy/exchange.js'
 import { Deadlines } from '../../../src/core/state/deadlines.js'
 
+/** Seeds at these addresses. */
+export const seedsAt = (addresses: readonly Address[], ...settings: ConstructorParameters<typeof Seeds>): Seeds => {
+  const seeds = new Seeds(...settings)
+  seeds.replace(addresses, 0)
+  return seeds
+}
+
+/** What an exchange needs to know about its node. Without seeds, the node has joined. */
+export const joiningOf = ({ context, peers }: Pick<Parts, 'context' | 'peers'>, addresses: readonly Address[] = []) => {
+  const identity = makeIdentity(context)
+  const seeds = seedsAt(addresses, 1000, 1000)
+  return { identity, seeds, joining: new Joining(context, peers, seeds, identity.claim) }
+}
+
 /** Connects the failure detector, the dissemination and the exchange of one node. */
 export const membershipOf = ({ context, peers }: Parts) => {
   const dissemination = new Dissemination(context, peers)
   const backoff = new SuspicionBackoff(context.settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
   const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
-  const exchange = new Exchange(context, peers, merger, makeIdentity(context), new Seeds([], 1000, 1000))
+  const { identity, seeds, joining } = joiningOf({ context, peers })
+  const exchange = new Exchange(context, peers, merger, identity, seeds, joining)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
   const partners = new ActiveView(context, peers)
   const detector = new FailureDetector(context, peers, exchange, partners, indirectProbes, suspicions, backoff)

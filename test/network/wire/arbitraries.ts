@@ -257,6 +257,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       type: fc.constant('reply' as const),
       ...envelope,
       exchange: count,
+      isJoining: fc.constant(true as const),
       writeRateChange,
       positional: positionalReply,
       declined,

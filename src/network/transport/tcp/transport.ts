@@ -85,6 +85,8 @@ class NssocketTransport implements Transport {
 
   readonly prefetch = (host: string): void => this.#names.prefetch(host)
 
+  readonly resolve = (host: string): Promise<readonly string[]> => this.#names.resolve(host)
+
   readonly close = (flushMs = this.#port.options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
   /** Gossip takes every line that no other protocol claims, so that the node reports the invalid ones. */

@@ -68,6 +68,8 @@ class UdpTransport implements Transport {
 
   readonly prefetch = (host: string): void => this.#names.prefetch(host)
 
+  readonly resolve = (host: string): Promise<readonly string[]> => this.#names.resolve(host)
+
   readonly close = (flushMs: number = this.#options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
   async #bind(codec: Codec, bind: Address): Promise<Endpoint> {

@@ -1,0 +1,94 @@
+import type { Gossip } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+
+const link = { latencyMs: 2, jitterMs: 3, loss: 0.01 }
+const hostsOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+const below = ({ random }: SimulatedCluster, limit: number): number => Math.floor(random() * limit)
+
+/**
+ * Starts pods behind one DNS name, at random times within `spreadMs`. DNS shows a pod up to 2 s after its start, and the network of
+ * every fourth pod comes up to 5 s late.
+ *
+ * Returns the pods that joined without knowing a node that had joined before them. Such a pod is a second owner of that node's keys.
+ */
+const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs: number): string[] => {
+  const { scheduler, network } = cluster
+  const listed = [...cluster.names]
+  const joined = listed.map((host) => ({ host, atMs: -Infinity }))
+  const offline = new Set<string>()
+  const secondOwners: string[] = []
+  const connect = (): void => network.partition(...[...offline].map((host) => [host]))
+  const judge = (host: string, pod: Gossip): void => {
+    // Gossip needs a moment to spread a pod that has just joined a cluster of others.
+    const earlier = joined.filter(({ atMs }, i) => i === 0 || atMs < scheduler.now() - 500)
+    if (earlier.some((other) => !pod.peers.has(`${other.host}:7000`))) secondOwners.push(host)
+    joined.push({ host, atMs: scheduler.now() })
+  }
+  const start = (host: string): void => {
+    if (below(cluster, 4) === 0) offline.add(host)
+    connect()
+    scheduler.schedule(() => offline.delete(host) && connect(), below(cluster, 5000))
+    scheduler.schedule(() => listed.push(host) && network.setDns('pods', listed), below(cluster, 2000))
+    const pod = cluster.start(host, { seeds: ['pods'] })
+    pod.status$.subscribe(({ kind }) => kind === 'joined' && judge(host, pod))
+  }
+  network.setDns('pods', listed)
+  const size = listed.length + hosts.length
+  for (const host of hosts) scheduler.schedule(() => start(host), below(cluster, spreadMs))
+  expect(cluster.runUntil(() => joined.length === size, 30_000)).toBeDefined()
+  return secondOwners
+}
+
+test('none of 500 pods that start in pairs beside a running cluster becomes a second owner', () => {
+  const secondOwners = Array.from({ length: 250 }, (_, seed) => {
+    const cluster = new SimulatedCluster({ seed, link })
+    cluster.startMany(hostsOf('old', 1 + (seed % 3)))
+    cluster.advanceBy(2000)
+    return startPods(cluster, hostsOf('new', 2), 500).map((host) => `seed ${seed}: ${host}`)
+  })
+  expect(secondOwners.flat()).toEqual([])
+})
+
+test('none of 200 cold starts of two to six pods has a second owner', () => {
+  const secondOwners = Array.from({ length: 200 }, (_, seed) => {
+    const cluster = new SimulatedCluster({ seed, link })
+    const spreadMs = [1, 1000, 8000][seed % 3]!
+    return startPods(cluster, hostsOf('pod', 2 + (seed % 5)), spreadMs).map((host) => `seed ${seed}: ${host}`)
+  })
+  expect(secondOwners.flat()).toEqual([])
+})
+
+test('a node joins only with all old values of busy peers, and its peers give it no key before', () => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 2, jitterMs: 2 } })
+  const old = cluster.startMany(['a', 'b', 'c'])
+  for (let i = 0; i < 9000; i++) {
+    for (const node of old) node.set(`user-${i}`, 'x'.repeat(100))
+    if (i % 100 === 0) cluster.advanceBy(1000)
+  }
+  cluster.advanceBy(10_000)
+  for (const name of ['d', 'e', 'f', 'g', 'h']) {
+    const node = cluster.start(name, { seeds: ['a'] })
+    let atJoin: unknown
+    node.status$.subscribe(({ kind }) => {
+      const values = old.flatMap((peer) => [...node.entries(peer.name).keys()]).filter((key) => key !== 'load').length
+      if (kind === 'joined') atJoin = { values, knownTo: old.filter(({ peers }) => peers.has(node.name)).length }
+    })
+    for (let i = 0; i < 300; i++) {
+      old[i % 3]!.set('load', i)
+      cluster.advanceBy(10)
+    }
+    expect(atJoin).toEqual({ values: 27_000, knownTo: 0 })
+    expect(old.map(({ peers }) => peers.has(node.name))).toEqual([true, true, true])
+  }
+})
+
+test.each([
+  ['another key never', { encryptionKeys: [Buffer.alloc(32).toString('base64')] }, undefined],
+  ['another cluster name after 5 minutes', { cluster: 'other' }, 300_000],
+])('a node founds a cluster beside a seed with %s', (_, options, afterMs) => {
+  const cluster = new SimulatedCluster()
+  cluster.start('other', { options })
+  const a = cluster.start('a', { seeds: ['a', 'other'] })
+  const tookMs = cluster.runUntil(() => a.status.kind === 'joined', 600_000)
+  expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
+})

@@ -1,0 +1,194 @@
+import type { Gossip, GossipOptions } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { record } from '../../support/virtual-cluster.js'
+
+const keyOf = (byte: number): string[] => [Buffer.alloc(32, byte).toString('base64')]
+const behindDns = { seeds: ['pods'] }
+
+const newCluster = (): SimulatedCluster => new SimulatedCluster({ link: { latencyMs: 1 } })
+
+/** The time until a node joins, and the members that it knows at that moment. */
+const joinOf = (cluster: SimulatedCluster, node: Gossip, withinMs = 30_000) => {
+  const members = record(node.status$, ({ kind }) => (kind === 'joined' ? node.members.size : 0))
+  const afterMs = cluster.runUntil(() => node.status.kind === 'joined', withinMs, 10)
+  return { afterMs, members: members.at(-1) }
+}
+
+const warningsOf = (node: Gossip): string[] => {
+  const warnings: string[] = []
+  node.diagnostics$.subscribe(
+    ({ severity, kind, message }) => severity !== 'info' && warnings.push(`${kind}: ${message}`),
+  )
+  return warnings
+}
+
+describe('a node that is one of its seeds', () => {
+  test('founds a cluster at once if it is its only seed', () => {
+    expect(newCluster().start('a', { seeds: ['a'] }).status.kind).toBe('joined')
+  })
+
+  test('waits 3 s if DNS shows only its own address, and joins a member that DNS shows meanwhile', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', ['a'])
+    expect(joinOf(cluster, cluster.start('a', behindDns))).toEqual({ afterMs: 3000, members: 1 })
+    cluster.network.setDns('pods', ['b'])
+    const b = cluster.start('b', behindDns)
+    cluster.advanceBy(1500)
+    cluster.network.setDns('pods', ['a', 'b'])
+    expect(joinOf(cluster, b, 1000).members).toBe(2)
+  })
+
+  test('founds a cluster after 10 s of silence of the other seeds, and reports none of them afterwards', () => {
+    const cluster = newCluster()
+    const a = cluster.start('a', { seeds: ['a', 'b', 'c'] })
+    const { afterMs } = joinOf(cluster, a)
+    const warnings = warningsOf(a)
+    cluster.advanceBy(30_000)
+    expect([Math.floor(afterMs! / 2000), warnings]).toEqual([5, []])
+  })
+
+  test.each<[string, (cluster: SimulatedCluster) => void, (cluster: SimulatedCluster) => void]>([
+    ['its network comes up late', (cluster) => cluster.network.partition(['b']), (cluster) => cluster.network.heal()],
+    ['the other seed hangs', (cluster) => cluster.pause('a'), (cluster) => cluster.resume('a')],
+  ])('joins the running cluster although %s for 8 s', (_, begin, end) => {
+    const cluster = newCluster()
+    cluster.start('a')
+    begin(cluster)
+    const b = cluster.start('b', { seeds: ['a', 'b'] })
+    cluster.advanceBy(8000)
+    expect(b.status.kind).toBe('joining')
+    end(cluster)
+    expect(joinOf(cluster, b, 2000).members).toBe(2)
+  })
+
+  test('does not take its own pause for the silence of a seed', () => {
+    const cluster = newCluster()
+    cluster.start('a')
+    cluster.network.partition(['b'])
+    const b = cluster.start('b', { seeds: ['a', 'b'] })
+    cluster.advanceBy(500)
+    cluster.pause('b')
+    cluster.advanceBy(20_000)
+    cluster.network.heal()
+    cluster.resume('b')
+    expect(joinOf(cluster, b, 2000).members).toBe(2)
+  })
+
+  test('does not take another new node for the cluster', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', ['old', 'a', 'b'])
+    cluster.start('old', { seeds: [] })
+    cluster.network.partition(['old'])
+    const [a, b] = cluster.startMany(['a', 'b'], behindDns)
+    cluster.advanceBy(6000)
+    expect([a.peers.size, a.status.kind, b.status.kind]).toEqual([1, 'joining', 'joining'])
+    cluster.network.heal()
+    expect([joinOf(cluster, a, 2000).members, joinOf(cluster, b, 2000).members]).toEqual([3, 3])
+  })
+
+  test('founds a cluster within 100 ms in a range of ports on its machine, whose unused ports cause no warning', () => {
+    const cluster = newCluster()
+    const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7015' } })
+    const warnings = warningsOf(a)
+    expect(joinOf(cluster, a, 100).members).toBe(1)
+    cluster.advanceBy(40_000)
+    expect(warnings).toEqual([])
+  })
+})
+
+describe('a node that is none of its seeds', () => {
+  test('stays joining and says why, until a seed starts', () => {
+    const cluster = newCluster()
+    const worker = cluster.start('worker', { seeds: ['a'] })
+    const warnings = warningsOf(worker)
+    cluster.advanceBy(30_000)
+    expect([worker.status.kind, worker.owner('job')]).toEqual(['joining', undefined])
+    expect(warnings.at(-1)).toMatch(
+      /^not-joined: .* 15 s: it has reached no member at a:7000, .* not one of its own seeds/,
+    )
+    cluster.start('a', { seeds: [] })
+    expect(joinOf(cluster, worker, 5000).members).toBe(2)
+  })
+
+  test.each([
+    [5000, 5000],
+    [Infinity, undefined],
+  ])('founds a cluster as bootstrap.aloneAfterMs = %d says', (aloneAfterMs, afterMs) => {
+    const cluster = newCluster()
+    const a = cluster.start('a', { seeds: ['balancer'], options: { bootstrap: { aloneAfterMs } } })
+    expect(joinOf(cluster, a).afterMs).toBe(afterMs)
+  })
+})
+
+describe('nodes that a running cluster refuses', () => {
+  type Options = Partial<GossipOptions>
+
+  const refused = (ofOld: Options, ofNew: Options) => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', ['old', 'a', 'b'])
+    cluster.start('old', { seeds: [], options: ofOld })
+    const [a, b] = cluster.startMany(['a', 'b'], { ...behindDns, options: ofNew })
+    return { cluster, a, b }
+  }
+
+  test.each<[string, Options, Options]>([
+    ['another key', { encryptionKeys: keyOf(1) }, { encryptionKeys: keyOf(2) }],
+    ['a missing key', { encryptionKeys: keyOf(1) }, { bootstrap: { aloneAfterMs: 1000 } }],
+    ['another cluster name', { cluster: 'shop' }, { cluster: 'shpo' }],
+    ['the option admit', { admit: () => false }, {}],
+  ])('for %s found no cluster with each other, until that cluster is gone', (_, ofOld, ofNew) => {
+    const { cluster, a, b } = refused(ofOld, ofNew)
+    const warnings = warningsOf(a)
+    cluster.advanceBy(20_000)
+    expect([a.status.kind, b.status.kind, a.owner('job')]).toEqual(['joining', 'joining', undefined])
+    expect(warnings).toContainEqual(expect.stringMatching(/^not-joined: .*old:7000 \(pods\) refuses it/))
+    cluster.crash('old')
+    expect(joinOf(cluster, a, 2000).members).toBe(2)
+  })
+})
+
+describe('a pause', () => {
+  const jobs = Array.from({ length: 30 }, (_, i) => `job-${i}`)
+  const ownedBy = (node: Gossip): string[] => jobs.filter((job) => node.owner(job) === node.name)
+
+  const paused = (ms: number) => {
+    const cluster = newCluster()
+    const [a, b] = cluster.startMany(['a', 'b', 'c'])
+    cluster.advanceBy(10_000)
+    const before = ownedBy(b)
+    const owners = record(b.owner$(before[0]!))
+    cluster.pause('b')
+    cluster.advanceBy(ms)
+    return { cluster, a, b, before, owners }
+  }
+
+  test('above pauseToleranceMs costs a node its keys until a peer knows that it is back', () => {
+    const { cluster, a, b, before, owners } = paused(12_000)
+    expect(ownedBy(b)).toEqual([]) // as a timer of the application sees it, before the node has handled any input
+    cluster.network.partition(['b'])
+    cluster.resume('b')
+    cluster.advanceBy(500)
+    expect(ownedBy(b)).toEqual([])
+    const successor = a.owner(before[0]!)
+    cluster.network.heal()
+    cluster.advanceBy(1000)
+    expect([ownedBy(b), a.owner(before[0]!), owners]).toEqual([before, b.name, [b.name, successor, b.name]])
+  })
+
+  test('within pauseToleranceMs costs a node no key', () => {
+    const { cluster, b, before, owners } = paused(2500)
+    expect(ownedBy(b)).toEqual(before)
+    cluster.resume('b')
+    cluster.advanceBy(1000)
+    expect(owners).toEqual([b.name])
+  })
+
+  test('within pauseToleranceMs does not cost a node its name', () => {
+    const { cluster, b } = paused(0)
+    const second = cluster.start('elsewhere', { options: { name: b.name } })
+    cluster.advanceBy(3900)
+    cluster.resume('b')
+    cluster.advanceBy(15_000)
+    expect([b.status.kind, second.status.kind]).toEqual(['joined', 'stopped'])
+  })
+})
