@@ -40,7 +40,8 @@ let loads: ReadonlyMap<string, number> = new Map()
 const loads$ = balancer.values$('load')
 loads$.subscribe((latest) => (loads = latest))
 
-const leastLoaded = (): string | undefined => [...loads].sort(([, a], [, b]) => a - b)[0]?.[0]
+const leastLoaded = (): string | undefined =>
+  [...loads].filter(([name]) => balancer.peers.get(name)?.isDraining === false).sort(([, a], [, b]) => a - b)[0]?.[0]
 
 /** Sends requests, one each 30 ms, and says who got how many. */
 async function send(requests: number): Promise<void> {

@@ -12,7 +12,7 @@ const fixture = 'test/api/fixtures/server.ts'
 
 afterEach(closeAll)
 
-test('a server with event streams, timers and a sink leaves, and ends within a second of its last response', async () => {
+test('a server with event streams, timers and a sink lets its last request use the cluster, leaves, and ends within a second of that response', async () => {
   const peer = createGossip({ cluster: 'test', name: 'peer' })
   cleanUp(() => peer.stop())
   await peer.start()
@@ -39,7 +39,7 @@ test('a server with event streams, timers and a sink leaves, and ends within a s
   const [stream, slow] = [await request('/members'), await request('/slow')]
   server.kill('SIGTERM')
 
-  expect(await text(slow)).toBe('done')
+  expect(await text(slow)).toBe('peer')
   expect(await text(stream)).toMatch(/^data: peer,server\n\n/)
   expect(await exited).toEqual([0, null])
   const [, ms] = /^ends (\d+) ms after the last response$/.exec(String((await lines.next()).value)) ?? []
@@ -50,5 +50,5 @@ test('a server with event streams, timers and a sink leaves, and ends within a s
 test('the shutdown code in the documentation equals the tested code', () => {
   const [, recipe] = /\/\/ recipe:.*\n([\s\S]*?)\/\/ end of the recipe/.exec(read(fixture)) ?? []
   expect(recipe).toContain('SIGTERM')
-  expect(read('docs/api.md')).toContain(recipe)
+  expect(read('docs/deploys.md')).toContain(recipe)
 })

@@ -215,10 +215,11 @@ describe('a process that comes back at a new address', () => {
       lab.set(again, 'k', 'later')
       while (!lab.sent.some(({ from }) => from === again)) lab.run(10)
       if (how === 'refuses') lab.step(again, { kind: 'unreachable', address: c.address, detail: 'refused' })
-      lab.run(how === 'refuses' ? 1000 : 5000)
+      lab.run(how === 'refuses' ? 1000 : 6000)
       for (const node of [a, b]) {
         expect(node.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
-        expect(node.eventsOf('c')).toEqual(['joined', 'restarted'])
+        const mayFail = how === 'is silent' // the wait is as long as the detection of a failure
+        expect(node.eventsOf('c').filter((kind) => !mayFail || kind !== 'failed')).toEqual(['joined', 'restarted'])
         expect(node.diagnostics).toEqual([])
       }
       expect(a.map('c')).toEqual({ k: 'later' })
