@@ -131,7 +131,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.#lifecycle.leave(options)
   }
 
-  delayLeave(name: string, isRunning: () => boolean): Unsubscribable {
+  delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable {
     return this.#lifecycle.work.add(name, isRunning)
   }
 

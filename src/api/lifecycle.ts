@@ -169,7 +169,7 @@ export class Lifecycle<V extends object> {
     if (!isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
     await this.#announceDraining()
     await this.work
-      .wait$(timeoutMs)
+      .wait$(timeoutMs, false)
       .pipe(takeUntil(this.#stopped$))
       .forEach(() => undefined)
   }
@@ -182,7 +182,7 @@ export class Lifecycle<V extends object> {
     // The subscribers of the status may begin a handover, so the wait begins after them.
     this.#draining
       .pipe(
-        switchMap(() => this.work.wait$(timeoutMs)),
+        switchMap(() => this.work.wait$(timeoutMs, true)),
         takeUntil(this.#stopped$),
       )
       .subscribe({

@@ -8,7 +8,7 @@ const checkIntervalMs = 10
 
 interface Work {
   readonly name: string
-  readonly isRunning: () => boolean
+  readonly isRunning: (isLeaving: boolean) => boolean
 }
 
 /**
@@ -24,7 +24,7 @@ export class RunningWork {
     private readonly report: (diagnostic: Diagnostic) => void,
   ) {}
 
-  add(name: string, isRunning: () => boolean): Subscription {
+  add(name: string, isRunning: Work['isRunning']): Subscription {
     if (typeof name !== 'string' || typeof isRunning !== 'function') {
       throw new ValueError(`delayLeave takes a name and a function, like delayLeave('uploads', () => uploads.size > 0)`)
     }
@@ -34,11 +34,11 @@ export class RunningWork {
   }
 
   /** Completes when no work runs, at once if none does. After `timeoutMs` it reports the work that still runs, and completes, too. */
-  wait$(timeoutMs: number): Observable<unknown> {
+  wait$(timeoutMs: number, isLeaving: boolean): Observable<unknown> {
     const deadlineMs = this.scheduler.now() + timeoutMs
     return timer(checkIntervalMs, checkIntervalMs, this.scheduler).pipe(
       startWith(0),
-      map(() => [...this.#all].filter((work) => this.#isRunning(work)).map(({ name }) => name)),
+      map(() => [...this.#all].filter((work) => this.#isRunning(work, isLeaving)).map(({ name }) => name)),
       takeWhile((names) => {
         if (names.length === 0) return false
         if (this.scheduler.now() < deadlineMs) return true
@@ -49,9 +49,9 @@ export class RunningWork {
     )
   }
 
-  #isRunning(work: Work): boolean {
+  #isRunning(work: Work, isLeaving: boolean): boolean {
     try {
-      return work.isRunning()
+      return work.isRunning(isLeaving)
     } catch (cause) {
       this.#all.delete(work)
       const message = `leave does not wait for ${show(work.name)}, because its function threw: ${messageOf(cause)}`

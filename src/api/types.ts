@@ -179,12 +179,13 @@ export interface Gossip<V extends object = AnyValues> {
    * Makes `leave` wait while `isRunning` returns true. Unsubscribing removes the condition.
    *
    * `leave` first emits `draining` on `status$`, which is the moment to begin a handover. Then it calls all these functions every
-   * 10 ms, until all return false at once.
+   * 10 ms, until all return false at once. `drain({ timeoutMs })` does the same with the argument `false`, so that a handover can
+   * wait for the real end.
    *
    * @param name Names the work in the diagnostic after a timeout.
    * @example gossip.delayLeave('uploads', () => uploads.size > 0)
    */
-  delayLeave(name: string, isRunning: () => boolean): Unsubscribable
+  delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable
   /**
    * Stops without a goodbye, so the other nodes see a failure. Values that were `set` just before may not be sent. Nothing keeps the
    * process alive afterwards. Idempotent.

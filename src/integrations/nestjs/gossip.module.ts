@@ -1,6 +1,7 @@
 import { type DynamicModule, type FactoryProvider, Module, type Provider, type Type } from '@nestjs/common'
 import { DiscoveryModule } from '@nestjs/core'
 import { createGossip, type Gossip, type Schema } from '../../index.js'
+import { createJobs } from '../../jobs/index.js'
 import { createMessages } from '../../messages/index.js'
 import { createPresence } from '../../presence/index.js'
 import { GossipHealthIndicator } from './gossip.health.js'
@@ -13,7 +14,7 @@ import {
   optionsToken,
   readShutdownOptions,
 } from './options.js'
-import { GossipService, MessagesService, PresenceService } from './services.js'
+import { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
 import { Startup } from './startup.js'
 
 /**
@@ -64,6 +65,7 @@ const createNode = ({
   environment,
   messages: _messages,
   presence: _presence,
+  jobs: _jobs,
   shutdown,
   ...options
 }: GossipModuleOptions): Gossip => {
@@ -86,6 +88,11 @@ const features: readonly FactoryProvider[] = [
     provide: PresenceService,
     inject: [GossipService, optionsToken],
     useFactory: (gossip: Gossip, { presence }: GossipFeatureOptions) => createPresence(gossip, presence),
+  },
+  {
+    provide: JobsService,
+    inject: [GossipService, optionsToken],
+    useFactory: (gossip: Gossip, { jobs }: GossipFeatureOptions) => createJobs(gossip, jobs),
   },
 ]
 

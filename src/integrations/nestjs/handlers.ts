@@ -1,11 +1,16 @@
 import { Inject, Injectable, Logger, type OnModuleInit } from '@nestjs/common'
 import { DiscoveryService, MetadataScanner } from '@nestjs/core'
 import type { MembershipEvent } from '../../index.js'
+import type { ScheduleOptions } from '../../jobs/index.js'
 import { stackOf } from '../../lib/show.js'
+import { JobsService } from './services.js'
 import { type ClusterEvent, Startup } from './startup.js'
 
 /** One decorator of a method. */
-type Trigger = { readonly wants: (event: ClusterEvent) => boolean }
+interface Trigger {
+  readonly wants?: (event: ClusterEvent) => boolean
+  readonly job?: { readonly name: string; readonly expression: string; readonly options: ScheduleOptions | undefined }
+}
 
 type Method = (argument: unknown) => unknown
 
@@ -52,6 +57,17 @@ export const OnUpdate = (...keys: string[]): MethodDecorator =>
 export const OnMembership = (...kinds: MembershipEvent['kind'][]): MethodDecorator =>
   decoratorFor({ wants: ({ membership }) => isIn(kinds, membership?.kind) })
 
+/**
+ * Calls the method at the times of a cron expression, on one of the nodes that have it. The parameters are those of `schedule` in
+ * `grapevine-rx/jobs`, and the argument is a `JobRun`. With an invalid parameter, the application does not start.
+ *
+ * @example
+ * \@ScheduledJob('report', '0 3 * * *', { timezone: 'Europe/Berlin', role: 'worker' })
+ * async sendReport({ scheduledAt }: JobRun) {}
+ */
+export const ScheduledJob = (name: string, expression: string, options?: ScheduleOptions): MethodDecorator =>
+  decoratorFor({ job: { name, expression, options } })
+
 /** Connects the decorated methods of all providers and controllers. */
 @Injectable()
 export class GossipHandlers implements OnModuleInit {
@@ -59,13 +75,19 @@ export class GossipHandlers implements OnModuleInit {
 
   constructor(
     @Inject(Startup) private readonly startup: Startup,
+    @Inject(JobsService) private readonly jobs: JobsService,
     @Inject(DiscoveryService) private readonly discovery: DiscoveryService,
     @Inject(MetadataScanner) private readonly scanner: MetadataScanner,
   ) {}
 
   onModuleInit(): void {
     const handlers = [...this.#discover()]
-    this.startup.whenInitialized(() => this.#followEvents(handlers))
+    this.startup.whenInitialized(() => {
+      this.#followEvents(handlers)
+      for (const { method, triggers } of handlers) {
+        for (const { job } of triggers) if (job) this.jobs.schedule(job.name, job.expression, method, job.options)
+      }
+    })
   }
 
   *#discover(): Iterable<Handler> {
@@ -89,7 +111,7 @@ export class GossipHandlers implements OnModuleInit {
   #followEvents(handlers: readonly Handler[]): void {
     this.startup.events$.subscribe((event) => {
       for (const { label, method, triggers } of handlers) {
-        if (!triggers.some(({ wants }) => wants(event))) continue
+        if (!triggers.some(({ wants }) => wants?.(event))) continue
         new Promise((resolve) => resolve(method(event.update ?? event.membership))).catch((cause: unknown) => {
           this.#logger.error(`the handler ${label} failed`, stackOf(cause))
         })

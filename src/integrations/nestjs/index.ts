@@ -7,7 +7,7 @@
 
 export { GossipModule, GossipTestingModule } from './gossip.module.js'
 export type { GossipFeatureOptions, GossipModuleAsyncOptions, GossipModuleOptions, ShutdownOptions } from './options.js'
-export { GossipService, MessagesService, PresenceService } from './services.js'
+export { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
-export { OnMembership, OnUpdate } from './handlers.js'
+export { OnMembership, OnUpdate, ScheduledJob } from './handlers.js'
 export { InjectSharedMap, SharedMapModule, sharedMapToken } from './shared-map.module.js'

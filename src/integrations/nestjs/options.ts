@@ -1,5 +1,6 @@
 import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
 import { ConfigError, type GossipEnvironment, type GossipOptions, type Schema } from '../../index.js'
+import type { JobsOptions } from '../../jobs/index.js'
 import { show } from '../../lib/show.js'
 import type { MessagesOptions } from '../../messages/index.js'
 
@@ -33,6 +34,8 @@ export interface GossipFeatureOptions {
   readonly messages?: Omit<MessagesOptions, 'startup'> | undefined
   /** The options of `createPresence`, for `PresenceService`. */
   readonly presence?: { readonly schema?: Schema[string] | undefined } | undefined
+  /** The options of `createJobs`, for `JobsService` and `@ScheduledJob`. */
+  readonly jobs?: JobsOptions | undefined
   readonly shutdown?: ShutdownOptions | undefined
 }
 

@@ -1,5 +1,6 @@
 /** The objects of this library as injection tokens. Each name is also the type of what it injects. */
 import type { AnyValues, Gossip, Json } from '../../index.js'
+import type { Jobs } from '../../jobs/index.js'
 import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
 import type { Presence } from '../../presence/index.js'
 
@@ -39,3 +40,12 @@ export const MessagesService = tokenFor<Messages>('MessagesService')
 export type PresenceService<M = Json> = Presence<M>
 /** The injection token of the presence. */
 export const PresenceService = tokenFor<Presence>('PresenceService')
+
+/**
+ * Jobs that run on one node: the object that `createJobs` returns. `@ScheduledJob` is a shorter way to call its `schedule`.
+ *
+ * @example constructor(private readonly jobs: JobsService) {}
+ */
+export type JobsService = Jobs
+/** The injection token of the jobs. */
+export const JobsService = tokenFor<Jobs>('JobsService')

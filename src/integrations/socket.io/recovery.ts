@@ -77,8 +77,8 @@ export class Recovery {
     this.#handOver = servers.defineRequest('hand-over', (offers: readonly Offer[], { peer }) =>
       this.#move(peer, offers),
     )
-    // Not when the node drains: it serves its clients until `leave`, which is the first to call this function.
-    const delay = servers.gossip.delayLeave('Socket.IO sessions', () => {
+    const delay = servers.gossip.delayLeave('Socket.IO sessions', (isLeaving) => {
+      if (!isLeaving) return false // a draining node still serves its clients
       if (!this.isLeaving) void this.#leave()
       return !this.#hasHandedOver || this.#transfers > 0
     })

@@ -1,6 +1,6 @@
 import { buildSync } from 'esbuild'
 import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -81,9 +81,9 @@ describe.each([11, 12])('NestJS %i', (major) => {
   ): Promise<unknown> => {
     if (runner?.connected !== true) running.push((runner = fork(join(folder, 'scenarios/main.mjs'))))
     runner.send([name, ...parameters])
-    const [answer] = (await Promise.race([once(runner, 'message'), once(runner, 'exit')])) as unknown[]
-    if (!Array.isArray(answer)) throw new Error(`the scenario ${name} has ended its process`)
-    return answer[0]
+    // The first message answers. If the process ends before, the iteration ends without one.
+    for await (const [answer] of on(runner, 'message', { close: ['exit'] })) return (answer as unknown[])[0]
+    throw new Error(`the scenario ${name} has ended its process`)
   }
 
   it('lets factories and hooks wait for the cluster, and gives their handlers all that arrived meanwhile', async () => {
@@ -105,6 +105,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
 
   it('injects a shared map whose values a hook can wait for, and is healthy only if all maps are ready', async () => {
     expect(await observe('sharedMap')).toEqual({ beta: true, withUnreadyMap: 'down' })
+  })
+
+  it('runs a scheduled method once each second on one of the workers, also while that one shuts down', async () => {
+    expect(await observe('scheduledJob')).toEqual({ imports: ['web'], nodes: ['a', 'b'], gapsMs: [1000] })
   })
 
   it('refuses an invalid shutdown option by its name', async () => {
@@ -148,6 +152,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     'with %s, drains, lets a request and a gateway use the cluster until they end, closes lingering connections, and leaves',
     async (platform) => {
       expect(await observe('shutdown', platform)).toEqual({
+        staff: [],
         answer: [200, 'close', 'pong'],
         events: 'closed',
         hooks: ['onModuleDestroy: draining, down', 'onApplicationShutdown: draining'],

@@ -6,7 +6,7 @@
  */
 import type { INestApplicationContext } from '@nestjs/common'
 import { IoAdapter } from '@nestjs/platform-socket.io'
-import { createAdapter } from '../../socket.io/index.js'
+import { type AdapterOptions, createAdapter } from '../../socket.io/index.js'
 import { GossipService, MessagesService } from '../services.js'
 
 type CreateServer = IoAdapter['createIOServer']
@@ -17,8 +17,16 @@ type CreateServer = IoAdapter['createIOServer']
  * @example app.useWebSocketAdapter(new GossipIoAdapter(app))
  */
 export class GossipIoAdapter extends IoAdapter {
-  /** @param app An application that imports `GossipModule`. */
-  constructor(private readonly app: INestApplicationContext) {
+  readonly #names = new Set<string>()
+
+  /**
+   * @param app An application that imports `GossipModule`.
+   * @param options Those of `createAdapter`. The name of each server follows from its path.
+   */
+  constructor(
+    private readonly app: INestApplicationContext,
+    private readonly options: Omit<AdapterOptions, 'name'> = {},
+  ) {
     super(app)
   }
 
@@ -27,7 +35,16 @@ export class GossipIoAdapter extends IoAdapter {
     const adapter = createAdapter(
       this.app.get<GossipService>(GossipService),
       this.app.get<MessagesService>(MessagesService),
+      { ...this.options, name: this.#nameFor(port, options?.path) },
     )
     return super.createIOServer(port, { ...options, adapter } as NonNullable<typeof options>)
+  }
+
+  /** The port is part of the name only if the path is taken, because the processes on one machine have different ports. */
+  #nameFor(port = 0, path = '/socket.io'): string {
+    const ofPath = path === '/socket.io' ? 'main' : path.replace(/[^\w-]/g, '.').slice(-58)
+    const name = this.#names.has(ofPath) ? `${ofPath}-${port}` : ofPath
+    this.#names.add(name)
+    return name
   }
 }

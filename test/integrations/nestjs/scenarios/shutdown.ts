@@ -28,6 +28,12 @@ class Gateway {
   }
 }
 
+/** Makes a second Socket.IO server in each process. */
+@WebSocketGateway({ path: '/staff' })
+class StaffGateway {
+  @WebSocketServer() server!: Server
+}
+
 const startServer = async (platform: Platform, seed: Gossip, name: string) => {
   const hooks: string[] = []
   const [entered, slow] = [gate(), gate()]
@@ -61,7 +67,11 @@ const startServer = async (platform: Platform, seed: Gossip, name: string) => {
     }
   }
 
-  const module = moduleOf({ imports: [nodeBeside(seed, name)], controllers: [Routes], providers: [Gateway] })
+  const module = moduleOf({
+    imports: [nodeBeside(seed, name)],
+    controllers: [Routes],
+    providers: [Gateway, StaffGateway],
+  })
   const adapter = platform === 'Express' ? new ExpressAdapter() : new FastifyAdapter()
   const app = await NestFactory.create(module, adapter, quiet)
   app.useWebSocketAdapter(new GossipIoAdapter(app))
@@ -84,6 +94,7 @@ export const shutdown = async (platform: Platform) => {
   for (let i = 0; i < 5; i++) clientOf(ends.url)
   await until(() => heard.online === 6)
 
+  const staff = await ends.app.get(StaffGateway).server.fetchSockets()
   const spare = connect(Number(new URL(ends.url).port), '127.0.0.1').resume()
   const spareClosed = once(spare, 'close')
   const events = (await fetch(`${ends.url}/events`)).text().catch(() => 'closed')
@@ -96,7 +107,7 @@ export const shutdown = async (platform: Platform) => {
   const answer = [response.status, response.headers.get('connection'), await response.text()]
   await Promise.all([closed, spareClosed])
   await until(() => heard.offline === 5 && seed.peers.get('ends')?.status !== 'alive')
-  const result = { answer, events: await events, hooks: ends.hooks, peer: seed.peers.get('ends')?.status }
+  const result = { staff, answer, events: await events, hooks: ends.hooks, peer: seed.peers.get('ends')?.status }
   witness.close()
   await Promise.all([stays.app.close(), seed.leave()])
   return result

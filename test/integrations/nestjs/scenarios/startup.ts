@@ -2,11 +2,14 @@ import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until 
 import { Inject, Injectable, Scope } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import type { AnyValues, MembershipEvent, Update } from 'grapevine-rx'
+import type { JobRun } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
 import {
   GossipHealthIndicator,
   GossipService,
   InjectSharedMap,
+  JobsService,
+  ScheduledJob,
   SharedMapModule,
   MessagesService,
   OnMembership,
@@ -140,6 +143,45 @@ export const sharedMap = async () => {
   const result = { beta: app.get(Flags).beta, withUnreadyMap: indicator.isHealthy().gossip.status }
   await Promise.all([app.close(), seed.leave()])
   return result
+}
+
+export const scheduledJob = async () => {
+  const seed = await startSeed()
+  const runs: { readonly node: string; readonly atMs: number }[] = []
+  const imports: string[] = []
+
+  @Injectable()
+  class Report {
+    constructor(
+      @Inject(GossipService) private readonly gossip: GossipService,
+      @Inject(JobsService) private readonly jobs: JobsService,
+    ) {}
+
+    onModuleInit(): Promise<void> {
+      return this.jobs.once('import', () => imports.push(this.gossip.name))
+    }
+
+    @ScheduledJob('report', '* * * * * *', { role: 'worker' })
+    send({ scheduledAt }: JobRun): void {
+      runs.push({ node: this.gossip.name, atMs: scheduledAt.getTime() })
+    }
+  }
+
+  const start = (name: string, role: string) =>
+    NestFactory.createApplicationContext(
+      moduleOf({ imports: [nodeBeside(seed, name, { roles: [role] })], providers: [Report] }),
+      quiet,
+    )
+  const apps = new Map([['web', await start('web', 'web')]])
+  for (const name of ['a', 'b']) apps.set(name, await start(name, 'worker'))
+  const started = runs.length
+  await until(() => runs.length > started)
+  await apps.get(runs.at(-1)!.node)!.close()
+  const closed = runs.length
+  await until(() => runs.length > closed + 1)
+  await Promise.all([...[...apps.values()].map((app) => app.close()), seed.leave()])
+  const gapsMs = runs.slice(1).map(({ atMs }, i) => atMs - runs[i]!.atMs)
+  return { imports, nodes: [...new Set(runs.map(({ node }) => node))].sort(), gapsMs: [...new Set(gapsMs)] }
 }
 
 export const invalidOption = async () => {
