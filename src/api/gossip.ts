@@ -75,7 +75,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     this.#lifecycle = new Lifecycle(config, environment, streams, this.#own)
     this.#views = new PeerViews(() => this.node, values, environment.clock)
 
-    this.status$ = this.#lifecycle.status$
+    this.status$ = this.#lifecycle.status.status$
     this.updates$ = streams.updates$
     this.membership$ = streams.membership$
     this.failures$ = streams.failures$
@@ -104,7 +104,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   get status(): NodeStatus {
-    return this.#lifecycle.status
+    return this.#lifecycle.status.current
   }
 
   get traffic(): Traffic {
@@ -124,7 +124,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   drain(options?: DrainOptions): Promise<void> {
-    return this.#lifecycle.drain(options)
+    return this.#lifecycle.draining.drain(options)
   }
 
   leave(options?: LeaveOptions): Promise<void> {
@@ -132,7 +132,7 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable {
-    return this.#lifecycle.work.add(name, isRunning)
+    return this.#lifecycle.draining.addWork(name, isRunning)
   }
 
   stop(): Promise<void> {

@@ -1,21 +1,15 @@
 import {
-  AsyncSubject,
   auditTime,
   defer,
-  EMPTY,
   filter,
   firstValueFrom,
   interval,
   merge,
   queueScheduler,
-  ReplaySubject,
   skip,
-  Subject,
-  switchMap,
   takeUntil,
   tap,
   throwIfEmpty,
-  timer,
 } from 'rxjs'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
@@ -24,7 +18,7 @@ import type { Codec } from '../core/protocol/codec.js'
 import type { GossipNode } from '../core/node.js'
 import { rolesKey } from '../core/state/member-entries.js'
 import type { Effect } from '../core/step.js'
-import { LifecycleError, NameConflictError, ValueError } from '../lib/errors.js'
+import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import type { NodeNetwork } from './channels.js'
@@ -36,18 +30,21 @@ import { type Place, seedLists } from './seeds.js'
 import { NodeKeys } from './security/node-keys.js'
 import { type OwnValues } from './own-values.js'
 import { Running } from './running.js'
-import { RunningWork } from './running-work.js'
-import { inOrder } from '../runtime/in-order.js'
+import { Draining, invalidTimeout, isTimeout } from './draining.js'
+import { StatusStream } from './status.js'
 import { type Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
-import type { DrainOptions, LeaveOptions, NodeStatus } from './types.js'
+import type { LeaveOptions, NodeStatus } from './types.js'
 import type { Transport } from '../network/transport/transport.js'
-import { messageOf, show, stackOf } from '../lib/show.js'
+import { messageOf, stackOf } from '../lib/show.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
 
-/** How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. A process that may hold the name gets longer. */
+/**
+ * How long `start` waits to learn whether the name is free. If no seed answers by then, the node goes on looking. While the node probes
+ * a process that may hold the name, `start` waits for the result.
+ */
 const nameCheckMs = 1000
 
 /** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
@@ -56,13 +53,6 @@ const promptCheckMs = 100
 
 /** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
 const leaveTimeoutMs = 8000
-
-const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === 'number' && timeoutMs >= 0
-const invalidTimeout = (timeoutMs: unknown): ValueError =>
-  new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
-
-/** A node may skip a status, but never returns to one. */
-const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined', 'draining', 'stopped']
 
 const isSettled = ({ kind }: NodeStatus): boolean => kind !== 'idle' && kind !== 'joining'
 
@@ -75,22 +65,13 @@ const transportOwners = new WeakMap<Transport, object>()
 
 /** Starts and stops a node. While the node runs, this class subscribes to the protocol and carries out its effects. */
 export class Lifecycle<V extends object> {
-  readonly #statuses = new Subject<NodeStatus>()
-  readonly #latestStatus = new ReplaySubject<NodeStatus>(1)
-  readonly status$ = this.#latestStatus.asObservable()
-  /** Each emits once, also to later subscribers, after the subscribers of `status$` have been told. */
-  readonly #joined = new AsyncSubject<void>()
-  readonly #draining = new AsyncSubject<void>()
-  readonly #stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+  readonly status = new StatusStream()
   readonly keys: NodeKeys
-  readonly work: RunningWork
+  readonly draining: Draining
   readonly trafficCounter = new TrafficCounter()
-  #status: NodeStatus = { kind: 'idle' }
   #running: Running | undefined
   #bound: Address | undefined
   #starting: Promise<void> | undefined
-  #isDraining = false
-  #drained: Promise<void> | undefined
   #isStopping = false
   /** Why the node stops, unless the application asked for it. */
   #reason: Error | undefined
@@ -106,13 +87,7 @@ export class Lifecycle<V extends object> {
     private readonly own: OwnValues<V>,
   ) {
     this.keys = new NodeKeys(config, streams.peerChanges$, environment.clock, (diagnostic) => this.report(diagnostic))
-    this.work = new RunningWork(environment.scheduler, (diagnostic) => this.report(diagnostic))
-    this.#statuses.pipe(inOrder()).subscribe(this.#latestStatus) // a subscriber may call `drain`
-    this.#statuses.next(this.#status)
-  }
-
-  get status(): NodeStatus {
-    return this.#status
+    this.draining = new Draining(this, this.status, environment.scheduler, (diagnostic) => this.report(diagnostic))
   }
 
   /** `undefined` until the transport is bound. */
@@ -143,7 +118,7 @@ export class Lifecycle<V extends object> {
   }
 
   get takesWork(): boolean {
-    if (this.#isDraining || this.config.settings.isObserver) return false
+    if (this.draining.hasBegun || this.config.settings.isObserver) return false
     return this.#running?.node.isViewStale(this.environment.clock()) === false
   }
 
@@ -160,38 +135,22 @@ export class Lifecycle<V extends object> {
   }
 
   async joined(): Promise<void> {
-    await firstValueFrom(this.#joined.pipe(takeUntil(this.#stopped$)), { defaultValue: undefined })
-    if (this.#status.kind === 'stopped') throw this.#status.reason ?? new LifecycleError('this node has been stopped')
-  }
-
-  async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
-    if (timeoutMs === undefined) return this.#announceDraining()
-    if (!isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
-    await this.#announceDraining()
-    await this.work
-      .wait$(timeoutMs, false)
-      .pipe(takeUntil(this.#stopped$))
-      .forEach(() => undefined)
+    await firstValueFrom(this.status.joined$.pipe(takeUntil(this.status.stopped$)), { defaultValue: undefined })
+    const { kind, reason } = this.status.current
+    if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
   }
 
   leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
     if (!isTimeout(timeoutMs)) return Promise.reject(invalidTimeout(timeoutMs))
     const running = this.#running
     if (running === undefined || this.isStopping) return this.stop()
-    this.#beginDraining()
-    // The subscribers of the status may begin a handover, so the wait begins after them.
-    this.#draining
-      .pipe(
-        switchMap(() => this.work.wait$(timeoutMs, true)),
-        takeUntil(this.#stopped$),
-      )
-      .subscribe({
-        error: (cause: unknown) => this.#abort(cause),
-        complete: () => {
-          if (!this.isStopping) running.command({ kind: 'leave' })
-          void this.stop()
-        },
-      })
+    this.draining.beforeGoodbye$(timeoutMs).subscribe({
+      error: (cause: unknown) => this.#abort(cause),
+      complete: () => {
+        if (!this.isStopping) running.command({ kind: 'leave' })
+        void this.stop()
+      },
+    })
     return this.#closed
   }
 
@@ -222,9 +181,8 @@ export class Lifecycle<V extends object> {
       .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
     const { roles } = config
     if (roles.length > 0) running.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
-    if (this.#isDraining) running.command({ kind: 'drain' })
-    if (running.node.hasJoined) this.#reach('joined', this.#joined)
-    else this.#setStatus({ kind: 'joining' })
+    if (this.draining.hasBegun) running.command({ kind: 'drain' })
+    this.status.reach({ kind: running.node.hasJoined ? 'joined' : 'joining' })
     this.streams.changeSelf()
     this.keys.run(running)
     this.own.start(running, now)
@@ -252,13 +210,13 @@ export class Lifecycle<V extends object> {
     const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(
       filter(() => this.#running?.node.isNameContested !== true),
     )
-    await firstValueFrom(merge(this.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
+    await firstValueFrom(merge(this.status.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
 
   async #listen(): Promise<void> {
     const { config, environment } = this
-    this.#setStatus({ kind: 'joining' })
+    this.status.reach({ kind: 'joining' })
     if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
     await this.#unlessStopped(() => this.keys.open())
     const codec = this.codec()
@@ -273,14 +231,14 @@ export class Lifecycle<V extends object> {
   #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
     const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(defer(step).pipe(takeUntil(this.#stopped$), throwIfEmpty(stopped)))
+    return firstValueFrom(defer(step).pipe(takeUntil(this.status.stopped$), throwIfEmpty(stopped)))
   }
 
   #followSeeds(running: Running, place: Place): void {
     const { config, environment } = this
     const report = (diagnostic: Reported): void => this.report(diagnostic)
-    seedLists({ ...environment, ...place, config, joined$: this.#joined, report })
-      .pipe(skip(config.seeds$ === undefined ? 1 : 0), takeUntil(this.#stopped$)) // the node was created with the fixed seeds
+    seedLists({ ...environment, ...place, config, joined$: this.status.joined$, report })
+      .pipe(skip(config.seeds$ === undefined ? 1 : 0), takeUntil(this.status.stopped$)) // the node was created with the fixed seeds
       .subscribe({ next: (seeds) => running.replaceSeeds(seeds), error: (cause: unknown) => this.#abort(cause) })
   }
 
@@ -299,7 +257,7 @@ export class Lifecycle<V extends object> {
     const { scheduler } = this.environment
     // Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
     merge(interval(addressCheckMs, scheduler), running.evaluations$.pipe(auditTime(promptCheckMs, scheduler)))
-      .pipe(takeUntil(this.#stopped$))
+      .pipe(takeUntil(this.status.stopped$))
       .subscribe({ next: check, error: (cause: unknown) => this.#abort(cause) })
   }
 
@@ -307,39 +265,11 @@ export class Lifecycle<V extends object> {
     running.perform(effect)
     this.streams.emit(effect)
     this.keys.take(effect)
-    if (effect.kind === 'joined') this.#reach('joined', this.#joined)
-    if (effect.kind === 'draining') this.#reach('draining', this.#draining)
+    if (effect.kind === 'joined' || effect.kind === 'draining') {
+      this.status.reach({ kind: effect.kind })
+      if (this.draining.hasBegun) this.streams.changeSelf()
+    }
     if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
-  }
-
-  #announceDraining(): Promise<void> {
-    this.#beginDraining()
-    if (this.#drained !== undefined) return this.#drained
-    const node = this.#running?.node
-    const hasPeers = node !== undefined && !node.isObserver && node.peers.live.size > 0
-    const noticed$ = hasPeers ? timer(node.replyTimeoutMs, this.environment.scheduler) : EMPTY
-    this.#drained = noticed$.pipe(takeUntil(this.#stopped$)).forEach(() => undefined)
-    return this.#drained
-  }
-
-  #beginDraining(): void {
-    if (this.#isDraining || this.isStopping) return
-    this.#isDraining = true
-    if (this.#running === undefined) this.#setStatus({ kind: 'draining' })
-    else this.#running.command({ kind: 'drain' })
-  }
-
-  #reach(kind: 'joined' | 'draining', reached: AsyncSubject<void>): void {
-    this.#setStatus({ kind })
-    if (kind === 'draining' || this.#isDraining) this.streams.changeSelf()
-    reached.next()
-    reached.complete()
-  }
-
-  #setStatus(status: NodeStatus): void {
-    if (statusOrder.indexOf(status.kind) <= statusOrder.indexOf(this.#status.kind)) return
-    this.#status = status
-    this.#statuses.next(status)
   }
 
   /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
@@ -353,8 +283,7 @@ export class Lifecycle<V extends object> {
     const reason = this.#reason
     this.keys.close()
     this.streams.complete()
-    this.#setStatus(reason === undefined ? { kind: 'stopped' } : { kind: 'stopped', reason })
-    this.#statuses.complete()
+    this.status.reach(reason === undefined ? { kind: 'stopped' } : { kind: 'stopped', reason })
     this.#close?.()
   }
 

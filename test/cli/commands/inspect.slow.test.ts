@@ -115,7 +115,7 @@ test('top fits the terminal and restores it', async () => {
   expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" for other outputs\n')
 })
 
-test('agent is a member until Ctrl-C, then leaves', async () => {
+test('agent is a member that owns no key until Ctrl-C, then leaves', async () => {
   const { ada, flags } = await twoNodes()
   const left = new Promise((resolve) => ada.membership$.subscribe(({ kind }) => kind === 'left' && resolve(kind)))
   const running = run(['agent', '--name', 'legacy', '--set', 'port=8080', '--set', 'role=mail', ...flags], {
@@ -123,6 +123,7 @@ test('agent is a member until Ctrl-C, then leaves', async () => {
   })
   while (ada.entries('legacy').size < 2) await delay(10)
   expect(Object.fromEntries(ada.entries('legacy'))).toEqual({ port: 8080, role: 'mail' })
+  expect(ada.owners('job')).not.toContain('legacy')
   ada.set('ping', 1)
   expect(await running).toMatchObject({ status: 0, err: '' })
   expect(await left).toBe('left')
