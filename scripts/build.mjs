@@ -2,7 +2,7 @@
 //
 // The entry point `grapevine-rx/NAME` lives in src/NAME or src/integrations/NAME. Entry points share their common code as chunks.
 // The code for Node exists once, as CommonJS in dist/cjs, with named exports that ES modules can import. So `import` and `require`
-// get the same classes. Entry points for browsers are ES modules in dist/browser.
+// get the same classes. Entry points for browsers and for the edge runtime of Next.js are ES modules in dist/browser.
 import { readFileSync, rmSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -14,7 +14,9 @@ const { exports, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'ut
 /** `./dist/cjs/testing/index.cjs` is built from src/testing/index.ts. */
 const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|browser)\//, '').replace(/\.c?js$/, '')
 const entryPointsIn = (folder) =>
-  Object.values(exports).flatMap(({ default: file }) => (file?.startsWith(`./dist/${folder}/`) ? nameOf(file) : []))
+  Object.values(exports)
+    .flatMap((conditions) => [conditions.default, conditions['edge-light']])
+    .flatMap((file) => (file?.startsWith(`./dist/${folder}/`) ? nameOf(file) : []))
 const library = entryPointsIn('cjs')
 const browser = entryPointsIn('browser')
 const commands = Object.values(bin).map(nameOf)

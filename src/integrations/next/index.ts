@@ -4,43 +4,43 @@
  * @see docs/next.md
  * @module
  */
-import { createGossip, type Diagnostic, type Gossip, type GossipOptions } from '../../index.js'
-import { type Revalidation, SharedTags } from './shared-tags.js'
+import { readFile } from 'node:fs/promises'
+import { setTimeout } from 'node:timers/promises'
+import { createGossip, type GossipOptions } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
+import { SharedTags, type TagHandler } from './shared-tags.js'
 
-/** The method of a Next.js cache handler that `shareTags` needs. */
-export interface TagHandler {
-  updateTags(tags: string[], durations?: { expire?: number }): Promise<void>
-}
+export type { Durations, TagHandler } from './shared-tags.js'
 
 /** Next.js may load the file of the cache handler several times in one process: all share one node. */
 const nodeKey = Symbol.for('grapevine-rx/next')
 const shared = globalThis as { [nodeKey]?: SharedTags | undefined }
 
 /**
- * Wraps a cache handler of Next.js 16, so that `revalidateTag` and `updateTag` on one instance reach the caches of all instances. Only
- * tags travel, not cache entries. During `next build` nothing is started.
+ * Wraps a cache handler of Next.js 16, so that `revalidateTag`, `updateTag` and `revalidatePath` on one instance reach the caches of
+ * all instances, also of those that start later. Only tags travel, not cache entries.
+ *
+ * Resolves when the handler knows the earlier revalidations, or has expired everything in their place: after 5 s at the latest.
+ * Next.js answers no request before that. In `next build`, in `next dev` and in the edge runtime, it returns the handler as it is.
+ *
+ * Rejects with a `ConfigError` for invalid options. Other problems are warnings of the process.
  *
  * @example
- * // cache-handler.mjs, named in next.config as `cacheHandlers: { default: require.resolve('./cache-handler.mjs') }`
+ * // cache-handler.mjs, named in next.config under `cacheHandlers.default`
  * import { createDefaultCacheHandler } from 'next/dist/server/lib/cache-handlers/default.js'
  * import { shareTags } from 'grapevine-rx/next'
  *
- * export default shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 9000, seeds: ['shop:9000'] })
+ * export default await shareTags(createDefaultCacheHandler(50 * 1024 * 1024), { cluster: 'shop', port: 9000, seeds: ['shop:9000'] })
  */
-export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptions): H => {
-  if (process.env['NEXT_PHASE'] === 'phase-production-build') return handler
-  const sharedTags = (shared[nodeKey] ??= new SharedTags(startNode(options)))
-  sharedTags.received$.subscribe((revalidation) => void revalidate(handler, revalidation))
-  const updateTags: TagHandler['updateTags'] = (tags, durations) => {
-    for (const tag of tags) {
-      try {
-        sharedTags.publish(tag, durations)
-      } catch (cause) {
-        warn(`the revalidation of ${tag} stays on this instance: ${messageOf(cause)}`)
-      }
-    }
-    return handler.updateTags(tags, durations)
+export const shareTags = async <H extends TagHandler>(handler: H, options: GossipOptions): Promise<H> => {
+  const { NEXT_PHASE, NODE_ENV } = process.env
+  if (NEXT_PHASE === 'phase-production-build' || NODE_ENV === 'development') return handler
+  const sharedTags = (shared[nodeKey] ??= startNode(options))
+  await sharedTags.connect(handler, await readBuildTime())
+  // The default handler rounds the time of a revalidation, and ignores it while that time is in the future.
+  await setTimeout(2)
+  const updateTags: TagHandler['updateTags'] = async (tags, durations) => {
+    await Promise.all([handler.updateTags(tags, durations), sharedTags.publish(tags, durations)])
   }
   return new Proxy(handler, {
     get: (target, name) => {
@@ -51,23 +51,21 @@ export const shareTags = <H extends TagHandler>(handler: H, options: GossipOptio
   })
 }
 
-const warn = (message: string): void => process.emitWarning(message, 'GrapevineWarning')
-
-const revalidate = async (handler: TagHandler, { tag, durations }: Revalidation): Promise<void> => {
-  try {
-    await handler.updateTags([tag], durations)
-  } catch (cause) {
-    warn(`cannot revalidate ${tag}: ${messageOf(cause)}`)
-  }
+/** A build records no time of its own, unless its id ends with Unix ms. */
+const readBuildTime = async (): Promise<number | undefined> => {
+  const id = await readFile('.next/BUILD_ID', 'utf8').catch(() => '')
+  const builtAt = Number(/(?<!\d)\d{13}$/.exec(id.trim())?.[0])
+  return builtAt <= Date.now() ? builtAt : undefined
 }
 
-const startNode = (options: GossipOptions): Gossip => {
+const startNode = (options: GossipOptions): SharedTags => {
+  const warn = (message: string): void => process.emitWarning(message, 'GrapevineWarning')
+  const warnOf = (problem: string, cause: unknown): void => warn(`${problem}: ${messageOf(cause)}`)
   const gossip = createGossip(options)
-  gossip.diagnostics$.subscribe(({ severity, message }: Diagnostic) => {
+  gossip.diagnostics$.subscribe(({ severity, message }) => {
     if (severity !== 'info') warn(message)
   })
-  gossip.start().catch((cause: unknown) => {
-    warn(`revalidated tags are not shared: ${messageOf(cause)}`)
-  })
-  return gossip
+  const sharedTags = new SharedTags(gossip, warnOf)
+  gossip.start().catch((cause: unknown) => warnOf('revalidated tags are not shared', cause))
+  return sharedTags
 }

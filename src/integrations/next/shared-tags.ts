@@ -1,57 +1,192 @@
-import { randomUUID } from 'node:crypto'
-import { filter, map, type Observable } from 'rxjs'
-import type { Gossip } from '../../index.js'
+import { createHash, randomUUID } from 'node:crypto'
+import * as t from 'io-ts'
+import { firstValueFrom, race, Subject, timer } from 'rxjs'
+import type { Gossip, Namespace } from '../../index.js'
+import { show } from '../../lib/show.js'
+import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
 
 /** With durations, Next.js serves a stale entry for up to `expire` seconds while it makes a new one. */
-export interface Revalidation {
-  readonly tag: string
-  readonly durations?: { readonly expire?: number }
+export interface Durations {
+  readonly expire?: number | undefined
 }
 
-/** Another application in the cluster may use the same keys for other values. */
-const isRevalidation = (value: unknown): value is Revalidation =>
-  typeof (value as Partial<Revalidation> | null)?.tag === 'string'
+/** The method of a Next.js cache handler that `shareTags` needs. */
+export interface TagHandler {
+  updateTags(tags: string[], durations?: Durations): Promise<void>
+}
 
-const ttlMs = 24 * 60 * 60 * 1000
+/** Next.js gives this tag to every entry of the App Router. `revalidatePath('/', 'layout')` revalidates it. */
+export const everything = '_N_T_/layout'
+
+/** How long a starting instance waits for the tags of the cluster, and a revalidation for the other instances. */
+const startTimeoutMs = 5000
+const replicationTimeoutMs = 1000
+
+/** How far the clock of the build machine may be ahead of the clocks of the instances. */
+const maxClockErrorMs = 10_000
+
+/** The latest revalidation of a tag by one instance. `at` is Unix ms. */
+const revalidationCodec = t.type({
+  tag: t.string,
+  at: t.number,
+  durations: t.union([t.partial({ expire: t.number }), t.null]),
+})
+type Revalidation = t.TypeOf<typeof revalidationCodec>
+
+/** The map may lack the revalidations up to this time. The checksum covers those that were removed last. */
+const horizonCodec = t.type({ at: t.number, checksum: t.number })
+type Horizon = t.TypeOf<typeof horizonCodec>
+
+const horizonKey = 'horizon'
+/** No instance computes this checksum, so all of them expire everything. */
+const noChecksum = -1
 
 /**
- * The latest revalidations of each instance. They are state and not messages, so an instance that was cut off catches up.
+ * The revalidations of all instances, in a shared map. Whenever an instance may have missed one, it expires `everything`.
  *
- * The keys are numbered slots, because an application may have more tags than a node may have keys.
+ * Each instance writes keys of its own. With one key for each tag, the loser of two concurrent revalidations would never reach the
+ * winner, which may have cached the tag again in between.
  */
 export class SharedTags {
-  /** The slot of each tag. The tag that was revalidated last is at the end. */
-  readonly #slots = new Map<string, string>()
-
-  /** The revalidations of other instances. */
-  readonly received$: Observable<Revalidation>
+  readonly #map: SharedMap<Record<string, Revalidation | Horizon>>
+  readonly #space: Namespace
+  readonly #writerId = randomUUID()
+  readonly #received = new Subject<Parameters<TagHandler['updateTags']>>()
+  /** The time of each key that this instance has applied, since the horizon. Deletions in the map do not change it. */
+  readonly #applied = new Map<string, number>()
+  #horizon: Horizon | undefined
+  #lastWriteAt = 0
+  readonly #started: Promise<unknown>
 
   constructor(
-    private readonly gossip: Gossip,
-    private readonly maxTags = 5000,
+    gossip: Gossip,
+    private readonly warn: (problem: string, cause: unknown) => void,
+    private readonly maxTags = 10_000,
   ) {
-    this.received$ = gossip.updates$.pipe(
-      filter(({ kind, key }) => kind === 'set' && key.startsWith('tag/')),
-      map(({ value }): unknown => value),
-      filter(isRevalidation),
+    this.#space = gossip.namespace('next')
+    this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.union([revalidationCodec, horizonCodec]) })
+    for (const [key, value] of this.#map.entries()) this.#receive(key, value)
+    this.#map.changes$.subscribe(({ key, value, previous }) => {
+      if (value !== undefined) this.#receive(key, value)
+      // A concurrent write has replaced a later horizon, or has deleted a later revalidation.
+      const keptAt = value?.at ?? this.#horizon?.at ?? 0
+      if (previous !== undefined && previous.at > keptAt) this.#orWarn(() => this.#map.set(key, previous))
+    })
+
+    let hasLostPeer = false
+    gossip.membership$.subscribe(({ kind }) => (hasLostPeer ||= kind !== 'joined'))
+    const ready = this.#map.ready().then(() => {
+      // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
+      if (this.#horizon === undefined) this.#expireEverywhere()
+      else if (hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#nextTime()))
+    })
+    const timeout$ = timer(startTimeoutMs, this.#space.scheduler)
+    this.#started = firstValueFrom(
+      race(
+        ready.catch(() => undefined),
+        timeout$,
+      ),
+      { defaultValue: undefined },
     )
   }
 
-  publish(tag: string, durations: { readonly expire?: number | undefined } | undefined): void {
-    const slot = this.#slots.get(tag) ?? this.#freeSlot()
-    this.#slots.delete(tag)
-    this.#slots.set(tag, slot)
-    const { expire = Infinity } = durations ?? {}
-    const json = durations && { durations: expire === Infinity ? {} : { expire } }
-    // The id makes each revalidation a new value, also after a restart.
-    this.gossip.set(slot, { tag, ...json, id: randomUUID() }, { ttlMs })
+  /**
+   * Tells a handler of the revalidations since the build, and from then on of those of other instances.
+   *
+   * @param builtAt When the build began, in Unix ms. The cache holds nothing older. `undefined` if that is unknown.
+   */
+  async connect(handler: TagHandler, builtAt: number | undefined): Promise<void> {
+    await this.#started
+    const update = async (...parameters: Parameters<TagHandler['updateTags']>): Promise<void> => {
+      try {
+        await handler.updateTags(...parameters)
+      } catch (cause) {
+        this.warn(`cannot revalidate ${show(parameters[0])}`, cause)
+      }
+    }
+    this.#received.subscribe((parameters) => void update(...parameters))
+    // The handler stamps these tags with the current time. Their real times would not do: Next.js compares them with the times of
+    // files, which are later than the data in them, and which change when the files are copied.
+    await update(this.#revalidatedSince((builtAt ?? 0) - maxClockErrorMs))
   }
 
-  #freeSlot(): string {
-    const [oldest] = this.#slots
-    if (oldest === undefined || this.#slots.size < this.maxTags) return `tag/${this.#slots.size}`
-    const [tag, slot] = oldest
-    this.#slots.delete(tag)
-    return slot
+  /** Resolves when the other instances have the revalidation, or after a warning. */
+  async publish(tags: readonly string[], durations: Durations | undefined): Promise<void> {
+    const { expire = Infinity } = durations ?? {}
+    const content = { at: this.#nextTime(), durations: durations ? (expire === Infinity ? {} : { expire }) : null }
+    try {
+      for (const tag of tags) {
+        const key = createHash('sha256').update(this.#writerId).update(tag).digest('base64url').slice(0, 22)
+        this.#applied.set(key, content.at)
+        this.#map.set(key, { tag, ...content })
+      }
+      if (this.#applied.size > this.maxTags) this.#forgetUpTo(this.#medianTime())
+    } catch (cause) {
+      this.warn('a revalidation does not fit into the shared map, so all instances expire their caches', cause)
+      this.#expireEverywhere()
+    }
+    await this.#map
+      .replicated({ timeoutMs: replicationTimeoutMs })
+      .catch((cause: unknown) => this.warn('some instances get a revalidation late', cause))
+  }
+
+  #revalidatedSince(sinceMs: number): string[] {
+    if (!this.#map.isReady || (this.#horizon?.at ?? Infinity) >= sinceMs) return [everything]
+    const values = [...this.#map.entries().values()]
+    return [...new Set(values.flatMap((value) => ('tag' in value && value.at >= sinceMs ? value.tag : [])))]
+  }
+
+  #receive(key: string, value: Revalidation | Horizon): void {
+    if (!('tag' in value)) return this.#receiveHorizon(value)
+    const { tag, at, durations } = value
+    if (this.#applied.get(key) === at) return
+    this.#applied.set(key, at)
+    if (durations?.expire === undefined) return this.#received.next(durations ? [[tag], {}] : [[tag]])
+    const ageMs = Math.max(0, this.#space.clock().wallMs - at)
+    this.#received.next([[tag], { expire: Math.max(0, durations.expire - ageMs / 1000) }])
+  }
+
+  /** An instance that has applied all removed revalidations keeps its cache. */
+  #receiveHorizon(horizon: Horizon): void {
+    if (horizon.at <= (this.#horizon?.at ?? 0)) return
+    this.#horizon = horizon
+    const removed = this.#appliedUpTo(horizon.at)
+    for (const [key] of removed) this.#applied.delete(key)
+    if (checksumOf(removed) !== horizon.checksum) this.#received.next([[everything]])
+  }
+
+  #expireEverywhere(): void {
+    this.#orWarn(() => this.#forgetUpTo(this.#nextTime(), noChecksum))
+  }
+
+  #forgetUpTo(at: number, checksum = checksumOf(this.#appliedUpTo(at))): void {
+    this.#map.set(horizonKey, { at, checksum })
+    for (const [key, value] of this.#map.entries()) if (key !== horizonKey && value.at <= at) this.#map.delete(key)
+  }
+
+  #appliedUpTo(upTo: number): [string, number][] {
+    return [...this.#applied].filter(([, at]) => at <= upTo)
+  }
+
+  #medianTime(): number {
+    const times = [...this.#applied.values()].sort((a, b) => a - b)
+    return Math.max(times[times.length >> 1] ?? 0, (this.#horizon?.at ?? 0) + 1)
+  }
+
+  /** Later than the horizon and than the last write, also if the clock is behind. */
+  #nextTime(): number {
+    const after = Math.max(this.#lastWriteAt, this.#horizon?.at ?? 0)
+    return (this.#lastWriteAt = Math.max(Math.floor(this.#space.clock().wallMs), after + 1))
+  }
+
+  #orWarn(write: () => void): void {
+    try {
+      write()
+    } catch (cause) {
+      this.warn('other instances may miss a revalidation', cause)
+    }
   }
 }
+
+const checksumOf = (applied: readonly [string, number][]): number =>
+  applied.reduce((sum, [, at]) => (sum + at) >>> 0, 0)

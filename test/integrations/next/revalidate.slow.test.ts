@@ -1,8 +1,13 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+// Two production builds of one application, with and without `cacheComponents`. Each page caches a random price.
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { createGossip } from '../../../src/index.js'
+import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
 import { reservePorts } from '../../support/ports.js'
 
 const root = join(__dirname, '../../..')
@@ -10,85 +15,160 @@ const root = join(__dirname, '../../..')
 const folder = join(tmpdir(), 'grapevine-rx-next')
 const packages = ['next@16.5.2', 'react@19.3.1', 'react-dom@19.3.1', 'rxjs@7.8.2']
 
+const variants = ['classic', 'components'] as const
+type Variant = (typeof variants)[number]
+const buildOf = (variant: Variant): string => join(folder, '.builds', variant)
+
 const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'production' as const }
-const run = (command: string, ...parameters: readonly string[]): void => {
-  execFileSync(command, parameters, { cwd: folder, env, stdio: 'pipe' })
+const run = promisify(execFile)
+
+/** Stands for the instances of an earlier deploy: a cluster that is older than a build knows all revalidations since that build. */
+const founder = createGossip({ cluster: 'shop' })
+
+beforeAll(async () => {
+  new SharedTags(founder, () => undefined)
+  await founder.start()
+  const clockMargin = setTimeout(11_000)
+  mkdirSync(folder, { recursive: true })
+  for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
+  await run('npm', ['pack', '--pack-destination', folder], { cwd: root })
+  const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
+  writeFileSync(join(folder, 'package.json'), '{"private":true}\n')
+  rmSync(join(folder, 'node_modules/grapevine-rx'), { recursive: true, force: true })
+  const flags = ['--no-audit', '--no-fund', '--prefer-offline']
+  await run('npm', ['install', ...flags, `./${tarball}`, ...packages], { cwd: folder })
+  cpSync(join(__dirname, 'app'), folder, { recursive: true })
+  mkdirSync(join(folder, '.builds'))
+  await clockMargin
+  for (const variant of variants) {
+    await run('npx', ['next', 'build'], { cwd: folder, env: { ...env, VARIANT: variant } })
+    renameSync(join(folder, '.next/standalone'), buildOf(variant))
+    rmSync(join(folder, '.next'), { recursive: true })
+  }
+}, 1_200_000)
+
+interface Instance {
+  readonly url: string
+  readonly gossipPort: number
+  readonly child: ChildProcess
 }
 
-const children: ChildProcess[] = []
+const instances: Instance[] = []
 
-beforeAll(() => {
-  mkdirSync(folder, { recursive: true })
-  for (const old of readdirSync(folder).filter((name) => name.endsWith('.tgz'))) rmSync(join(folder, old))
-  execFileSync('npm', ['pack', '--pack-destination', folder], { cwd: root, stdio: 'pipe' })
-  const tarball = readdirSync(folder).find((name) => name.endsWith('.tgz')) as string
-  if (!existsSync(join(folder, 'package.json'))) writeFileSync(join(folder, 'package.json'), '{"private":true}\n')
-  run('npm', 'install', '--no-audit', '--no-fund', '--prefer-offline', `./${tarball}`, ...packages)
-  cpSync(join(__dirname, 'app'), folder, { recursive: true })
-  run('npx', 'next', 'build')
-}, 600_000)
+const stop = async ({ child }: Instance): Promise<void> => {
+  if (child.exitCode !== null || child.signalCode !== null) return
+  child.kill()
+  await once(child, 'exit')
+}
 
-afterAll(() => {
-  for (const child of children) child.kill()
-})
+afterAll(() => Promise.all([founder.stop(), ...instances.map(stop)]))
 
-/** Starts the standalone server of the build. Resolves to its URL. */
-const startInstance = async (gossipPort: number, seed?: number): Promise<string> => {
-  const port = await reservePorts()
-  const gossip = { GOSSIP_PORT: String(gossipPort), ...(seed && { GOSSIP_SEED: `127.0.0.1:${seed}` }) }
-  // A copy for each, as on separate machines: Next.js also caches on disk.
-  const cwd = join(folder, `.next/instance-${children.length}`)
-  cpSync(join(folder, '.next/standalone'), cwd, { recursive: true })
+/** Starts the standalone server of a build. Resolves as soon as it accepts connections, so that a test makes the first request. */
+const start = async (variant: Variant, seedPort?: number): Promise<Instance> => {
+  const [port, gossipPort] = [await reservePorts(), await reservePorts()]
+  // A copy for each, as on separate machines: Next.js also caches on disk. The copy has new file times, as after many deploys.
+  const cwd = join(folder, '.builds', `instance-${instances.length}`)
+  const modules = join(buildOf(variant), 'node_modules')
+  cpSync(buildOf(variant), cwd, { recursive: true, verbatimSymlinks: true, filter: (path) => path !== modules })
+  symlinkSync(modules, join(cwd, 'node_modules'))
+  const gossip = { GOSSIP_PORT: String(gossipPort), ...(seedPort && { GOSSIP_SEED: `127.0.0.1:${seedPort}` }) }
   const address = { HOSTNAME: '127.0.0.1', PORT: String(port) }
   const child = spawn(process.execPath, ['server.js'], { cwd, env: { ...env, ...gossip, ...address } })
-  children.push(child)
-  const url = `http://127.0.0.1:${port}`
-  while ((await priceAt(url).catch(() => undefined)) === undefined) {
-    if (child.exitCode !== null) throw new Error('the server of the build has ended')
-    await setTimeout(100)
-  }
-  return url
+  const instance = { url: `http://127.0.0.1:${port}`, gossipPort, child }
+  instances.push(instance)
+  child.stderr.resume()
+  await new Promise((resolve, reject) => {
+    child.stdout.on('data', (text: Buffer) => text.includes('Ready') && resolve(undefined))
+    child.on('exit', () => reject(new Error('the server of the build has ended')))
+  })
+  return instance
 }
 
-const find = async (url: string, pattern: RegExp): Promise<string> => {
-  const [found] = pattern.exec(await (await fetch(url)).text()) ?? []
-  if (found === undefined) throw new Error(`${url} does not contain ${pattern}`)
+const match = (text: string, pattern: RegExp): string => {
+  const [found] = pattern.exec(text) ?? []
+  if (found === undefined) throw new Error(`no ${pattern} in ${text.slice(0, 500)}`)
   return found
 }
 
-/** Each page caches a random price. */
-const priceAt = (url: string): Promise<string> => find(url, /price 0\.\d+/)
+const pricePattern = /price 0\.\d+/
+const read = async ({ url }: Instance, path: string): Promise<string> => (await fetch(url + path)).text()
+const priceAt = async (instance: Instance, path: string): Promise<string> =>
+  match(await read(instance, path), pricePattern)
+const builtPrice = (variant: Variant, path: string): string =>
+  match(readFileSync(join(buildOf(variant), `.next/server/app${path}.html`), 'utf8'), pricePattern)
 
-describe('two instances of a production build', () => {
-  let one: string
-  let other: string
+const revalidate = (query: string) => (instance: Instance) =>
+  fetch(`${instance.url}/revalidate?${query}`, { method: 'POST' })
 
-  beforeAll(async () => {
-    const seed = await reservePorts()
-    one = await startInstance(seed)
-    other = await startInstance(0, seed)
-  }, 180_000)
+/** Submits the form of the page as a browser without JavaScript does. */
+const submit = async (instance: Instance): Promise<Response> => {
+  const body = new FormData()
+  body.set(match(await read(instance, '/'), /\$ACTION_ID_\w+/), '')
+  return fetch(instance.url, { method: 'POST', body })
+}
 
-  const revalidate = (query: string) => () => fetch(`${one}/revalidate?${query}`, { method: 'POST' })
+// The tests are the steps of one story, and depend on their order.
+const running = {} as Record<Variant, Instance>
 
-  /** Submits the form of the page as a browser without JavaScript does. */
-  const submit = async (): Promise<Response> => {
-    const body = new FormData()
-    body.set(await find(one, /\$ACTION_ID_\w+/), '')
-    return fetch(one, { method: 'POST', body })
-  }
+describe('two builds during a deploy', () => {
+  test.each(variants)('the first instance of the %s build serves its prerendered page', async (variant) => {
+    running[variant] = await start(variant, founder.address.port)
+    expect(await priceAt(running[variant], '/prerendered')).toBe(builtPrice(variant, '/prerendered'))
+  })
 
-  test.each([
-    ['revalidateTag', '/', revalidate('tag=price')],
-    ['updateTag in a server action', '/', submit],
-    ['revalidateTag with the profile "max"', '/', revalidate('tag=price&profile=max')],
-    ['revalidateTag for a prerendered page', '/prerendered', revalidate('tag=prerendered')],
-    ['revalidatePath', '/prerendered', revalidate('path=/prerendered')],
-    ['revalidateTag for unstable_cache', '/unstable', revalidate('tag=unstable')],
-  ])('%s on one reaches the other', async (_, path, act) => {
-    const before = await priceAt(other + path)
-    expect(await priceAt(other + path)).toBe(before)
-    expect((await act()).status).toBe(200)
-    while ((await priceAt(other + path)) === before) await setTimeout(20)
+  test('an edge route works beside the wrapped handler', async () => {
+    expect(await read(running.classic, '/edge')).toMatch(pricePattern)
+  })
+
+  test.each<[string, Variant, string, (other: Instance) => Promise<Response>]>([
+    ['revalidateTag', 'components', '/', revalidate('tag=price')],
+    ['revalidateTag with the profile "max"', 'components', '/', revalidate('tag=price&profile=max')],
+    ['revalidateTag for a prerendered page', 'components', '/prerendered', revalidate('tag=prerendered')],
+    ['revalidateTag for a prerendered page', 'classic', '/prerendered', revalidate('tag=prerendered')],
+    ['revalidateTag for unstable_cache', 'components', '/unstable', revalidate('tag=unstable')],
+    ['revalidateTag for unstable_cache', 'classic', '/unstable', revalidate('tag=unstable')],
+    ['revalidateTag for the fetch cache', 'classic', '/fetched', revalidate('tag=fetched')],
+    ['revalidatePath for a page', 'components', '/prerendered', revalidate('path=/prerendered')],
+    ['revalidatePath for a route handler', 'classic', '/static-route', revalidate('path=/static-route')],
+  ])('%s reaches the %s build from the other one', async (_, variant, path, act) => {
+    const [reader, writer] = [running[variant], running[variant === 'classic' ? 'components' : 'classic']]
+    const before = await priceAt(reader, path)
+    expect(await priceAt(reader, path)).toBe(before)
+    expect((await act(writer)).status).toBe(200)
+    while ((await priceAt(reader, path)) === before) await setTimeout(20)
   })
 })
+
+describe('after all earlier instances have been replaced one by one', () => {
+  beforeAll(() => founder.stop())
+
+  test.each(variants)(
+    'a new instance of the %s build renders the revalidated page anew, and keeps the other',
+    async (variant) => {
+      const old = running[variant]
+      running[variant] = await start(variant, running.classic.gossipPort)
+      expect(await priceAt(running[variant], '/prerendered')).not.toBe(builtPrice(variant, '/prerendered'))
+      expect(await priceAt(running[variant], '/untouched')).toBe(builtPrice(variant, '/untouched'))
+      await stop(old)
+    },
+  )
+
+  test('updateTag in a server action reaches another instance', async () => {
+    const reader = await start('components', running.components.gossipPort)
+    const before = await priceAt(reader, '/')
+    expect(await priceAt(reader, '/')).toBe(before)
+    expect((await submit(running.components)).status).toBe(200)
+    while ((await priceAt(reader, '/')) === before) await setTimeout(20)
+  })
+})
+
+test.each(variants)(
+  'after a stop of all instances, the %s build serves no page of the build, and caches again',
+  async (variant) => {
+    await Promise.all(instances.map(stop))
+    const instance = await start(variant)
+    const price = await priceAt(instance, '/prerendered')
+    expect(price).not.toBe(builtPrice(variant, '/prerendered'))
+    expect(await priceAt(instance, '/prerendered')).toBe(price)
+  },
+)

@@ -1,65 +1,130 @@
 import { shareTags, type TagHandler } from 'grapevine-rx/next'
 import { SimulatedCluster } from 'grapevine-rx/testing'
-import { SharedTags } from '../../../src/integrations/next/shared-tags.js'
-import { unhandledDuring } from '../../support/unhandled.js'
+import { everything, SharedTags } from '../../../src/integrations/next/shared-tags.js'
 
-const start = () => {
-  const cluster = new SimulatedCluster({ seed: 1, options: { limits: { maxKeysPerPeer: 10 } } })
-  const [a, b] = cluster.startMany(['a', 'b'])
-  const received: unknown[] = []
-  new SharedTags(b, 5).received$.subscribe(({ tag, durations }) => received.push([tag, durations]))
-  cluster.advanceBy(5000)
-  return { cluster, a, tags: new SharedTags(a, 5), received }
+type NodeOptions = Parameters<SimulatedCluster['start']>[1]
+
+let cluster: SimulatedCluster
+let warnings: string[]
+/** A build from after the start of the instance "a". */
+let builtAt: number
+
+/** An instance that keeps at most 10 tags. `atStart` has the tags that its handler gets before the first request. */
+const start = async (name: string, buildTime: number | undefined, options: NodeOptions = {}) => {
+  const gossip = cluster.start(name, { seeds: cluster.names, ...options })
+  const tags = new SharedTags(gossip, (problem) => warnings.push(problem), 10)
+  const calls: Parameters<TagHandler['updateTags']>[] = []
+  void tags.connect({ updateTags: (...call) => Promise.resolve(void calls.push(call)) }, buildTime)
+  await cluster.runUntilAsync(() => calls.length > 0, 6000)
+  return { tags, atStart: calls.shift()?.[0], calls }
 }
 
-test('an instance can revalidate more tags than it may have keys, and each tag again', () => {
-  const { cluster, tags, received } = start()
-  const names = [...Array.from({ length: 30 }, (_, i) => `product-${i}`), 'again', 'again', 'long'.repeat(250)]
-  for (const name of names) {
-    tags.publish(name, undefined)
-    cluster.advanceBy(1000)
-  }
-  expect(received).toEqual(names.map((name) => [name, undefined]))
+let a: Awaited<ReturnType<typeof start>>
+
+const revalidate = async (instance: typeof a, ...parameters: Parameters<SharedTags['publish']>): Promise<void> => {
+  let isDone = false
+  void instance.tags.publish(...parameters).then(() => (isDone = true))
+  await cluster.runUntilAsync(() => isDone, 2000, 5)
+}
+
+const products = (count: number): string[] => Array.from({ length: count }, (_, i) => `product-${i}`)
+
+beforeEach(async () => {
+  cluster = new SimulatedCluster()
+  warnings = []
+  a = await start('a', undefined)
+  await revalidate(a, ['before the build'], undefined)
+  cluster.advanceBy(11_000)
+  builtAt = cluster.time('a').clock().wallMs
 })
 
-test('an instance that was cut off catches up, and a busy tag displaces no other', () => {
-  const { cluster, tags, received } = start()
+describe('a new instance', () => {
+  it('expires the tags since its build, also if their writer has crashed a week ago', async () => {
+    const editor = await start('editor', builtAt)
+    await revalidate(editor, ['price', 'long'.repeat(250)], { expire: 3600 })
+    cluster.crash('editor')
+    cluster.advanceBy(7000)
+    const clockOffsetMs = 7 * 86_400_000
+    cluster.time('a').step(clockOffsetMs)
+    expect((await start('new', builtAt, { clockOffsetMs })).atStart).toEqual(['price', 'long'.repeat(250)])
+    expect(warnings).toEqual([])
+  })
+
+  it('expires everything if it does not know the time of its build', async () => {
+    expect((await start('new', undefined)).atStart).toEqual([everything])
+  })
+
+  it('expires everything after a stop of all instances, and so do later instances of that build', async () => {
+    cluster.crash('a')
+    expect((await start('first', builtAt)).atStart).toEqual([everything])
+    expect((await start('second', builtAt)).atStart).toEqual([everything])
+  })
+
+  it('expires everything if it cannot reach the cluster, and gets later revalidations when it can', async () => {
+    cluster.network.partition(['a'])
+    const lonely = await start('lonely', builtAt)
+    expect(lonely.atStart).toEqual([everything])
+    await revalidate(a, ['price'], undefined)
+    cluster.network.heal()
+    await cluster.runUntilAsync(() => lonely.calls.some(([tags]) => tags[0] === 'price'), 10_000)
+    expect(lonely.calls).toContainEqual([['price']])
+  })
+})
+
+describe('with more tags than fit', () => {
+  it('a connected instance gets each tag and keeps its cache, and a new one expires everything', async () => {
+    const b = await start('b', builtAt)
+    for (const tag of products(25)) await revalidate(a, [tag], undefined)
+    expect(b.calls).toEqual(products(25).map((tag) => [[tag]]))
+    expect((await start('new', builtAt)).atStart).toEqual([everything])
+  })
+
+  it('an instance that was cut off expires everything, and its own revalidation survives the cleanup', async () => {
+    const b = await start('b', builtAt)
+    await revalidate(b, ['price'], undefined)
+    cluster.network.partition(['b'])
+    for (const tag of products(8)) void a.tags.publish([tag], undefined)
+    cluster.advanceBy(100)
+    void b.tags.publish(['price'], undefined)
+    cluster.advanceBy(100)
+    void a.tags.publish(['one too many'], undefined)
+    cluster.advanceBy(100)
+    cluster.network.heal()
+    cluster.advanceBy(5000)
+    expect(b.calls).toContainEqual([[everything]])
+    expect(a.calls).toEqual([[['price']], [['price']]])
+  })
+})
+
+test('both instances get the other revalidation of a tag after a partition, with the remaining stale time', async () => {
+  const b = await start('b', builtAt)
   cluster.network.partition(['b'])
-  cluster.advanceBy(60_000)
-  tags.publish('rare', { expire: 60 })
-  for (let i = 0; i < 20; i++) tags.publish('busy', { expire: undefined })
-  cluster.advanceBy(5000)
+  await revalidate(a, ['price'], { expire: undefined })
+  await revalidate(b, ['price'], { expire: 1 })
   cluster.network.heal()
-  cluster.advanceBy(60_000)
-  expect(received).toEqual([
-    ['rare', { expire: 60 }],
-    ['busy', {}],
-  ])
+  cluster.advanceBy(5000)
+  expect([a.calls, b.calls]).toEqual([[[['price'], { expire: 0 }]], [[['price'], {}]]])
+  expect(warnings).toEqual(Array(2).fill('some instances get a revalidation late'))
 })
 
-test('shareTags starts no node during next build', () => {
-  const environment = jest.replaceProperty(process, 'env', { NEXT_PHASE: 'phase-production-build' })
-  const handler: TagHandler = { updateTags: () => Promise.resolve() }
-  expect(shareTags(handler, { cluster: 'shop' })).toBe(handler)
-  environment.restore()
+test('a revalidation that the node refuses expires everything on the other instances', async () => {
+  const b = await start('b', builtAt)
+  await revalidate(a, ['x'.repeat(9000)], undefined)
+  expect([b.calls, warnings]).toEqual([[[[everything]]], [expect.stringContaining('does not fit')]])
 })
 
-test("an instance ignores a peer's value that is not a revalidation", async () => {
-  const { cluster, a, tags, received } = start()
-  a.set('tag/null', null)
-  a.set('tag/number', { tag: 1 })
-  tags.publish('valid', undefined)
-  expect(await unhandledDuring(() => cluster.advanceBy(1000))).toEqual([])
-  expect(received).toEqual([['valid', undefined]])
+test('a cache handler that throws causes a warning', async () => {
+  await a.tags.connect({ updateTags: () => JSON.parse('') as never }, undefined)
+  expect(warnings).toEqual([`cannot revalidate ["${everything}"]`])
 })
 
-test('a cache handler that throws causes a warning, and does not end the process', async () => {
-  const { cluster, tags } = start()
-  Object.assign(globalThis, { [Symbol.for('grapevine-rx/next')]: new SharedTags(cluster.gossip('b')) })
-  const emitWarning = jest.spyOn(process, 'emitWarning').mockImplementation()
-  shareTags({ updateTags: () => JSON.parse('') as never }, { cluster: 'shop' })
-  tags.publish('prices', undefined)
-  expect(await unhandledDuring(() => cluster.advanceBy(1000))).toEqual([])
-  expect(emitWarning.mock.calls[0]?.[0]).toContain('cannot revalidate prices: SyntaxError')
-  emitWarning.mockRestore()
-})
+test.each([{ NEXT_PHASE: 'phase-production-build' }, { NODE_ENV: 'development' }])(
+  'shareTags starts no node with %j',
+  async (env) => {
+    const environment = jest.replaceProperty(process, 'env', env)
+    const handler: TagHandler = { updateTags: () => Promise.resolve() }
+    const result = shareTags(handler, { cluster: 'shop' })
+    environment.restore()
+    expect(await result).toBe(handler)
+  },
+)

@@ -3,10 +3,15 @@ import { fileURLToPath } from 'node:url'
 
 const root = dirname(fileURLToPath(import.meta.url))
 
+const { VARIANT } = process.env
+
 export default {
   output: 'standalone',
   outputFileTracingRoot: root,
   turbopack: { root },
-  cacheComponents: true,
+  cacheComponents: VARIANT === 'components',
+  // A file like `page.classic.jsx` belongs to one variant only.
+  pageExtensions: [`${VARIANT}.jsx`, `${VARIANT}.js`, 'jsx', 'js'],
+  generateBuildId: () => `${VARIANT}-${Date.now()}`,
   cacheHandlers: { default: join(root, 'cache-handler.mjs') },
 }

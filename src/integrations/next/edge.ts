@@ -1,0 +1,8 @@
+/**
+ * `grapevine-rx/next` in the edge runtime, which has no sockets. Next.js bundles the cache handler into each edge route.
+ *
+ * @module
+ */
+
+/** Returns the handler as it is. */
+export const shareTags = <H>(handler: H): Promise<H> => Promise.resolve(handler)
