@@ -1,90 +1,118 @@
-// Shares cache deletions between processes, for cacheable, cache-manager, NestJS and bentocache.
+// Tries the recipes of caches/recipes.ts with real caches on two simulated processes.
 //
-// Only deletions are announced. If `set` were announced, too, caches that are filled again after a miss would empty each other for ever.
-// On screen: a value that two processes have cached, and that is gone from both after one of them has deleted it. A process that is
-// cut off misses the announcement, so give what you cache a time to live.
+// On screen: for each way to delete, whether a value that bob has cached is gone after ada has deleted it. At the end, bob is cut off
+// for so long that he misses a deletion, and empties his caches.
 import 'reflect-metadata'
 import { CACHE_MANAGER, CacheModule } from '@nestjs/cache-manager'
-import { Logger, Module } from '@nestjs/common'
+import { Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { BentoCache, bentostore } from 'bentocache'
 import { memoryDriver } from 'bentocache/drivers/memory'
 import { type Cache, createCache } from 'cache-manager'
 import { Cacheable } from 'cacheable'
-import { createGossip } from 'grapevine-rx'
-import { createMessages, type Messages } from 'grapevine-rx/messages'
-import { filter, firstValueFrom } from 'rxjs'
+import { createMessages } from 'grapevine-rx/messages'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { bentocacheBus, shareCacheable, shareCacheManager } from './caches/recipes.js'
 
-/** Calls of these methods on one process are repeated on all others. `name` tells the caches of one process apart. */
-const shareCalls = <C extends object>(
-  messages: Messages,
-  name: string,
-  cache: C,
-  methods: readonly (keyof C & string)[],
-): C => {
-  const local = new Map<string, (...parameters: unknown[]) => unknown>()
-  for (const method of methods) {
-    const call = (cache[method] as (...parameters: unknown[]) => unknown).bind(cache)
-    local.set(method, call)
-    const shared = (...parameters: unknown[]): unknown => {
-      messages.broadcast(`cache:${name}`, [method, parameters])
-      return call(...parameters)
-    }
-    Object.assign(cache, { [method]: shared })
-  }
-  messages.of$<[string, unknown[]]>(`cache:${name}`).subscribe(({ value: [method, parameters] }) => {
-    local.get(method)?.(...parameters)
-  })
-  return cache
+/** A cache with one key. `read` returns the cached value, or caches the result of `load`. */
+interface Subject {
+  readonly read: (load: () => Promise<string>) => Promise<unknown>
+  readonly deletions: Readonly<Record<string, () => Promise<unknown>>>
 }
 
-Logger.overrideLogger(false)
+const [key, tags] = ['42', ['products']]
+
+const ofCacheManager = (cache: Cache): Subject => ({
+  read: (load) => cache.wrap(key, load),
+  deletions: { del: () => cache.del(key), mdel: () => cache.mdel([key]), clear: () => cache.clear() },
+})
+
+const ofCacheable = (cache: Cacheable): Subject => ({
+  read: async (load) =>
+    (await cache.get(key)) ?? load().then((value) => cache.set(key, value, { tags }).then(() => value)),
+  deletions: {
+    delete: () => cache.delete(key),
+    deleteMany: () => cache.deleteMany([key]),
+    take: () => cache.take(key),
+    takeMany: () => cache.takeMany([key]),
+    clear: () => cache.clear(),
+    invalidateTag: () => cache.tags.invalidateTag('products'),
+    invalidateTags: () => cache.tags.invalidateTags(tags),
+  },
+})
+
+const ofBentocache = (cache: ReturnType<BentoCache<never>['namespace']>): Subject => ({
+  read: (factory) => cache.getOrSet({ key, factory, tags }),
+  deletions: {
+    delete: () => cache.delete({ key }),
+    deleteMany: () => cache.deleteMany({ keys: [key] }),
+    pull: () => cache.pull(key),
+    expire: () => cache.expire({ key }),
+    clear: () => cache.clear(),
+    deleteByTag: () => cache.deleteByTag({ tags }),
+  },
+})
 
 @Module({ imports: [CacheModule.register()] })
 class App {}
 
-/** One process: each cache as an application makes it, and then shared. */
-const startProcess = async (name: string, ...seeds: readonly string[]) => {
-  const gossip = createGossip({ cluster: 'caches', name, seeds })
-  const messages = await createMessages(gossip)
-  await gossip.joined()
-  const nest = await NestFactory.createApplicationContext(App)
+const cluster = new SimulatedCluster()
 
-  const cacheable = shareCalls(messages, 'cacheable', new Cacheable({ ttl: '1h' }), ['delete', 'deleteMany', 'clear'])
-  const manager = shareCalls(messages, 'manager', createCache({ ttl: 3_600_000 }), ['del', 'mdel', 'clear'])
-  const ofNest = shareCalls(messages, 'nest', nest.get<Cache>(CACHE_MANAGER), ['del', 'mdel', 'clear'])
-  const store = bentostore().useL1Layer(memoryDriver({}))
-  const bento = shareCalls(messages, 'bento', new BentoCache({ default: 'main', stores: { main: store } }), [
-    'delete',
-    'deleteMany',
-    'clear',
-  ])
+const startProcess = async (name: string) => {
+  const starting = createMessages(cluster.start(name))
+  await cluster.advanceByAsync(5000)
+  const messages = await starting
 
-  const all = [
-    ['cacheable', () => cacheable.set('42', 'old'), () => cacheable.get('42'), () => cacheable.delete('42')],
-    ['cache-manager', () => manager.set('42', 'old'), () => manager.get('42'), () => manager.del('42')],
-    ['NestJS', () => ofNest.set('42', 'old'), () => ofNest.get('42'), () => ofNest.del('42')],
-    [
-      'bentocache',
-      () => bento.set({ key: '42', value: 'old' }),
-      () => bento.get({ key: '42' }),
-      () => bento.delete({ key: '42' }),
-    ],
-  ] as const
-  const stop = () => Promise.all([gossip.leave(), nest.close(), bento.disconnectAll()])
-  return { gossip, messages, all, stop }
+  const manager = createCache({ ttl: 3_600_000 })
+  shareCacheManager(messages, 'manager', manager)
+  const nest = await NestFactory.createApplicationContext(App, { logger: false })
+  shareCacheManager(messages, 'nest', nest.get<Cache>(CACHE_MANAGER))
+  const cacheable = new Cacheable({ ttl: '1h', tags: true })
+  shareCacheable(messages, 'cacheable', cacheable)
+  const store = bentostore().useL1Layer(memoryDriver({})).useBus(bentocacheBus(messages))
+  const bento = new BentoCache({ default: 'main', stores: { main: store } })
+
+  const subjects: Record<string, Subject> = {
+    'cache-manager': ofCacheManager(manager),
+    NestJS: ofCacheManager(nest.get<Cache>(CACHE_MANAGER)),
+    cacheable: ofCacheable(cacheable),
+    bentocache: ofBentocache(bento),
+    'a namespace of bentocache': ofBentocache(bento.namespace('shop')),
+  }
+  return { subjects, stop: () => Promise.all([nest.close(), bento.disconnectAll()]) }
 }
 
-const ada = await startProcess('ada')
-const bob = await startProcess('bob', `127.0.0.1:${ada.gossip.address.port}`)
-await firstValueFrom(ada.messages.peers$.pipe(filter((peers) => peers.has('bob'))), { defaultValue: undefined })
+const [ada, bob] = [await startProcess('ada'), await startProcess('bob')]
+let loads = 0
+const load = () => Promise.resolve(`version ${(loads += 1)}`)
 
-for (const [i, [name, fill, , remove]] of ada.all.entries()) {
-  const [, fillOther, read] = bob.all[i]!
-  await Promise.all([fill(), fillOther()])
-  console.log(`${name}: bob has cached "${String(await read())}"`)
-  await remove()
-  while ((await read()) !== undefined) await new Promise(setImmediate)
-  console.log(`${name}: ada has deleted it, and bob has none any more`)
+/** Whether bob has a cache hit before the deletion, although both read in turn, and a miss after it. */
+const reachesBob = async (cache: string, deletion: () => Promise<unknown>): Promise<boolean> => {
+  const [ofAda, ofBob] = [ada.subjects[cache]!, bob.subjects[cache]!]
+  // A read that finds an entry with an old tag deletes it, and announces that. So ada fills her cache first.
+  await ofAda.read(load)
+  await cluster.advanceByAsync(1000)
+  const cached = await ofBob.read(load)
+  await cluster.advanceByAsync(1000)
+  await ofAda.read(load)
+  await cluster.advanceByAsync(1000)
+  const isHit = (await ofBob.read(load)) === cached
+  await deletion()
+  await cluster.advanceByAsync(1000)
+  return isHit && (await ofBob.read(load)) !== cached
+}
+
+for (const [cache, { deletions }] of Object.entries(ada.subjects)) {
+  const working: string[] = []
+  for (const [name, deletion] of Object.entries(deletions)) if (await reachesBob(cache, deletion)) working.push(name)
+  const deleteDuringPartition = async (): Promise<void> => {
+    cluster.network.partition(['bob'])
+    await Object.values(deletions)[0]!()
+    await cluster.advanceByAsync(60_000)
+    cluster.network.heal()
+    await cluster.advanceByAsync(15_000)
+  }
+  if (await reachesBob(cache, deleteDuringPartition)) working.push('a missed deletion')
+  console.log(`${cache}: ${working.join(', ')}`)
 }
 await Promise.all([ada.stop(), bob.stop()])

@@ -1,9 +1,9 @@
 import { readFileSync, renameSync } from 'node:fs'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import writeAtomic from 'fast-write-atomic'
 import * as t from 'io-ts'
 import { auditTime, type Observable, Subject, takeUntil } from 'rxjs'
-import writeFileAtomic from 'write-file-atomic'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { isEntry, marksCodec, type Snapshot } from './entry.js'
@@ -83,8 +83,7 @@ export class MapFile {
       this.#isDirty = false
       const text = JSON.stringify({ format: 1, map: name, ...this.snapshot() })
       await mkdir(dirname(path), { recursive: true })
-      // The library ignores a short write, so on a full disk it would replace the file by a part. `writeFile` fails instead.
-      await writeFileAtomic(path, '', { tmpfileCreated: (temporary) => writeFile(temporary, text) })
+      await writeAtomic.promise(path, Buffer.from(text))
       this.#hasFailed = false
     } catch (cause) {
       const message = `cannot save the shared map "${name}" to ${path}, and keeps trying: ${messageOf(cause)}`

@@ -51,9 +51,13 @@ const said: Record<string, readonly RegExp[]> = {
     /^dan has replaced bob$/m,
     /^\d+ reports, 0 skipped, 0 doubled$/m,
   ],
-  'cache-invalidation': ['cacheable', 'cache-manager', 'NestJS', 'bentocache'].map(
-    (cache) => new RegExp(`^${cache}: ada has deleted it, and bob has none any more$`, 'm'),
-  ),
+  'cache-invalidation': [
+    /^cache-manager: del, mdel, clear, a missed deletion$/m,
+    /^NestJS: del, mdel, clear, a missed deletion$/m,
+    /^cacheable: delete, deleteMany, take, takeMany, clear, invalidateTag, invalidateTags, a missed deletion$/m,
+    /^bentocache: delete, deleteMany, pull, expire, clear, deleteByTag, a missed deletion$/m,
+    /^a namespace of bentocache: delete, deleteMany, pull, expire, clear, deleteByTag, a missed deletion$/m,
+  ],
   'load-balancer': [
     /^ {2}60 requests: small [1-9]\d*, medium [1-9]\d*, large [1-9]\d*$/m,
     /^large has left\n {2}30 requests: small [1-9]\d*, medium [1-9]\d*, large 0$/m,

@@ -43,6 +43,12 @@ export class MapCluster extends SimulatedCluster {
     this.until(() => !this.names.includes(name))
   }
 
+  /** Deletes so many keys, and lets so much time pass, that the cluster adds one mark. */
+  churn(name: string): void {
+    for (let i = 0; i < 1000; i++) this.map(name).delete(`${name} ${this.scheduler.now()} ${i}`)
+    this.advanceBy(610_000)
+  }
+
   until(condition: () => boolean, withinMs = 60_000): void {
     if (this.runUntil(condition, withinMs, 1) === undefined) throw new Error(`never true: ${String(condition)}`)
   }

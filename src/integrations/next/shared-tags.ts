@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from 'node:crypto'
 import * as t from 'io-ts'
-import { firstValueFrom, race, Subject, timer } from 'rxjs'
+import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../index.js'
 import { show } from '../../lib/show.js'
 import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
@@ -80,7 +80,8 @@ export class SharedTags {
       if (this.#horizon === undefined) this.#expireEverywhere()
       else if (hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#nextTime()))
     })
-    const timeout$ = timer(startTimeoutMs, this.#space.scheduler)
+    // In steps, so that the time does not count in which Next.js blocks the event loop to load the application.
+    const timeout$ = interval(startTimeoutMs / 50, this.#space.scheduler).pipe(skip(49))
     this.#started = firstValueFrom(
       race(
         ready.catch(() => undefined),

@@ -1,0 +1,158 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setImmediate } from 'node:timers/promises'
+import { ConfigError } from '../../src/index.js'
+import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
+import { contentOf, MapCluster } from './support.js'
+
+let folder: string
+let cluster: MapCluster
+const fileOf = (name: string) => ({ file: join(folder, `${name}.json`) })
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'shared-map-'))
+  cluster = new MapCluster()
+})
+
+afterEach(async () => {
+  for (const name of cluster.names) await retire(name)
+  rmSync(folder, { recursive: true })
+})
+
+/** Virtual time stands still while the real disk works, so that no timeout depends on its speed. */
+const saved = (name: string): Promise<unknown> => cluster.map(name).replicated({ peers: 0 })
+
+const retire = async (name: string): Promise<void> => {
+  await saved(name)
+  cluster.retire(name)
+}
+
+describe('a shared map with a file', () => {
+  it('survives a crash of all nodes, also for a node without a file that starts first', async () => {
+    const a = cluster.join('a', { file: join(folder, 'new/folder/a.json') })
+    a.set('stays', { n: 1 })
+    a.set('expires', 2, { ttlMs: 5000 })
+    await saved('a')
+    cluster.crash('a')
+    cluster.advanceBy(5000)
+    const b = cluster.join('b')
+    const again = cluster.open('a', { file: join(folder, 'new/folder/a.json') })
+    expect(contentOf(again)).toEqual({ stays: { n: 1 } })
+    expect(Object.isFrozen(again.get('stays'))).toBe(true)
+    cluster.until(() => b.get('stays') !== undefined)
+  })
+
+  it('is saved before leave() ends, and soon after a change without any call', async () => {
+    const a = cluster.join('a', fileOf('a'))
+    const holds = (text: string): boolean =>
+      readdirSync(folder).includes('a.json') && readFileSync(fileOf('a').file, 'utf8').includes(text)
+    a.set('x', 'first')
+    cluster.advanceBy(500)
+    while (!holds('first')) await setImmediate()
+    a.set('x', 'second')
+    cluster.leave('a')
+    cluster.advanceBy(1000)
+    expect([cluster.names, holds('second')]).toEqual([['a'], false])
+    await retire('a')
+    expect(holds('second')).toBe(true)
+  })
+
+  it.each([
+    ['after few deletions', 0, 0],
+    ['after the cluster has forgotten the deletion', 3, 1],
+  ])('does not bring a deleted value back %s', async (_, periods, reports) => {
+    const a = cluster.join('a')
+    a.set('stays', 1)
+    a.set('deleted', 1)
+    cluster.advanceBy(1000)
+    cluster.join('old', fileOf('old'))
+    await retire('old')
+    a.delete('deleted')
+    for (let i = 0; i < periods; i++) cluster.churn('a')
+    const seen: string[] = []
+    a.changes$.subscribe(({ key }) => seen.push(key))
+    const old = cluster.join('old', fileOf('old'))
+    cluster.advanceBy(10_000)
+    expect([contentOf(a), contentOf(old), seen]).toEqual([{ stays: 1 }, { stays: 1 }, []])
+    expect(cluster.reported('map-outdated')).toHaveLength(reports)
+  })
+
+  it.each(['', '{"format":1,"map":"flags","marks":[0,0,0],"entries":[["x",{"sta', '{"format":1}', '\0\0\0'])(
+    'reports and keeps the damaged file %j, and gets the entries from a peer',
+    async (text) => {
+      cluster.join('a').set('x', 1)
+      writeFileSync(fileOf('b').file, text)
+      expect(cluster.join('b', fileOf('b')).get('x')).toBe(1)
+      await saved('b')
+      const [file, kept = ''] = readdirSync(folder).sort()
+      expect([file, readFileSync(join(folder, kept), 'utf8')]).toEqual(['b.json', text])
+      expect(cluster.reported('map-file')).toMatchObject([
+        { severity: 'error', message: expect.stringContaining(kept) as string },
+      ])
+    },
+  )
+
+  it('refuses the file of another map, and a folder', async () => {
+    cluster.join('a', fileOf('a')).set('x', 1)
+    await saved('a')
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', fileOf('a'))).toThrow(/belongs to the map "flags"/)
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: folder })).toThrow(ConfigError)
+  })
+
+  it('rejects replicated() and reports once while the file cannot be written, and saves when it can', async () => {
+    const a = cluster.join('a', fileOf('a'))
+    mkdirSync(fileOf('a').file)
+    a.set('x', 'late')
+    await expect(saved('a')).rejects.toThrow(ReplicationError)
+    await expect(saved('a')).rejects.toThrow(/cannot save/)
+    rmSync(fileOf('a').file, { recursive: true })
+    await saved('a')
+    expect(readFileSync(fileOf('a').file, 'utf8')).toContain('late')
+    expect(cluster.reported('map-file')).toHaveLength(1)
+  })
+})
+
+describe('a real process', () => {
+  const writer = (): string[] => ['--import', 'tsx', join(__dirname, 'fixtures/writer.ts'), fileOf('a').file]
+
+  it('finds each confirmed write in an intact file after a SIGKILL during a save', async () => {
+    let safe = 0
+    for (let kills = 0; kills < 5; kills++) {
+      const child = spawn(process.execPath, writer(), { stdio: ['ignore', 'pipe', 'inherit'] })
+      const exit = once(child, 'exit')
+      let watcher: ReturnType<typeof watch> | undefined
+      let events = 0
+      for await (const line of createInterface(child.stdout)) {
+        const [word, count, size] = line.split(' ')
+        if (word === 'found') {
+          expect([safe, safe + 1]).toContain(Number(count))
+          expect(Number(size)).toBe(kills === 0 ? 0 : 201)
+        } else {
+          expect(line).toMatch(/^safe/)
+          safe = Number(count)
+          // Each round waits for one more event of the file system, so that the kills hit different steps of a save.
+          watcher ??= watch(folder, () => events++ === kills && child.kill('SIGKILL'))
+        }
+      }
+      watcher?.close()
+      expect(await exit).toEqual([null, 'SIGKILL'])
+    }
+  })
+
+  it('keeps the previous file if the disk takes only a part of the new one', async () => {
+    cluster.join('a', fileOf('a')).set('count', 7)
+    await retire('a')
+    const before = readFileSync(fileOf('a').file, 'utf8')
+    const env = { ...process.env, TSX_DISABLE_CACHE: '1' }
+    const child = spawn('sh', ['-c', 'ulimit -f 100; exec "$@" 2>&1', 'sh', process.execPath, ...writer()], { env })
+    const lines: string[] = []
+    for await (const line of createInterface(child.stdout))
+      if (lines.push(line) && line.startsWith('safe')) child.kill()
+    expect(lines.slice(0, 2)).toEqual(['found 7 1', expect.stringMatching(/^problem .*EFBIG/)])
+    expect(readFileSync(fileOf('a').file, 'utf8')).toBe(before)
+  })
+})
