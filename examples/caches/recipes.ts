@@ -54,7 +54,7 @@ export const bentocacheBus = (messages: Messages, prefix = 'bentocache'): Create
         return Promise.resolve()
       },
       subscribe: (channel, handler) => {
-        const handle = handler as (message: CacheBusMessage) => unknown
+        const handle = handler as unknown as (message: CacheBusMessage) => unknown
         subscriptions.add(messages.of$<CacheBusMessage>(channel).subscribe(({ value }) => handle({ ...value })))
         subscriptions.add(messages.gaps$.subscribe(() => handle({ type: 'clear', keys: [], namespace: prefix })))
         return Promise.resolve()

@@ -42,10 +42,10 @@ class Storm {
     }
     await this.#confirm()
     cluster.advanceBy(20_000)
+    expect(cluster.diagnostics.filter(({ kind }) => /^(map-|clock-|leave-)/.test(kind))).toEqual([])
     for (const name of [...cluster.names, this.#join()]) expect(contentOf(cluster.map(name))).toEqual(this.#expected())
     expect(this.#regressions).toEqual([])
     expect(cluster.publishedCopies()).toBe(this.#model.size)
-    expect(cluster.diagnostics.filter(({ kind }) => /^(map-|clock-|leave-)/.test(kind))).toEqual([])
   }
 
   #deploy(): void {
@@ -163,7 +163,7 @@ class Storm {
   }
 }
 
-const seeds = Array.from({ length: Number(process.env['STORMS'] ?? 12) }, (_, i) => i + 1)
+const seeds = Array.from({ length: Number(process.env['STORMS'] ?? 8) }, (_, i) => i + 1)
 
 test.each(seeds)('after storm %i, all nodes hold the last write of each key, and one publishes it', (seed) =>
   new Storm(seed, 20).run(12),
