@@ -70,6 +70,7 @@ export default defineConfig(
     files: [
       'src/jobs/**/*.ts',
       'src/messages/**/*.ts',
+      'src/shared-map/**/*.ts',
       'src/integrations/{gossiper,inspector,metrics,next,opentelemetry,socket.io}/**/*.ts',
     ],
     // The streams of a node never error.

@@ -4,7 +4,7 @@
 // for so long that he misses a deletion, and empties his caches.
 import 'reflect-metadata'
 import { CACHE_MANAGER, CacheModule } from '@nestjs/cache-manager'
-import { Module } from '@nestjs/common'
+import { Logger, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { BentoCache, bentostore } from 'bentocache'
 import { memoryDriver } from 'bentocache/drivers/memory'
@@ -53,6 +53,8 @@ const ofBentocache = (cache: ReturnType<BentoCache<never>['namespace']>): Subjec
   },
 })
 
+Logger.overrideLogger(false)
+
 @Module({ imports: [CacheModule.register()] })
 class App {}
 
@@ -65,7 +67,7 @@ const startProcess = async (name: string) => {
 
   const manager = createCache({ ttl: 3_600_000 })
   shareCacheManager(messages, 'manager', manager)
-  const nest = await NestFactory.createApplicationContext(App, { logger: false })
+  const nest = await NestFactory.createApplicationContext(App)
   shareCacheManager(messages, 'nest', nest.get<Cache>(CACHE_MANAGER))
   const cacheable = new Cacheable({ ttl: '1h', tags: true })
   shareCacheable(messages, 'cacheable', cacheable)

@@ -42,7 +42,10 @@ export const bentocacheBus = (messages: Messages, prefix = 'bentocache'): Create
   options: {},
   factory: () => {
     const subscriptions = new Subscription()
-    const close = () => Promise.resolve(subscriptions.unsubscribe())
+    const close = () => {
+      subscriptions.unsubscribe()
+      return Promise.resolve()
+    }
     const driver: BusDriver = {
       setId: () => driver,
       onReconnect: () => undefined,

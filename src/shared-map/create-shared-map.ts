@@ -1,4 +1,16 @@
-import { filter, firstValueFrom, map, merge, takeUntil, throwIfEmpty, timeout, type Observable } from 'rxjs'
+import {
+  combineLatest,
+  filter,
+  firstValueFrom,
+  map,
+  merge,
+  type Observable,
+  Subject,
+  takeUntil,
+  throwIfEmpty,
+  timeout,
+} from 'rxjs'
+import { isCodec } from '../api/options/schema.js'
 import { expiresInMs } from '../api/own-values.js'
 import {
   type AnyValues,
@@ -26,7 +38,7 @@ export class ReplicationError extends GossipError {
  * The map works before the node has started, and ends with the node.
  *
  * @param name Tells the maps of a cluster apart. Not empty, and without a slash.
- * @throws `ConfigError` if the name is invalid, if this node has a map of that name already, or if the file cannot be read.
+ * @throws `ConfigError` if the name or an option is invalid, if this node has a map of that name already, or if the file cannot be read.
  * @example
  * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })
  * await gossip.start()
@@ -64,33 +76,32 @@ export function createSharedMap(
   name: string,
   { schema, file: path }: SharedMapOptions = {},
 ): SharedMap {
-  if (typeof name !== 'string' || name === '' || name.includes('/')) {
-    throw new ConfigError(`the name of a shared map must be a non-empty string without "/", not ${show(name)}`)
-  }
+  checkOptions(name, schema, path)
   const space = gossip.namespace(`shared-map:${name}`)
   if (space.get(keys.summary) !== undefined) {
     throw new ConfigError(`this node has a shared map "${name}" already: create it once, and pass it around`)
   }
   const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
   const values = new Values(name, space, schema)
-  const replica = new Replica(name, gossip, space)
-  const file = path === undefined ? undefined : new MapFile(path, name, space, () => replica.snapshot(), stopped$)
-  const saved = file?.load()
-
-  replica.changedKeys$.subscribe((key) => {
-    file?.changed()
-    values.update(key, replica.get(key))
+  const progress = new Subject<void>()
+  const replica: Replica = new Replica(name, gossip, space, {
+    changed: (key) => {
+      file?.changed()
+      if (key !== undefined) values.update(key, replica.get(key))
+    },
+    progressed: () => progress.next(),
   })
-  replica.changedMarks$.subscribe(() => file?.changed())
-  replica.start(saved)
+  const file = path === undefined ? undefined : new MapFile(path, name, space, () => replica.snapshot(), stopped$)
+  replica.start(file?.load())
   stopped$.subscribe(() => values.complete())
   gossip.delayLeave(`the shared map "${name}"`, () => {
     if (file?.isBehind === true) file.save().catch(() => undefined) // the file reports its errors
     return !replica.handOver() || file?.isBehind === true
   })
 
-  /** Emits now, and whenever the readiness or the holders may have changed. Fails when the node stops. */
-  const progress$ = merge(replica.progress$, gossip.peers$)
+  /** Emits now, and whenever the readiness or the holders may have changed. */
+  const progress$ = merge(progress, gossip.peers$)
+  /** Rejects when the node stops. */
   const first = <T>(source$: Observable<T>): Promise<T> => {
     const stopped = (): Error => gossip.status.reason ?? new LifecycleError('this node has been stopped')
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
@@ -107,24 +118,30 @@ export function createSharedMap(
     const fail = (reason: string, cause?: unknown): never => {
       throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
     }
+    const holders$ = progress$.pipe(map(() => replica.holders(asked)))
+    const confirmed$ = holders$.pipe(
+      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (replica.isReady ? staying : Infinity))),
+    )
+    const saved = Promise.resolve(file?.save()).catch((cause: unknown) =>
+      fail(`cannot save ${path}: ${messageOf(cause)}`, cause),
+    )
     const timedOut = (): never => {
       const { staying, acknowledged } = replica.holders(asked)
-      return fail(
-        `${acknowledged} of ${peers ?? staying} peers hold them after ${timeoutMs} ms, and ${replica.isReady ? `${staying} live peers have the map` : 'the map is not ready'}`,
-      )
+      const state = replica.isReady ? `${staying} live peers have the map` : 'the map is not ready'
+      const disk = file?.isBehind === true ? ', and the file is not saved' : ''
+      return fail(`${acknowledged} of ${peers ?? staying} peers hold them after ${timeoutMs} ms; ${state}${disk}`)
     }
-    const holders$ = progress$.pipe(
-      map(() => replica.holders(asked)),
-      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (replica.isReady ? staying : Infinity))),
+    const safe$ = combineLatest([confirmed$, saved]).pipe(
       timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
     )
-    const saving = file?.save().catch((cause: unknown) => fail(`cannot save ${path}: ${messageOf(cause)}`, cause))
-    const [{ acknowledged }] = await Promise.all([first(holders$), saving])
+    const [{ acknowledged }] = await first(safe$)
     return acknowledged
   }
 
   return {
-    ready: async () => void (replica.isReady || (await first(progress$.pipe(filter(() => replica.isReady))))),
+    ready: async () => {
+      if (!replica.isReady) await first(progress$.pipe(filter(() => replica.isReady)))
+    },
     get isReady() {
       return replica.isReady
     },
@@ -143,5 +160,20 @@ export function createSharedMap(
     entries: () => values.entries(),
     value$: (key) => values.value$(key),
     changes$: values.changes$,
+  }
+}
+
+const checkOptions = (name: unknown, schema: unknown, file: unknown): void => {
+  if (typeof name !== 'string' || name === '' || name.includes('/')) {
+    throw new ConfigError(`the name of a shared map must be a non-empty string without "/", not ${show(name)}`)
+  }
+  if (file !== undefined && (typeof file !== 'string' || file === '')) {
+    throw new ConfigError(`option "file" must be a path, not ${show(file)}`)
+  }
+  const isByKey = typeof schema === 'object' && schema !== null && Object.values(schema).every(isCodec)
+  if (schema !== undefined && !isCodec(schema) && !isByKey) {
+    throw new ConfigError(
+      'option "schema" must be a validator, like z.number(), or an object with a validator for each key',
+    )
   }
 }

@@ -6,7 +6,8 @@ import * as t from 'io-ts'
 import { auditTime, type Observable, Subject, takeUntil } from 'rxjs'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import { isEntry, marksCodec, type Snapshot } from './entry.js'
+import { isEntry } from './entry.js'
+import { marksCodec, type Snapshot } from './marks.js'
 
 /** Each save writes the whole map, so changes are collected for this time. A failed save is repeated as often. */
 const saveDelayMs = 500
@@ -39,7 +40,7 @@ export class MapFile {
       .subscribe({ next: save, complete: save })
   }
 
-  /** Whether a change is not in the file yet, and saving has a prospect. */
+  /** Whether a change is not in the file yet, and the last save has not failed. */
   get isBehind(): boolean {
     return (this.#isDirty || this.#runningSaves > 0) && !this.#hasFailed
   }
@@ -49,9 +50,12 @@ export class MapFile {
     const { path, name } = this
     try {
       const json = parse(readFileSync(path, 'utf8'))
-      if (!fileCodec.is(json)) return void this.#setAside()
+      if (!fileCodec.is(json)) {
+        this.#setAside()
+        return undefined
+      }
       if (json.map !== name) throw new Error(`it belongs to the map "${json.map}"`)
-      return json as Snapshot
+      return json
     } catch (cause) {
       if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
       throw new ConfigError(`option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, {
@@ -86,8 +90,8 @@ export class MapFile {
       await writeAtomic.promise(path, Buffer.from(text))
       this.#hasFailed = false
     } catch (cause) {
-      const message = `cannot save the shared map "${name}" to ${path}, and keeps trying: ${messageOf(cause)}`
-      if (!this.#hasFailed) this.space.report({ kind: 'map-file', message: `this node ${message}` })
+      const message = `this node cannot save the shared map "${name}" to ${path}, and keeps trying: ${messageOf(cause)}`
+      if (!this.#hasFailed) this.space.report({ kind: 'map-file', message })
       this.#hasFailed = true
       this.changed()
       throw cause

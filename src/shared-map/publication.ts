@@ -1,7 +1,8 @@
 import { crc32 } from 'node:zlib'
 import * as t from 'io-ts'
 import type { Json } from '../index.js'
-import { type Entry, isEntry, type Marks, marksCodec, noMarks } from './entry.js'
+import { type Entry, isEntry } from './entry.js'
+import { type Marks, marksCodec, noMarks } from './marks.js'
 
 /** The keys of a map in the namespace of a node. */
 export const keys = {
@@ -68,4 +69,5 @@ export class Publication {
   }
 }
 
-const hash = (key: string, entry: Entry | undefined): number => (entry === undefined ? 0 : crc32(entry.stamp + key))
+const hash = (key: string, entry: Entry | undefined): number =>
+  entry === undefined ? 0 : crc32(`${entry.stamp}${key}`)

@@ -1,18 +1,18 @@
-import { Subject, type Subscription } from 'rxjs'
 import type { Json, MembershipEvent, Namespace, PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
+import { compareEntries, type Entry, toStamp } from './entry.js'
 import {
-  compareEntries,
   compareMarks,
-  type Entry,
+  isForgettable,
   isOutdated,
+  markIntervalMs,
   type Marks,
+  nextMarks,
   noMarks,
   type Snapshot,
-  toStamp,
-  valueAt,
-} from './entry.js'
+} from './marks.js'
 import { keys, Publication, type Summary } from './publication.js'
+import { Timers } from './timers.js'
 import type { AnyGossip } from './types.js'
 
 /** How long the first candidate waits before it publishes orphans. A newer entry, which is on its way, often replaces them. */
@@ -20,12 +20,15 @@ const firstTakeoverMs = 50
 /** After each such time without a takeover, the number of nodes that try doubles. */
 const takeoverStepMs = 500
 
-/** A new mark needs this many deletions since the last one, and this much time for them to spread. */
-const deletionsPerMark = 1000
-const markIntervalMs = 600_000
-
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
+
+export interface ReplicaListener {
+  /** The entry of a key has changed or is forgotten. Without a key, the marks have changed. */
+  changed(key?: string): void
+  /** The map may have become ready, or an ack may have arrived. */
+  progressed(): void
+}
 
 /**
  * This node's copy of a shared map, and the protocol that keeps all copies equal. It needs no message of its own:
@@ -36,31 +39,27 @@ const maxAheadMs = 60_000
  *    never have seen it. The nodes wait by rank, so that usually only one does.
  */
 export class Replica {
-  /** Emits a key whose entry has changed or is forgotten. */
-  readonly changedKeys$ = new Subject<string>()
-  readonly changedMarks$ = new Subject<void>()
-  /** Emits after each event that can make the map ready or bring an ack. */
-  readonly progress$ = new Subject<void>()
   isReady = false
 
   readonly #entries = new Map<string, Entry>()
   readonly #orphans = new Set<string>()
   readonly #own = new Publication()
   readonly #peers = new Map<PeerName, Publication>()
-  readonly #timers = new Map<'summary' | 'takeover' | 'mark', Subscription>()
+  readonly #timers: Timers<'summary' | 'takeover' | 'mark'>
   readonly #clocksAhead = new WeakSet<Publication>()
   #marks = noMarks
   /** Counts this node's publications. It starts at the time, so that an ack for an earlier process of this name does not fit. */
   #version: number
   #asked = 0
   #hasJoined = false
-  #hasStopped = false
 
   constructor(
     private readonly name: string,
     private readonly node: AnyGossip,
     private readonly space: Namespace,
+    private readonly listener: ReplicaListener,
   ) {
+    this.#timers = new Timers(space.scheduler)
     this.#version = toStamp(space.clock().wallMs)
   }
 
@@ -82,8 +81,7 @@ export class Replica {
     node.status$.subscribe(({ kind }) => {
       this.#hasJoined ||= kind === 'joined'
       if (kind === 'joined') this.#markLater()
-      this.#hasStopped = kind === 'stopped'
-      if (this.#hasStopped) for (const timer of this.#timers.values()) timer.unsubscribe()
+      if (kind === 'stopped') this.#timers.close()
       else if (this.#orphans.size > 0) this.#takeOverLater()
       this.#progress()
     })
@@ -183,7 +181,7 @@ export class Replica {
   #progress(): void {
     this.isReady ||=
       this.#hasJoined && [...this.#peers.values()].every((peer) => !peer.isLive || peer.summary?.hasOrphans === false)
-    this.progress$.next()
+    this.listener.progressed()
   }
 
   // One published copy of each entry
@@ -192,7 +190,7 @@ export class Replica {
     const current = this.#entries.get(key)
     const order = current === undefined ? 1 : compareEntries(entry, current)
     if (order > 0) return this.#replace(key, entry)
-    if (order === 0 && this.#orphans.has(key)) this.#cancel('takeover') // another node is taking over: wait anew
+    if (order === 0 && this.#orphans.has(key)) this.#timers.cancel('takeover') // another node is taking over: wait anew
     this.#reconcile(key)
   }
 
@@ -200,7 +198,7 @@ export class Replica {
     if (entry === undefined) this.#entries.delete(key)
     else this.#entries.set(key, entry)
     this.#reconcile(key)
-    this.changedKeys$.next(key)
+    this.listener.changed(key)
   }
 
   /** Applies rules 2 and 3 to a key. */
@@ -218,7 +216,7 @@ export class Replica {
     if (isOrphan) this.#orphans.add(key)
     else this.#orphans.delete(key)
     if (this.#orphans.size > 0) this.#takeOverLater()
-    else this.#cancel('takeover')
+    else this.#timers.cancel('takeover')
   }
 
   /** The peers that publish this node's entry of a key. */
@@ -235,7 +233,7 @@ export class Replica {
     const { node } = this
     const candidates = node.owners(this.name).filter((name) => name === node.name || this.#peers.has(name))
     const rank = candidates.includes(node.name) ? candidates.indexOf(node.name) : candidates.length
-    this.#schedule('takeover', firstTakeoverMs + takeoverStepMs * Math.ceil(Math.log2(rank + 1)), () =>
+    this.#timers.start('takeover', firstTakeoverMs + takeoverStepMs * Math.ceil(Math.log2(rank + 1)), () =>
       this.#takeOver(),
     )
   }
@@ -243,12 +241,13 @@ export class Replica {
   #takeOver(): void {
     if (this.#orphans.size === 0) return
     const orphans = [...this.#orphans]
+    const { wallMs } = this.space.clock()
     this.#orphans.clear()
     this.#summarizeSoon()
     this.#orReport(() => {
       for (const key of orphans) {
         const entry = this.#entries.get(key)
-        if (entry === undefined || this.#isForgettable(entry)) this.#replace(key, undefined)
+        if (entry === undefined || isForgettable(entry, this.#marks, wallMs)) this.#replace(key, undefined)
         else this.#entries.set(key, this.#publish(key, entry) ?? entry)
       }
     })
@@ -266,7 +265,7 @@ export class Replica {
   }
 
   #summarizeSoon(): void {
-    this.#schedule('summary', 0, () => this.#summarize())
+    this.#timers.start('summary', 0, () => this.#summarize())
   }
 
   #summarize(): void {
@@ -278,37 +277,28 @@ export class Replica {
   // Forgetting deletions
 
   #markLater(): void {
-    this.#cancel('mark')
-    this.#schedule('mark', markIntervalMs, () => {
-      const { wallMs } = this.space.clock()
-      const [, previous, latest] = this.#marks
-      const recent = [...this.#entries.values()].filter(
-        (entry) => entry.stamp > latest && valueAt(entry, wallMs) === undefined,
-      )
-      // Two clocks must be wrong to put a mark into the future: that of a writer and that of this node.
-      const mark = Math.min(
-        toStamp(wallMs),
-        recent.reduce((max, { stamp }) => Math.max(max, stamp), 0),
-      )
-      const isDue = this.isReady && recent.length >= deletionsPerMark && mark > latest
-      this.#adopt(isDue ? [previous, latest, mark] : this.#marks)
-    })
+    this.#timers.cancel('mark')
+    this.#timers.start('mark', markIntervalMs, () =>
+      this.#adopt(
+        this.isReady ? nextMarks(this.#marks, this.#entries.values(), this.space.clock().wallMs) : this.#marks,
+      ),
+    )
   }
 
   #adopt(marks: Marks): void {
     const wasOutdated = isOutdated(this.#marks, marks)
-    if (marks !== this.#marks) this.changedMarks$.next()
+    if (marks !== this.#marks) this.listener.changed()
     this.#marks = marks
     this.#markLater()
     this.#summarizeSoon()
     let dropped = 0
+    const { wallMs } = this.space.clock()
+    const isConfirmed = (key: string): boolean =>
+      this.#publishersOf(key).some(([, peer]) => !isOutdated(peer.marks, marks))
     for (const [key, entry] of this.#entries) {
-      if (this.#isForgettable(entry)) this.#replace(key, undefined)
-      else if (
-        wasOutdated &&
-        entry.stamp <= marks[0] &&
-        this.#publishersOf(key).every(([, peer]) => isOutdated(peer.marks, marks))
-      ) {
+      if (isForgettable(entry, marks, wallMs)) this.#replace(key, undefined)
+      else if (wasOutdated && entry.stamp <= marks[0] && !isConfirmed(key)) {
+        // A new node is outdated, too. It drops only what it reads again when the summary of that peer arrives.
         if (this.isReady || this.#orphans.has(key) || this.#own.entries.has(key)) dropped += 1
         this.#replace(key, undefined)
       }
@@ -320,25 +310,6 @@ export class Replica {
       `this node or its file was away for so long that the cluster has forgotten deletions in the shared map "${this.name}": it drops ` +
       `${dropped} entries from before ${new Date(marks[0] / 1000).toISOString()}, and gets those back that the cluster still has`
     this.space.report({ kind: 'map-outdated', message, count: dropped })
-  }
-
-  #isForgettable(entry: Entry): boolean {
-    return entry.stamp <= this.#marks[0] && valueAt(entry, this.space.clock().wallMs) === undefined
-  }
-
-  /** Does nothing if that timer runs already. */
-  #schedule(name: 'summary' | 'takeover' | 'mark', delayMs: number, work: () => void): void {
-    if (this.#hasStopped || this.#timers.has(name)) return
-    const run = (): void => {
-      this.#timers.delete(name)
-      work()
-    }
-    this.#timers.set(name, this.space.scheduler.schedule(run, delayMs))
-  }
-
-  #cancel(name: 'takeover' | 'mark'): void {
-    this.#timers.get(name)?.unsubscribe()
-    this.#timers.delete(name)
   }
 
   /** The node refuses a write at its limits. No caller could catch that error. */

@@ -77,6 +77,10 @@ describe('a shared map', () => {
       expect(call).toThrow(UnknownKeyError)
     expect(() => createSharedMap(cluster.gossip('a'), 'flags')).toThrow(/has a shared map "flags" already/)
     expect(() => createSharedMap(cluster.gossip('a'), 'a/b')).toThrow(ConfigError)
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: '' })).toThrow(/option "file"/)
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', { schema: { n: Number } as never })).toThrow(
+      /option "schema"/,
+    )
     expect(contentOf(a)).toEqual({ n: 1 })
   })
 

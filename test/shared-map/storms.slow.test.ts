@@ -33,7 +33,14 @@ class Storm {
     const { cluster } = this
     for (let i = 0; i < 4; i++) this.#join()
     this.#write(this.keyCount)
-    const faults = [this.#deploy, this.#crashAllButOne, this.#restart, this.#pause, this.#partition, this.#loseMessages]
+    const faults: (() => Promise<void> | void)[] = [
+      this.#deploy,
+      this.#crashAllButOne,
+      this.#restart,
+      this.#pause,
+      this.#partition,
+      this.#loseMessages,
+    ]
     const first = this.#below(faults.length)
     for (let step = 0; step < steps; step++) {
       await faults[step < faults.length ? (first + step) % faults.length : this.#below(faults.length)]!.call(this)
