@@ -60,6 +60,15 @@ describe('a new instance', () => {
     expect((await start('second', builtAt)).atStart).toEqual([everything])
   })
 
+  it('expires everything if its only peer crashes before it has sent all tags', async () => {
+    await revalidate(a, ['price'], undefined)
+    // The last tag never leaves, as in a transfer that is cut off.
+    const keys = cluster.gossip('a').namespace('shared-map:grapevine-rx.next')
+    keys.delete([...keys.entries('a:7000')].find(([, entry]) => JSON.stringify(entry).includes('price'))![0])
+    cluster.scheduler.schedule(() => cluster.crash('a'), 200)
+    expect((await start('new', builtAt)).atStart).toEqual([everything])
+  })
+
   it('expires everything if it cannot reach the cluster, and gets later revalidations when it can', async () => {
     cluster.network.partition(['a'])
     const lonely = await start('lonely', builtAt)
