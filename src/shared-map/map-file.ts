@@ -6,11 +6,17 @@ import * as t from 'io-ts'
 import { auditTime, type Observable, Subject, takeUntil } from 'rxjs'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import { isEntry } from './entry.js'
-import { marksCodec, type Snapshot } from './marks.js'
+import { type Entry, isEntry } from './entry.js'
+import { type Marks, marksCodec } from './marks.js'
 
 /** Each save writes the whole map, so changes are collected for this time. A failed save is repeated as often. */
 const saveDelayMs = 500
+
+/** All that a node knows about a map. */
+export interface Snapshot {
+  readonly marks: Marks
+  readonly entries: readonly (readonly [string, Entry])[]
+}
 
 const fileCodec = t.type({
   format: t.literal(1),

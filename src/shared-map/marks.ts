@@ -37,9 +37,3 @@ export const nextMarks = (marks: Marks, entries: Iterable<Entry>, wallMs: number
   const mark = Math.min(toStamp(wallMs), newest)
   return recent.length >= deletionsPerMark && mark > latest ? [previous, latest, mark] : marks
 }
-
-/** All that a node knows about a map. */
-export interface Snapshot {
-  readonly marks: Marks
-  readonly entries: readonly (readonly [string, Entry])[]
-}

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import * as t from 'io-ts'
 import type { Json } from '../index.js'
-import { type Entry, isEntry } from './entry.js'
+import { compareEntries, type Entry, isEntry } from './entry.js'
 import { type Marks, marksCodec, noMarks } from './marks.js'
 
 /** The keys of a map in the namespace of a node. */
@@ -50,6 +50,11 @@ export class Publication {
 
   get marks(): Marks {
     return this.summary?.marks ?? noMarks
+  }
+
+  has(key: string, entry: Entry): boolean {
+    const published = this.#entries.get(key)
+    return published !== undefined && compareEntries(published, entry) === 0
   }
 
   /** Records an entry, or that the node has withdrawn it. */

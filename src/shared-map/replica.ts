@@ -1,16 +1,8 @@
 import type { Json, MembershipEvent, Namespace, PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { compareEntries, type Entry, toStamp } from './entry.js'
-import {
-  compareMarks,
-  isForgettable,
-  isOutdated,
-  markIntervalMs,
-  type Marks,
-  nextMarks,
-  noMarks,
-  type Snapshot,
-} from './marks.js'
+import { compareMarks, isForgettable, isOutdated, markIntervalMs, type Marks, nextMarks, noMarks } from './marks.js'
+import type { Snapshot } from './map-file.js'
 import { keys, Publication, type Summary } from './publication.js'
 import { Timers } from './timers.js'
 import type { AnyGossip } from './types.js'
@@ -222,10 +214,7 @@ export class Replica {
   /** The peers that publish this node's entry of a key. */
   #publishersOf(key: string): (readonly [PeerName, Publication])[] {
     const entry = this.#entries.get(key)
-    return [...this.#peers].filter(([, { entries }]) => {
-      const theirs = entries.get(key)
-      return entry !== undefined && theirs !== undefined && compareEntries(theirs, entry) === 0
-    })
+    return entry === undefined ? [] : [...this.#peers].filter(([, peer]) => peer.has(key, entry))
   }
 
   #takeOverLater(): void {
