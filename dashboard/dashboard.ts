@@ -59,13 +59,17 @@ export class Dashboard {
   readonly figures = computed(() => {
     const members = [...this.cluster.members().values()]
     const count = (status: string): number => members.filter((member) => member.status === status).length
-    const { limitPerSecond = 0, waitingKeys = 0 } = this.latest()?.pressure ?? {}
+    const { limitPerSecond = Infinity, waitingKeys = 0 } = this.latest()?.pressure ?? {}
     const failed = count('failed')
     return [
       { name: 'alive', value: count('alive'), mark: '' },
       { name: 'failed', value: failed, mark: failed > 0 ? 'bad' : '' },
       { name: 'left', value: count('left'), mark: '' },
-      { name: 'write limit', value: `${Math.round(limitPerSecond)}/s`, mark: '' },
+      {
+        name: 'write limit',
+        value: Number.isFinite(limitPerSecond) ? `${Math.round(limitPerSecond)}/s` : 'none',
+        mark: '',
+      },
       { name: 'waiting keys', value: waitingKeys, mark: waitingKeys > 0 ? 'bad' : '' },
     ]
   })

@@ -2,7 +2,7 @@ import { distinctUntilChanged, map, merge, type Observable, type Observer, share
 import type { Config } from './options/config.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
-import { initialWritesPerSecond } from '../core/tuning.js'
+import { noPressure } from '../core/flow-control/write-throttle.js'
 import type { Codec } from '../core/protocol/codec.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { LifecycleError } from '../lib/errors.js'
@@ -36,9 +36,6 @@ import type {
   Writable,
 } from './types.js'
 import type { Json } from '../core/lib/json.js'
-
-/** Before the start. */
-const noPressure: Pressure = { limitPerSecond: initialWritesPerSecond, wantedPerSecond: 0, waitingKeys: 0 }
 
 /** The object that `createGossip` returns. `Gossip` documents its members. */
 export class GossipInstance<V extends object> implements Gossip<V> {

@@ -82,7 +82,7 @@ export interface Diagnostic {
     | 'too-many-keys' // a peer has more keys than `maxKeysPerPeer` allows
     | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed
     | 'state-full' // the state of all peers exceeds `maxStateBytes`
-    | 'write-pressure' // writes exceed the limit and wait
+    | 'write-pressure' // writes wait, because no peer takes them as fast
     | 'value-refused' // a peer's value does not fit the schema
     | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`
     | 'messages-lost' // this node gave up messages for a peer
@@ -112,9 +112,9 @@ export interface Diagnostic {
   readonly count?: number
 }
 
-/** How much this node writes, compared with its write limit. */
+/** How much this node writes, compared with what its peers take. */
 export interface Pressure {
-  /** How many writes a second this node may publish. The limit decreases while the cluster is congested. */
+  /** How many writes a second the fastest peer takes while the network is congested; otherwise `Infinity`. */
   readonly limitPerSecond: number
   /** How many writes a second the application makes, on average over the last rounds. */
   readonly wantedPerSecond: number

@@ -116,6 +116,7 @@ export class GossipNode implements StateMachine {
       if (claim.tryTakeOver()) startRound(this.#parts) // the peers learn of this generation at once
       evaluations.follow(input.kind === 'evaluation')
       this.writes.publishDue()
+      if (!isFromApplication(input)) exchange.pulls.send()
       if (!isFromApplication(input) && !this.#isSilent) dissemination.push()
       if (input.kind === 'sample') context.emit({ kind: 'phi', phis: this.phis() })
       if (exchange.lastCompleted > 0 && !this.#isSilent) claim.establish()
@@ -136,11 +137,11 @@ export class GossipNode implements StateMachine {
 
   /** When the node needs a `wake` input, on the monotonic clock. */
   get nextWakeMs(): number {
-    const { claim, deadlines, dissemination, seeds, joining } = this.#parts
+    const { claim, deadlines, dissemination, exchange, seeds, joining } = this.#parts
     if (this.isObserver) return deadlines.nextMs
     const joinMs = Math.min(joining.nextMs, joining.isSearching ? seeds.nextMs : Infinity)
     const pushMs = this.#isSilent ? Infinity : dissemination.nextPushMs
-    return Math.min(deadlines.nextMs, pushMs, this.writes.nextMs, joinMs, claim.nextMs)
+    return Math.min(deadlines.nextMs, pushMs, exchange.pulls.nextMs, this.writes.nextMs, joinMs, claim.nextMs)
   }
 
   /** When the failure detector needs an `evaluation` input, on the monotonic clock. */
@@ -234,10 +235,10 @@ export class GossipNode implements StateMachine {
     const { context, claim, dissemination, exchange } = this.#parts
     if (claim.isContested) return // the peers do not know this generation, and another process may be using the name
     const { now, settings } = context
-    const { maxVersion } = this.own
     this.writes.flush()
+    dissemination.flush()
     this.own.leave(now.monotonicMs)
     const { lastInitiator } = exchange // the last initiator knows this node, even if this node has not added it as a peer
-    dissemination.goodbye(maxVersion, settings.goodbyeFanout, lastInitiator === undefined ? [] : [lastInitiator])
+    dissemination.goodbye(settings.goodbyeFanout, lastInitiator === undefined ? [] : [lastInitiator])
   }
 }

@@ -5,7 +5,6 @@ import { DigestCoverage } from './evidence/digest-coverage.js'
 import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Diagnostic, Failure } from './events.js'
-import { WriteRates } from './flow-control/write-rates.js'
 import { WriteThrottle } from './flow-control/write-throttle.js'
 import { Gate } from './gate.js'
 import type { Generation } from './generation.js'
@@ -66,8 +65,8 @@ export const makeParts = (
     return replica?.status === 'alive' && isSameAddress(replica.address, seed)
   })
   if (addresses !== undefined) seeds.replace(addresses, now.monotonicMs)
-  const dissemination = new Dissemination(context, peers)
-  const writes = new WriteThrottle(context, (before) => dissemination.spread(own.name, before))
+  const writes = new WriteThrottle(context)
+  const dissemination = new Dissemination(context, peers, writes)
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
   const merger = new StateMerger(context, peers, deadlines, dissemination, suspicions)
@@ -75,7 +74,7 @@ export const makeParts = (
   const identity = new Identity(context, claim)
   const joining = new Joining(context, peers, seeds, claim)
   const exchange: Exchange = new Exchange(context, peers, merger, identity, seeds, joining, firstExchange)
-  const addressChanges = new AddressChanges(context, exchange, seeds, dissemination)
+  const addressChanges = new AddressChanges(context, exchange, seeds)
   const localHealth = new LocalHealth(context, peers, exchange.initiator.pending, identity)
   const activeView = new ActiveView(context, peers)
   const indirectProbes = new IndirectProbes(context, peers, exchange, backoff)
@@ -122,7 +121,6 @@ const makeContext = (
   const report = (diagnostic: Diagnostic, about?: string): void => {
     if (throttle.tryReport(diagnostic, context.now.monotonicMs, about)) emit({ kind: 'diagnostic', diagnostic })
   }
-  const writeRates = new WriteRates(settings.minWritesPerSecond, settings.roundIntervalMs, now.monotonicMs)
   const lossRate = new LossRate()
   const roundTrips = new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs)
   const coverage = new DigestCoverage(now.monotonicMs)
@@ -135,7 +133,6 @@ const makeContext = (
     lastFailures: new Map<PeerName, Failure>(),
     lossRate,
     roundTrips,
-    writeRates,
     coverage,
     now,
     emit,

@@ -12,7 +12,6 @@ import { recentRounds } from './tuning.js'
 /** Starts an anti-entropy exchange with each contact of this round. */
 export const startRound = (parts: Parts): void => {
   const { context, peers, seeds, activeView, exchange } = parts
-  context.writeRates.round(context.now.monotonicMs)
   context.roundTrips.round()
   const contacts = selectContacts(context, peers, seeds, activeView)
   const digest = exchange.digest()

@@ -1,5 +1,5 @@
 import { formatAddress } from './lib/address.js'
-import type { InnerMessage, Message } from './protocol/message.js'
+import type { InnerMessage, Message, PullMessage } from './protocol/message.js'
 import { answerObserver } from './observer/answer.js'
 import type { Parts } from './parts.js'
 import type { Channel } from './step.js'
@@ -39,6 +39,8 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
     case 'reply':
       detector.replied(message, channel)
       return exchange.finish(message, channel)
+    case 'pull':
+      return answerPull(parts, message, channel)
     case 'deltas':
       return exchange.receive(message, channel)
     case 'rumor':
@@ -47,4 +49,12 @@ const dispatch = (parts: Parts, message: InnerMessage, channel: Channel): void =
       for (const probe of message.probes ?? []) indirectProbes.receive(probe, sender)
       if (message.probes?.some(({ result }) => result !== undefined)) detector.indirectResult()
   }
+}
+
+/** A pull of this node's own writes also makes room for those that wait, and shows how fast the peer takes them. */
+const answerPull = ({ context, writes, exchange, dissemination }: Parts, pull: PullMessage, channel: Channel): void => {
+  const { own, settings } = context
+  const row = pull.rows.find(({ name, generation }) => name === own.name && generation === own.generation)
+  if (row !== undefined) writes.fillWindow(row.maxVersion, Math.min(pull.windowBytes, settings.maxMessageBytes))
+  dissemination.pushes.pulled(pull, exchange.answer(pull, channel))
 }

@@ -19,8 +19,6 @@ export interface Settings {
   readonly rumorDelayMs: number
   readonly rumorFanout: number
   readonly rumorRepeats: number
-  readonly rumorOverlapMs: number
-  readonly minWritesPerSecond: number
   readonly phi: PhiSettings
   readonly pauseToleranceMs: number
   readonly suspectPhi: number

@@ -5,7 +5,6 @@ import type { DigestCoverage } from './evidence/digest-coverage.js'
 import type { LossRate } from './evidence/probe-loss.js'
 import type { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Diagnostic, Failure, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
-import type { WriteRates } from './flow-control/write-rates.js'
 import type { Json } from './lib/json.js'
 import type { Message, PeerName, Sender } from './protocol/message.js'
 import type { Sizes } from './protocol/sizes.js'
@@ -116,8 +115,6 @@ export interface Context extends Environment {
   readonly lossRate: LossRate
   /** The estimated round-trip time. */
   readonly roundTrips: RoundTripTimes
-  /** How fast this node may write. */
-  readonly writeRates: WriteRates
   /** The share of the peers that recent digests covered. */
   readonly coverage: DigestCoverage
   /** When the step happens. */

@@ -15,35 +15,17 @@ export const unreachableQuorum = 2
 
 // Flow control
 
-/** The write limit of a node that never met congestion, in writes per second. Ordinary applications stay far below it. */
-export const initialWritesPerSecond = 1000
+/** The window for a node that has not been measured yet. It takes a third of a second on a link of 50 kB/s. */
+export const initialWindowBytes = 16_384
 
-/** No limit grows beyond this, whatever another node advertises. */
-export const maxWritesPerSecond = 1e6
+/** The smallest window, and what a window may grow by when its answers are late. */
+export const minWindowBytes = 1024
 
-/** How much the limit grows after a round without congestion, in writes per second (the additive increase). */
-export const growthPerRound = 1
-
-/**
- * After this many rounds without congestion a limit returns to the initial one, even if the application does not need it. TCP does
- * the same after an idle time (RFC 5681, section 4.1). Otherwise each short congestion would leave all nodes slower.
- */
-export const recoveryRounds = 64
-
-/** A node that takes this share of another's limit has met congestion itself. The other node then counts its recovery rounds anew. */
-export const congestionEchoShare = 1 / 8
-
-/** Nodes that write less than this share of the initial limit have no need to balance it. */
-export const idleShare = 0.5
-
-/** One exchange changes a limit at most by this factor, so that a single faulty node can neither take nor give everything. */
-export const maxBalanceFactor = 2
+/** A peer is congested if it has not caught up after this many rounds of pulls. */
+export const congestionRounds = 1
 
 /** The wanted rate is an average over this many rounds. */
 export const averageRounds = 3
-
-/** An unused limit accumulates for this long, in seconds, and may then be used at once. */
-export const burstSeconds = 1
 
 // Membership
 
@@ -87,14 +69,23 @@ export const manyNewPeers = 4
 /** If not everything fits into a message, one message in this many is packed in random order. */
 export const randomOrderOneIn = 16
 
+/** The most bytes of one peer's writes in a message of an exchange, unless a single entry is larger. */
+export const maxExchangedBytes = 4096
+
 /** How many exchanges without a reply a node remembers. */
 export const maxPendingExchanges = 1024
 
-/** How many gaps a node remembers, so as not to request the same missing writes again and again. */
-export const maxGaps = 1024
+/** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */
+export const maxSources = 64
 
-/** The longest wait between two requests for the same gap, in timeouts. The first wait is one timeout. */
-export const maxGapTimeouts = 32
+/** A pull is repeated after one and a half round trips and this time. */
+export const minPullTimeoutMs = 3
+
+/** After a push to a peer or a pull from it was lost, this many further ones are sent twice. */
+export const doubledAfterLoss = 256
+
+/** After this many unanswered pulls, each further one doubles the timeout. */
+export const promptPulls = 5
 
 /** A replica that waits this many rounds for a write is reported. Anti-entropy repairs a loss within a few rounds. */
 export const maxLagRounds = 30
@@ -106,6 +97,18 @@ export const maxLagRounds = 30
  * to spread.
  */
 export const maxStatusPauses = 10
+
+/**
+ * In a small cluster, the writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, five nodes would send
+ * four times as many messages for a steady writer.
+ */
+export const smallClusterPauses = 12
+
+/** A rumor about a peer that left repeats this many of its last writes. */
+export const repeatedLastWrites = 16
+
+/** A node that leaves sends each target at most this many messages with writes that it lacks. The TCP transport queues twice as much. */
+export const maxLastPushes = 8
 
 /** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */
 export const pausesPerRumor = 4

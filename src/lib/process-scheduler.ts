@@ -21,7 +21,10 @@ export const toSlot = (delayMs: number): number => {
 
 type Work<T> = (this: SchedulerAction<T>, state?: T) => void
 
-/** A real-time scheduler that coalesces timers: see `toSlot`. `now` returns the monotonic clock in milliseconds. */
+/**
+ * A real-time scheduler that coalesces timers: see `toSlot`. Work without a delay runs in this turn of the event loop, whereas a timer
+ * would wait for a millisecond. `now` returns the monotonic clock in milliseconds.
+ */
 export const processScheduler: SchedulerLike = {
   now: () => performance.now(),
   schedule: <T>(work: Work<T>, delay = 0, state?: T) => new TimedAction(work).schedule(state, delay),
@@ -29,7 +32,7 @@ export const processScheduler: SchedulerLike = {
 
 /** Scheduled work and its timer. Scheduling it again replaces the timer. */
 class TimedAction<T> extends Subscription implements SchedulerAction<T> {
-  #timer: NodeJS.Timeout | undefined
+  #cancel: (() => void) | undefined
 
   constructor(private readonly work: Work<T>) {
     super()
@@ -37,21 +40,29 @@ class TimedAction<T> extends Subscription implements SchedulerAction<T> {
 
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
-    clearTimeout(this.#timer)
-    this.#timer = setTimeout(run, toSlot(delay), this as TimedAction<unknown>, state)
+    this.#cancel?.()
+    this.#cancel = after(delay, () => this.#run(state))
     return this
   }
 
   override unsubscribe(): void {
-    clearTimeout(this.#timer)
+    this.#cancel?.()
     super.unsubscribe()
   }
 
-  run(state?: T): void {
-    const timer = this.#timer
+  #run(state?: T): void {
+    const cancel = this.#cancel
     this.work.call(this, state)
-    if (this.#timer === timer) this.unsubscribe()
+    if (this.#cancel === cancel) this.unsubscribe()
   }
 }
 
-const run = (action: TimedAction<unknown>, state: unknown): void => action.run(state)
+/** Returns a function that cancels the work. */
+const after = (delayMs: number, work: () => void): (() => void) => {
+  if (delayMs <= 0) {
+    const immediate = setImmediate(work)
+    return () => clearImmediate(immediate)
+  }
+  const timer = setTimeout(work, toSlot(delayMs))
+  return () => clearTimeout(timer)
+}

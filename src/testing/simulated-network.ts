@@ -18,7 +18,7 @@ export interface Traffic {
   messages: number
   /** Encoded bytes, as they would travel. */
   bytes: number
-  /** The part of `bytes` that belongs to rumors. */
+  /** The part of `bytes` that belongs to rumors, pulls and their answers. */
   rumorBytes: number
   /** Encoded bytes of the largest message. */
   largestBytes: number
@@ -254,10 +254,10 @@ export class SimulatedNetwork implements Carrier {
     return own === undefined ? this.#rule : { ...this.#rule, ...own }
   }
 
-  #count({ type }: Message, bytes: number): void {
+  #count(message: Message, bytes: number): void {
     this.traffic.messages += 1
     this.traffic.bytes += bytes
-    if (type === 'rumor') this.traffic.rumorBytes += bytes
+    if (message.type === 'rumor' || ('pull' in message && message.pull !== undefined)) this.traffic.rumorBytes += bytes
     this.traffic.largestBytes = Math.max(this.traffic.largestBytes, bytes)
   }
 }

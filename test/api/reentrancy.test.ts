@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { take } from 'rxjs'
+import { first, take } from 'rxjs'
 import { ValueError } from '../../src/lib/errors.js'
 import { unhandledDuring } from '../support/unhandled.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
@@ -203,10 +203,13 @@ describe('a subscriber that causes a change while it receives the current state'
 
   test('pressure$: emits that writes wait', async () => {
     const { a } = await cluster.pair()
+    cluster.network.setLinks({ bytesPerSecond: 50_000 })
+    for (let i = 0; i < 300; i++) a.set(`large-${i}`, 'x'.repeat(1000))
+    cluster.run(3000)
     const seen: number[] = []
     a.pressure$.subscribe(({ waitingKeys }) => {
       seen.push(waitingKeys)
-      for (let i = 0; seen.length === 1 && i < 2000; i++) a.set(`k${i}`, i)
+      for (let i = 0; seen.length === 1 && i < 20; i++) a.set(`k${i}`, i)
     })
     expect(seen).toEqual([0, 1])
   })
@@ -219,14 +222,16 @@ describe('a subscriber that causes a change while it receives the current state'
   })
 })
 
-describe('a subscriber of pressure$, while the writes from before the start exceed the limit', () => {
+describe('a subscriber that is called while the values from before the start are published', () => {
   const many = Array.from({ length: 2000 }, (_, i) => `k${i}`)
+  const published$ = (node: ReturnType<VirtualCluster['make']>) =>
+    node.values$('k1000').pipe(first(({ size }) => size > 0))
 
   test('can read, overwrite and delete the pending values', async () => {
     const a = cluster.make('a')
     for (const key of many) a.set(key, 'before')
     const read: unknown[] = []
-    a.diagnostics$.pipe(take(1)).subscribe(() => {
+    published$(a).subscribe(() => {
       const get = () => ['k1997', 'k1998', 'k1999'].map((key) => a.get(key))
       read.push(get())
       a.set('k1998', 'while told')
@@ -245,13 +250,13 @@ describe('a subscriber of pressure$, while the writes from before the start exce
   test('cannot exceed the limit of keys', async () => {
     const a = cluster.make('a', { limits: { maxKeysPerPeer: many.length } })
     for (const key of many) a.set(key, 'before')
-    const told = record(a.diagnostics$, () => {
+    const told = record(published$(a), () => {
       expect(() => a.set('k1999', 'while told')).not.toThrow()
       expect(() => a.set('late', 1)).toThrow(ValueError)
       return 'told'
     })
     await a.start()
-    expect(told).toEqual(['told'])
+    expect(told).toEqual(['told', 'end'])
   })
 })
 

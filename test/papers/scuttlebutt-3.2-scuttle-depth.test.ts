@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import type { Delta } from '../../src/core/protocol/message.js'
 import type { MissingDelta } from '../../src/core/anti-entropy/missing-delta.js'
-import { type Packed, packDepthFirst } from '../../src/core/anti-entropy/scuttle-depth.js'
+import { packDepthFirst } from '../../src/core/anti-entropy/scuttle-depth.js'
 import type { Replica } from '../../src/core/state/replica.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { jsonSizes } from '../../src/network/wire/sizes.js'
@@ -30,9 +30,8 @@ const entryBytes = set(1, 'k000', 'x'.repeat(40)).bytes
 const bytes = (deltas: readonly Delta[]): number =>
   deltas.reduce((sum, each) => sum + header(each.name) + each.entries.reduce((all, { bytes }) => all + bytes, 0), 0)
 const byDepth = (): number => 0.99
-const packed = (lacks: readonly MissingDelta[], budget: number, random = byDepth, monotonicMs = 0): Packed =>
+const pack = (lacks: readonly MissingDelta[], budget: number, random = byDepth, monotonicMs = 0): Delta[] =>
   packDepthFirst(lacks, budget, { sizes: jsonSizes, settings: testSettings, random, now: { monotonicMs, wallMs: 0 } })
-const pack = (...args: Parameters<typeof packed>): readonly Delta[] => packed(...args).deltas
 const shown = (deltas: readonly Delta[]): unknown => deltas.map(({ name, entries }) => [name, entries.length])
 
 describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
@@ -48,13 +47,11 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     expect(shown(pack(lacks, header('c') + 4 * entryBytes))).toEqual([['c', 4]])
   })
 
-  it('gives whole maps half of the budget while recent writes wait, but at least one entry', () => {
-    const whole = lack('whole', 20, { whole: true })
-    const other = lack('other', 30) // a name of the same length
-    const room = 2 * header('whole') + 10 * entryBytes
-    expect(shown(pack([whole, other], room))).toEqual([['whole', 5], ['other', 5]]) // prettier-ignore
-    expect(shown(pack([whole, lack('other', 1)], room))).toEqual([['whole', 9], ['other', 1]]) // prettier-ignore
-    expect(shown(pack([whole, other], header('whole') + entryBytes))).toEqual([['whole', 1]])
+  it('gives one peer at most 4 KiB, but at least one entry', () => {
+    const large = replicaOf(delta({ name: 'large', entries: [set(1, 'k', 'x'.repeat(5000)), set(2, 'l')] }))
+    const lacks = [lack('a', 100), { peer: large, fromVersion: 0, isWholeMap: false }]
+    const fitting = Math.floor((4096 - header('a')) / entryBytes)
+    expect(shown(pack(lacks, 60_000))).toEqual([['a', fitting], ['large', 1]]) // prettier-ignore
   })
 
   it('uses a random order in one of sixteen full messages', () => {
@@ -63,8 +60,8 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     const random = seededRandom(1)
     const firsts = Array.from({ length: 16_000 }, () => pack(lacks, room, random)[0]!.name)
     const share = (name: string): number => firsts.filter((first) => first === name).length / firsts.length
-    expect(share('unknown')).toBeCloseTo(15 / 16 + 1 / 48, 1)
-    expect(share('deepest')).toBeCloseTo(1 / 48, 2)
+    expect(share('deepest')).toBeCloseTo(15 / 16 + 1 / 48, 1)
+    expect(share('unknown')).toBeCloseTo(1 / 48, 2)
     expect(share('a')).toBeCloseTo(1 / 48, 2)
   })
 
@@ -73,7 +70,7 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
     const none = (): number => {
       throw new Error('nothing is to be drawn')
     }
-    expect(shown(pack(lacks, 10_000, none))).toEqual([['b', 1], ['a', 2]]) // prettier-ignore
+    expect(shown(pack(lacks, 10_000, none))).toEqual([['a', 2], ['b', 1]]) // prettier-ignore
   })
 
   it('cuts a delta after the last entry that fits', () => {
@@ -122,30 +119,6 @@ describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {
   })
 })
 
-describe('scuttle-depth: packing whole maps', () => {
-  const budget = 4000
-
-  it('uses at most half of the budget while recent writes wait', () => {
-    const deltas = pack([lack('new', 100, { whole: true }), lack('busy', 100, { from: 10 })], budget)
-    expect(bytes(deltas.filter(({ name }) => name === 'new'))).toBeLessThanOrEqual(budget / 2)
-    expect(bytes(deltas.filter(({ name }) => name === 'busy'))).toBeGreaterThan(budget / 2 - 200)
-  })
-
-  it('fills the budget if few or no recent writes wait', () => {
-    expect(bytes(pack([lack('new', 100, { whole: true })], budget))).toBeGreaterThan(budget - entryBytes)
-    const deltas = pack([lack('new', 100, { whole: true }), lack('calm', 20, { from: 19 })], budget)
-    expect(bytes(deltas)).toBeGreaterThan(budget - entryBytes)
-    expect(deltas.find(({ name }) => name === 'calm')?.entries).toHaveLength(1)
-  })
-
-  it('uses the space that the recent writes of several peers leave', () => {
-    const waiting = [lack('a', 10, { from: 1 }), lack('b', 10, { from: 1 })]
-    const deltas = pack([lack('new', 100, { whole: true }), ...waiting], budget)
-    expect(shown(deltas.slice(1))).toEqual([['a', 9], ['b', 9]]) // prettier-ignore
-    expect(bytes(deltas)).toBeGreaterThan(budget - entryBytes)
-  })
-})
-
 describe('scuttle-depth: packing for a node that does not know all peers', () => {
   it('introduces all peers, and gives the remaining space to the largest map', () => {
     const room = 3 * header('a') + 5 * entryBytes
@@ -164,39 +137,6 @@ describe('scuttle-depth: packing for a node that does not know all peers', () =>
     const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
     const deltas = pack(all, 10 * header('a'), () => 0)
     expect(Math.max(...deltas.map(({ entries }) => entries.length))).toBe(10)
-  })
-
-  it('prefers recent writes to introductions', () => {
-    const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
-    const room = 10 * header('a') + 20 * entryBytes
-    const deltas = pack([...all, lack('busy', 100, { from: 10 })], room)
-    expect(bytes(deltas.filter(({ name }) => name === 'busy'))).toBeGreaterThan(room / 2 - entryBytes)
-  })
-})
-
-describe('scuttle-depth: packing old writes', () => {
-  const longAgo = 1_000_000
-  /** A peer with later writes, of which the receiver also lacks old ones. */
-  const old = (name: string): MissingDelta => {
-    const peer = held(name, 100)
-    peer.startCheckpoints(50, 0)
-    return { peer, fromVersion: 10, isWholeMap: false }
-  }
-
-  it('uses at most half of the budget while recent writes wait', () => {
-    const deltas = pack([old('old'), lack('busy', 100, { from: 10 })], 4000)
-    expect(bytes(deltas.filter(({ name }) => name === 'old'))).toBeLessThanOrEqual(2000)
-    expect(bytes(deltas.filter(({ name }) => name === 'busy'))).toBeGreaterThan(2000 - 200)
-  })
-
-  it('signals congestion only if recent writes are cut too', () => {
-    expect(packed([old('old'), lack('calm', 20, { from: 19 })], 4000).isCut).toBe(false)
-    expect(packed([old('old')], 4000, byDepth, longAgo).isCut).toBe(false)
-    expect(packed([old('old'), lack('busy', 100, { from: 10 })], 4000).isCut).toBe(true)
-    expect(packed([lack('busy', 100, { from: 10 })], 4000).isCut).toBe(true)
-    const drawn = (): number => 0
-    expect(packed([old('old'), lack('calm', 20, { from: 19 })], 4000, drawn).isCut).toBe(false)
-    expect(packed([old('old'), lack('busy', 100, { from: 10 })], 4000, drawn).isCut).toBe(true)
   })
 })
 
@@ -223,18 +163,13 @@ describe('scuttle-depth: packing random deltas', () => {
     )
   })
 
-  it('makes progress whenever one entry fits into half of the budget', () => {
+  it('makes progress whenever one entry fits into the budget', () => {
     fc.assert(
       fc.property(lacks, (all) => {
         const made = all.map(({ keys, whole }, i) => lack(`p${i}`, keys + 1, { whole }))
         fc.pre(made.length > 0)
-        const deltas = pack(made, 2 * (header('p0') + entryBytes))
+        const deltas = pack(made, header('p0') + entryBytes)
         expect(deltas.some(({ entries }) => entries.length > 0)).toBe(true)
-        if (made.some(({ isWholeMap }) => !isWholeMap)) {
-          expect(
-            deltas.some(({ name, entries }) => entries.length > 0 && !made[Number(name.slice(1))]!.isWholeMap),
-          ).toBe(true)
-        }
       }),
     )
   })

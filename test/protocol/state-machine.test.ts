@@ -48,10 +48,10 @@ const bobWatching = (
   return run('bob', 'ada', { stop$: timer(10_000) })
 }
 
-test('a write reaches the peer after the rumor delay and one hop, and expires there', () => {
+test('a write reaches the peer after one hop, and expires there', () => {
   scheduler.run(({ hot, expectObservable }) => {
     const commands = '2500ms w'
-    const updates = ' 2521ms s 979ms e 6498ms |'
+    const updates = ' 2501ms s 999ms e 6498ms |'
     const effects$ = bobWatching(
       hot<Command>(commands, { w: { kind: 'set', key: 'load', value: 1, expiresInMs: 1000 } }),
     )

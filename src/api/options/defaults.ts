@@ -30,8 +30,6 @@ export const defaults = {
     fanout: 1,
     rumorFanout: 3,
     rumorDelayMs: 20,
-    /** Enough for presence and similar data. */
-    minWritesPerSecond: 1,
     suspectPhi: 3,
     phiDistribution: 'normal',
     failedGraceMs: 3_600_000,
@@ -53,8 +51,6 @@ export const fixedSettings = {
   goodbyeFanout: 16,
   /** How many times each node pushes a rumor. The number grows with message loss, and above 100 nodes. */
   rumorRepeats: 3,
-  /** A push repeats the writes of this period, so that a lost push leaves no gap. At 1,000 writes a second, 500 ms cost 50 % more bytes. */
-  rumorOverlapMs: 200,
   /** The minimum time that a node waits for an ack. It waits longer on a slow network. */
   probeTimeoutMs: 250,
   /** About how many nodes probe a silent or suspected peer at a time. */

@@ -78,7 +78,6 @@ export const groupCodecs = {
     fanout: numberIn(1, 64),
     rumorFanout: numberIn(0, 64),
     rumorDelayMs: numberIn(1, hourMs),
-    minWritesPerSecond: numberIn(0.01, 1000, false),
     suspectPhi: numberIn(0.1, 100, false),
     phiDistribution: t.keyof({ normal: null, exponential: null }, '"normal" or "exponential"'),
     failedGraceMs: numberIn(100, 365 * dayMs),

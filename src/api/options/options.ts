@@ -216,31 +216,26 @@ export interface Tuning {
   readonly heartbeatIntervalMs?: number | undefined
   /**
    * How many live peers a node contacts in each round. In peers, from 1 to 64.
-   * Traffic grows in proportion, and so does the rate of writes that rounds can carry.
+   * Traffic grows in proportion.
    *
    * @defaultValue `1`
    */
   readonly fanout?: number | undefined
   /**
    * How many live peers receive each push of fresh changes. In peers, from 0 to 64.
+   * With up to four times as many peers, a node pushes its own writes to all of them.
    * With 0, only rounds spread writes, which is slower and takes fewer messages. Suspicions are still pushed.
    *
    * @defaultValue `3`
    */
   readonly rumorFanout?: number | undefined
   /**
-   * How long a node collects fresh changes before it pushes them. In milliseconds, from 1 to 3600000.
-   * Each hop of a write adds this delay. A longer delay packs more writes into one message.
+   * The time between two pushes of fresh changes. In milliseconds, from 1 to 3600000.
+   * The first write after a pause goes out at once. A longer delay packs more writes into one message.
    *
    * @defaultValue `20`
    */
   readonly rumorDelayMs?: number | undefined
-  /**
-   * The lowest rate to which flow control limits this node. In writes per second, from 0.01 to 1000.
-   *
-   * @defaultValue `1`
-   */
-  readonly minWritesPerSecond?: number | undefined
   /**
    * The level at which a node suspects a peer. In phi, from 0.1 to 100.
    * Phi 3 means that a live peer misses so many heartbeats and probes once in 1,000 times (Hayashibara et al., "The φ

@@ -16,7 +16,7 @@ export class Comparison {
   /** What the other node lacks. */
   readonly missing: MissingDelta[] = []
 
-  /** @param declined The peers for whose state the other node has no capacity. */
+  /** @param declined The peers whose writes the other node does not want. */
   constructor(
     private readonly context: Context,
     private readonly peers: PeerTable,

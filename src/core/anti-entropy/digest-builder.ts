@@ -4,6 +4,7 @@ import type { DigestRow, PeerName } from '../protocol/message.js'
 import { digestRowOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
+import type { Pulls } from './pulls.js'
 import { requestRow, type Digest, fullDigest, partialDigest } from './digest.js'
 import { type MessageBudget, RowList } from './message-budget.js'
 import {
@@ -24,20 +25,12 @@ export interface DeclinedNames {
 
 const none: DeclinedNames = { names: undefined, bytes: 0 }
 
-/**
- * The peers for whose state this node has no capacity. If not all names fit into `budget` bytes, the choice is random.
- *
- * @param rows If given, only peers in these rows are named.
- */
+/** A random choice of the declined peers, as many as fit into `budget` bytes. */
 export const declinedNames = (
-  { sizes, random, now }: Context,
-  peers: PeerTable,
+  { sizes, random }: Context,
+  declined: readonly PeerName[],
   budget: number,
-  rows?: readonly DigestRow[],
 ): DeclinedNames => {
-  const declined = peers.backPressure
-    .declinedPeers(now.monotonicMs)
-    .filter((name) => rows === undefined || rows.some((row) => row.name === name))
   const names: PeerName[] = []
   let bytes = sizes.names
   for (const name of pickSome(random, declined, declined.length)) {
@@ -68,6 +61,7 @@ export class DigestBuilder {
     private readonly peers: PeerTable,
     private readonly budget: MessageBudget,
     private readonly versions: VersionsFingerprint,
+    private readonly pulls: Pulls,
   ) {
     const { roundIntervalMs } = context.settings
     this.#sameList = new LikelyAgreement(roundIntervalMs, settleRounds.list)
@@ -133,6 +127,19 @@ export class DigestBuilder {
     return this.#withDeclined(this.makeOf([replica]))
   }
 
+  /**
+   * The peers whose writes other nodes are not to send: this node has no capacity for them, or is pulling them.
+   *
+   * @param rows If given, only peers in these rows are named.
+   */
+  declined(rows?: readonly DigestRow[]): DeclinedNames {
+    const { context, peers, pulls, budget } = this
+    const pulled = pulls.underWay.map(({ name }) => name)
+    const names = new Set([...peers.backPressure.declinedPeers(context.now.monotonicMs), ...pulled])
+    const listed = [...names].filter((name) => rows === undefined || rows.some((row) => row.name === name))
+    return declinedNames(context, listed, budget.declinedBytes)
+  }
+
   /** Records whether another node could read a positional digest. */
   learnSameList(isRead: boolean): void {
     this.#learn(this.#sameList, isRead)
@@ -160,7 +167,7 @@ export class DigestBuilder {
 
   /** Adds the names of the declined peers among the rows. */
   #withDeclined({ complete, rows, peers }: Digest): Digest {
-    const { names: declined } = declinedNames(this.context, this.peers, this.budget.declinedBytes, rows)
+    const { names: declined } = this.declined(rows)
     return { complete, rows, declined, peers }
   }
 
@@ -169,7 +176,7 @@ export class DigestBuilder {
     const { coverage, now } = this.context
     const share = complete ? 1 : Math.min(1, Math.max(1, peers) / this.peers.store.membershipList.size)
     coverage.record(share, now.monotonicMs)
-    const { names: declined } = declinedNames(this.context, this.peers, this.budget.declinedBytes)
+    const { names: declined } = this.declined()
     return { complete, rows, positional, declined, peers }
   }
 }

@@ -15,7 +15,7 @@ export interface Digest {
   readonly rows: readonly DigestRow[]
   /** The peers that are not in `rows`, without their names. */
   readonly positional?: SentPositionalDigest | undefined
-  /** The peers for whose state this node has no capacity. */
+  /** The peers whose writes this node does not want. */
   readonly declined?: readonly PeerName[] | undefined
   /** How many peers the digest covers, this node included. */
   readonly peers: number

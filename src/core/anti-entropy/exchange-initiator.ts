@@ -105,7 +105,7 @@ export class ExchangeInitiator {
     { complete, rows, positional, declined }: Digest,
     { peer, receiver, isProbe = false, route }: SendOptions,
   ): number {
-    const { own, settings, now, emit, writeRates } = this.context
+    const { own, settings, now, emit } = this.context
     const dialled = formatAddress(to)
     const exchange = this.pending.begin({
       to: dialled,
@@ -121,7 +121,6 @@ export class ExchangeInitiator {
       exchange,
       to: dialled,
       complete: complete && this.peers.asksForUnknownPeersAt(to),
-      writeRate: writeRates.advertised(now.monotonicMs),
       positional: positional?.digest,
       declined,
       rows,

@@ -4,8 +4,15 @@ import type { Joining } from '../membership/joining.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Seeds } from '../membership/seeds.js'
 import type { StateMerger } from '../membership/state-merger.js'
-import type { Delta, DeltasMessage, DigestMessage, ReplyMessage, RumorMessage, Sender } from '../protocol/message.js'
-import { isBacklog } from '../state/backlog.js'
+import type {
+  Delta,
+  DeltasMessage,
+  DigestMessage,
+  PullMessage,
+  ReplyMessage,
+  RumorMessage,
+  Sender,
+} from '../protocol/message.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Channel, Context } from '../step.js'
 import { manyNewPeers } from '../tuning.js'
@@ -15,12 +22,13 @@ import type { SentPositionalDigest } from './positional/encode-peers.js'
 import { membersOf, namedIn, nameSections } from './positional/named-sections.js'
 import { PositionalDigestReader } from './positional/positional-digest-reader.js'
 import { VersionsFingerprint } from './positional/versions-fingerprint.js'
-import { declinedNames, DigestBuilder } from './digest-builder.js'
+import { DigestBuilder } from './digest-builder.js'
 import { type Digest, requestRow } from './digest.js'
 import { ExchangeInitiator } from './exchange-initiator.js'
 import { MessageBudget, RowList } from './message-budget.js'
+import { Pulls } from './pulls.js'
 import { Receiver } from './receiver.js'
-import { packDepthFirst } from './scuttle-depth.js'
+import { minUsefulBytes, packDepthFirst, packInOrder } from './scuttle-depth.js'
 
 /**
  * Anti-entropy: Scuttlebutt's push-pull exchange (van Renesse et al. 2008, section 3.2).
@@ -37,6 +45,7 @@ import { packDepthFirst } from './scuttle-depth.js'
  */
 export class Exchange {
   readonly initiator: ExchangeInitiator
+  readonly pulls: Pulls
   /** The address of the node that started the last exchange with this one. */
   lastInitiator: Sender | undefined
   /** The number of the latest exchange after which this node knew all peers of the responder; 0 before the first. */
@@ -59,11 +68,12 @@ export class Exchange {
   ) {
     this.#budget = new MessageBudget(context, context.own)
     const versions = new VersionsFingerprint(context, peers)
-    this.#digestBuilder = new DigestBuilder(context, peers, this.#budget, versions)
+    this.pulls = new Pulls(context, peers, this.#budget, () => this.initiator.pending.takeNumber())
+    this.#digestBuilder = new DigestBuilder(context, peers, this.#budget, versions, this.pulls)
     this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, identity, seeds, joining, firstExchange)
     this.#catchUp = new CatchUp(context, this.initiator, () => this.digest())
     this.#hearsay = new Hearsay(context, peers)
-    this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay)
+    this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay, this.pulls)
     this.#positionalReader = new PositionalDigestReader(context, peers, merger, versions, (row) => identity.heard(row))
   }
 
@@ -74,8 +84,8 @@ export class Exchange {
 
   /** Answers a digest: tells the initiator what it lacks, and requests what this node lacks. */
   reply(digest: DigestMessage, channel: Channel): void {
-    const { own, settings, sizes, emit, writeRates, now } = this.context
-    const { digestBytes, declinedBytes } = this.#budget
+    const { own, settings, sizes, emit } = this.context
+    const { digestBytes } = this.#budget
     this.lastInitiator = digest.sender
     const comparison = this.#compare(digest)
     const answer = digest.positional && this.#positionalReader.compare(digest.positional, comparison, digestBytes)
@@ -83,14 +93,12 @@ export class Exchange {
     const rowBytes = digestBytes - (answer?.bytes ?? 0)
     if (list.addAll(comparison.requests, rowBytes)) list.addAll(comparison.newer, rowBytes)
     const positional = answer && nameSections(this.context, this.peers, answer, digest, list, digestBytes)
-    const rateChange = writeRates.balance(digest.writeRate, now.monotonicMs)
-    const declined = declinedNames(this.context, this.peers, declinedBytes)
+    const declined = this.#digestBuilder.declined()
     const remembered = rememberedGeneration(digest, this.peers)
     const usedBytes =
       list.bytes +
       declined.bytes +
       (positional?.bytes ?? 0) +
-      (rateChange === 0 ? 0 : sizes.writeRate) +
       (remembered === undefined ? 0 : sizes.deltaHeader(remembered))
     const deltas = this.#pack(comparison.missing, usedBytes)
     const message: ReplyMessage = {
@@ -99,7 +107,6 @@ export class Exchange {
       sender: senderOf(own),
       exchange: digest.exchange,
       isJoining: this.joining.hasJoined ? undefined : true,
-      writeRateChange: rateChange === 0 ? undefined : rateChange,
       positional: positional?.reply,
       declined: declined.names,
       rows: list.rows,
@@ -110,15 +117,13 @@ export class Exchange {
 
   /** Handles the reply to an exchange that this node started, and sends the deltas that the responder lacks. */
   finish(reply: ReplyMessage, channel: Channel): void {
-    const { writeRates } = this.context
     const { sender } = reply
     const pending = this.initiator.settle(reply)
-    if (pending !== undefined) writeRates.adjust(reply.writeRateChange ?? 0)
     const repeated = pending?.sentDigest && this.#digestToRepeat(pending.sentDigest, reply)
     for (const row of reply.rows) this.#receiver.receiveRow(row, sender.name)
     const deltas = pending === undefined ? this.#withoutHearsay(reply, channel) : reply.deltas
     const peersBefore = this.peers.size
-    const isIncomplete = this.#receiver.receiveDeltas(deltas, sender.name, false)
+    const isIncomplete = this.#receiver.receiveDeltas({ ...reply, deltas }, channel)
     if (pending !== undefined) this.initiator.acknowledge(pending, sender)
     if (pending?.isProbe === false) {
       const hasAllPeers = repeated === undefined && this.peers.size - peersBefore < manyNewPeers
@@ -135,7 +140,7 @@ export class Exchange {
     for (const { index, count } of sections) {
       comparison.compareAbsentAmong(membersOf(this.context, this.peers, index, count), reply.rows)
     }
-    this.#sendDeltas(this.#withoutBacklog(comparison.missing, reply.exchange), channel)
+    this.#sendDeltas(this.#pack(comparison.missing, 0), channel)
 
     if (repeated !== undefined) this.initiator.start(sender.address, repeated(), sender.name)
     else if (isIncomplete) this.#catchUp.requestNext(sender.address)
@@ -144,14 +149,30 @@ export class Exchange {
     if (request !== undefined) this.initiator.start(sender.address, request, sender.name)
   }
 
-  /** Handles deltas that end an exchange, and rumors. If a rumor shows that an earlier one was lost, requests what is missing. */
+  /** Handles rumors, and deltas that end an exchange or answer a pull. */
   receive(message: DeltasMessage | RumorMessage, channel: Channel): void {
-    const isRumor = message.type === 'rumor'
-    const { name, address } = message.sender
     const deltas = this.#withoutHearsay(message, channel)
-    if (this.#receiver.receiveDeltas(deltas, name, isRumor) && this.#catchUp.requestNext(address)) return
-    const gaps = isRumor ? this.#receiver.takeGaps(message) : []
-    if (gaps.length > 0) this.initiator.start(address, this.#digestBuilder.makeOf(gaps))
+    const isIncomplete = this.#receiver.receiveDeltas({ ...message, deltas }, channel)
+    if (message.type === 'rumor') return
+    if (message.pull !== undefined) this.pulls.answered(message)
+    // a joining node that has pulled everything joins with the reply to its next exchange
+    const mayJoin = message.pull !== undefined && this.joining.isFetching && this.pulls.underWay.length === 0
+    if (mayJoin || (isIncomplete && message.pull === undefined)) this.#catchUp.requestNext(message.sender.address)
+  }
+
+  /** Answers a pull with as many writes as its window takes, and at least one. Returns the deltas of the answer. */
+  answer({ pull, windowBytes, rows }: PullMessage, channel: Channel): readonly Delta[] {
+    const { context, peers } = this
+    const comparison = new Comparison(context, peers)
+    for (const row of rows) {
+      const peer = peers.stateOf(row.name)
+      if (peer !== undefined && peers.isGossiped(peer)) comparison.compareVersions(row, peer)
+    }
+    const missing = this.#sendable(comparison.missing)
+    const bytes = Math.min(this.#budget.bytes, Math.max(windowBytes, minUsefulBytes(missing[0], context.sizes)))
+    const deltas = packInOrder(missing, bytes, context)
+    this.#sendDeltas(deltas, channel, pull)
+    return deltas
   }
 
   /** Returns the unrequested deltas that are not `Hearsay`. Requests the other peers from the sender's address. */
@@ -198,30 +219,23 @@ export class Exchange {
     return isSame ? undefined : () => builder.makeWithVersions()
   }
 
-  /** Leaves out the backlog during a catch-up. The responder fetches it itself, and would otherwise get it twice. */
-  #withoutBacklog(missing: readonly MissingDelta[], exchange: number): readonly MissingDelta[] {
-    if (!this.#catchUp.isCatchUp(exchange)) return missing
-    return missing.filter((delta) => delta.isUnknownPeer === true || !isBacklog(delta, this.context))
-  }
-
-  #sendDeltas(missing: readonly MissingDelta[], channel: Channel): void {
+  #sendDeltas(deltas: readonly Delta[], channel: Channel, pull?: number): void {
     const { own, settings, emit } = this.context
-    const deltas = this.#pack(missing, 0)
     if (deltas.length === 0) return
-    const message: DeltasMessage = { type: 'deltas', cluster: settings.cluster, sender: senderOf(own), deltas }
+    const message: DeltasMessage = { type: 'deltas', cluster: settings.cluster, sender: senderOf(own), pull, deltas }
     emit({ kind: 'reply', channel, message })
   }
 
   /** Packs deltas into the rest of a message. */
   #pack(missing: readonly MissingDelta[], usedBytes: number): Delta[] {
-    // this node may have taken a later generation since the comparison, which restarts its own map
-    const { writeRates, own } = this.context
+    return packDepthFirst(this.#sendable(missing), this.#budget.bytes - usedBytes, this.context)
+  }
+
+  #sendable(missing: readonly MissingDelta[]): MissingDelta[] {
     const isSecret = ({ peer, isUnknownPeer }: MissingDelta): boolean =>
-      peer === own && (this.identity.claim.isContested || (isUnknownPeer === true && this.joining.isFetching))
-    const current = missing.filter((delta) => delta.fromVersion <= delta.peer.maxVersion && !isSecret(delta))
-    if (current.length === 0) return []
-    const { deltas, isCut } = packDepthFirst(current, this.#budget.bytes - usedBytes, this.context)
-    if (isCut) writeRates.congested()
-    return deltas
+      peer === this.context.own &&
+      (this.identity.claim.isContested || (isUnknownPeer === true && this.joining.isFetching))
+    // this node may have taken a later generation since the comparison, which restarts its own map
+    return missing.filter((delta) => delta.fromVersion <= delta.peer.maxVersion && !isSecret(delta))
   }
 }

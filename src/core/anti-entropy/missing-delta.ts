@@ -1,6 +1,5 @@
 import type { Address } from '../lib/address.js'
 import type { DigestRow } from '../protocol/message.js'
-import type { MissingRange } from '../state/backlog.js'
 import { digestGcVersion, digestMaxVersion, type PeerState } from '../state/peer-state.js'
 import type { Context } from '../step.js'
 import type { Digest } from './digest.js'
@@ -12,7 +11,12 @@ import type { ExchangeInitiator } from './exchange-initiator.js'
  * If `fromVersion` is 0 although the other node has a copy, it lacks tombstones that were collected, and builds the copy again (a
  * resync).
  */
-export interface MissingDelta extends MissingRange {
+export interface MissingDelta {
+  readonly peer: PeerState
+  /** The other node has all versions up to this one. */
+  readonly fromVersion: number
+  /** Whether the other node needs the whole map. */
+  readonly isWholeMap: boolean
   /** Set if the other node does not know this generation of the peer. */
   readonly isUnknownPeer?: true
 }
@@ -51,8 +55,8 @@ export const isLifecycleNewer = (peer: PeerState, row: DigestRow): boolean =>
   (peer.heartbeat > row.heartbeat || (peer.status === 'left' && row.status !== 'left'))
 
 /**
- * Catch-up: fetches a large state that does not fit into one message. Each part is followed by a request for the next, without waiting
- * for a round. There is one request at a time, because two would bring the same part.
+ * Catch-up: repeats an exchange whose message was full, without waiting for a round. `Pulls` fetches the rest of a cut delta, and the next
+ * exchange finds the peers that did not fit at all. There is one such exchange at a time, because two would bring the same part.
  */
 export class CatchUp {
   /** The number of the exchange that requested the last part; -1 if there was none. */
@@ -83,13 +87,8 @@ export class CatchUp {
    */
   exhausted(exchange: number): void {
     const source = this.#nextSource
-    if (source === undefined || !this.isCatchUp(exchange)) return
+    if (source === undefined || exchange !== this.#exchange) return
     this.#nextSource = undefined
     this.requestNext(source)
-  }
-
-  /** Whether an exchange requested a part. */
-  isCatchUp(exchange: number): boolean {
-    return exchange === this.#exchange
   }
 }

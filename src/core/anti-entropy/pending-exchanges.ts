@@ -43,6 +43,11 @@ export class PendingExchanges {
     return this.#newest
   }
 
+  /** Takes a number for a pull. Pulls and exchanges share their numbers, which tell whether an answer is older than a pause. */
+  takeNumber(): number {
+    return ++this.#newest
+  }
+
   begin({ to, peer, isProbe, sentDigest, sinceMs }: Omit<PendingExchange, Mark>): number {
     this.#newest += 1
     this.#pending.set(this.#newest, { to, peer, isProbe, sentDigest, sinceMs, isLate: false, isGivenUp: false })

@@ -1,26 +1,18 @@
 import { pickSome, randomBelow } from '../lib/random.js'
 import type { Delta, DeltaEntry } from '../protocol/message.js'
 import type { Sizes } from '../protocol/sizes.js'
-import { isBacklog } from '../state/backlog.js'
 import { ageMs, type PeerState } from '../state/peer-state.js'
 import { deltaEntryOf } from '../state/entry.js'
 import type { Context } from '../step.js'
 import type { MissingDelta } from './missing-delta.js'
-import { randomOrderOneIn } from '../tuning.js'
-
-/** The deltas of a message. */
-export interface Packed {
-  readonly deltas: Delta[]
-  /** Whether recent writes did not fit: this is congestion. */
-  readonly isCut: boolean
-}
+import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
 
 /**
  * Packs missing deltas into `budget` bytes in Scuttlebutt's *scuttle-depth* order: the peer with the most missing writes comes first
  * (van Renesse et al. 2008, section 3.2). Under load this order keeps copies the least stale.
  *
  * - A delta ends between two versions, so that the receiver has a complete copy up to there.
- * - Backlog, such as the state for a new node, gets at most half of the message while recent writes wait.
+ * - A delta has at most `maxExchangedBytes`. The receiver pulls the rest at its own pace, so the ack of a probe stays small.
  * - Each unknown peer is introduced, even if its writes do not fit.
  * - Some messages are packed in random order. The receiver may have no capacity for the peer that always comes first, and would get no
  *   other.
@@ -29,70 +21,49 @@ export const packDepthFirst = (
   missing: readonly MissingDelta[],
   budget: number,
   context: Pick<Context, 'sizes' | 'random' | 'now' | 'settings'>,
-): Packed => {
-  const { sizes, random, now } = context
-  const packing = new Packing(budget, sizes, now.monotonicMs, entryRoomBytes(context.settings))
-  const isBacklogOf = (delta: MissingDelta): boolean => isBacklog(delta, context)
+): Delta[] => {
+  const { sizes, random } = context
+  const maxDeltaBytes = maxExchangedBytes
   if (bytesOf(missing, sizes, budget) > budget && randomBelow(random, randomOrderOneIn) === 0) {
-    packing.add(pickSome(random, missing, missing.length), budget, { introduces: false })
-    const recent = missing.filter((delta) => delta.fromVersion > 0 && !isBacklogOf(delta))
-    packing.isCut = bytesOf(recent, sizes, budget) > budget
-    return packing
+    return packInOrder(pickSome(random, missing, missing.length), budget, context, { introduces: false, maxDeltaBytes })
   }
-  const depthOf = ({ peer, fromVersion }: MissingDelta): number => peer.entries.depthSince(fromVersion)
   const deepestFirst = missing
-    .map((delta) => ({ delta, depth: depthOf(delta) }))
+    .map((delta) => ({ delta, depth: delta.peer.entries.depthSince(delta.fromVersion) }))
     .sort((a, b) => b.depth - a.depth)
     .map(({ delta }) => delta)
-  const backlog = deepestFirst.filter(isBacklogOf)
-  const recent = deepestFirst.filter((delta) => !isBacklogOf(delta))
-  const recentBytes = backlog.length === 0 ? 0 : bytesOf(recent, sizes, budget)
-  packing.add(backlog, Math.max(budget / 2, budget - recentBytes, minUsefulBytes(backlog[0], sizes)))
-  packing.isCut = packing.add(recent, budget)
-  return packing
+  return packInOrder(deepestFirst, budget, context, { maxDeltaBytes })
 }
 
-class Packing implements Packed {
-  readonly deltas: Delta[] = []
-  isCut = false
-  #bytesLeft: number
-
-  constructor(
-    budget: number,
-    private readonly sizes: Sizes,
-    private readonly nowMs: number,
-    private readonly roomBytes: number,
-  ) {
-    this.#bytesLeft = budget
+/** Packs missing deltas in their order. `introduces`: reserves space to introduce the unknown peers among them. */
+export const packInOrder = (
+  missing: readonly MissingDelta[],
+  budget: number,
+  { sizes, now, settings }: Pick<Context, 'sizes' | 'now' | 'settings'>,
+  { introduces = true, maxDeltaBytes = Infinity } = {},
+): Delta[] => {
+  const introductionBytes = ({ isUnknownPeer, peer }: MissingDelta): number =>
+    introduces && isUnknownPeer === true ? sizes.deltaHeader(peer) : 0
+  const deltas: Delta[] = []
+  let bytesLeft = budget
+  let reserved = missing.reduce((sum, delta) => sum + introductionBytes(delta), 0)
+  for (const delta of missing) {
+    const introduction = introductionBytes(delta)
+    reserved -= introduction
+    const share = Math.min(
+      bytesLeft,
+      Math.max(introduction, bytesLeft - reserved),
+      Math.max(maxDeltaBytes, minUsefulBytes(delta, sizes)),
+    )
+    const packed = packDelta(delta, share, sizes, now.monotonicMs, entryRoomBytes(settings))
+    if (packed === undefined) continue
+    deltas.push(packed.delta)
+    bytesLeft -= packed.bytes
   }
-
-  /**
-   * Adds deltas in their order, up to `limit` bytes. `introduces`: reserves space to introduce the unknown peers among them. Returns
-   * whether writes of a peer that the receiver knows did not fit.
-   */
-  add(missing: readonly MissingDelta[], limit: number, { introduces = true } = {}): boolean {
-    const introductionBytes = ({ isUnknownPeer, peer }: MissingDelta): number =>
-      introduces && isUnknownPeer === true ? this.sizes.deltaHeader(peer) : 0
-    let isCut = false
-    let bytesLeft = Math.min(this.#bytesLeft, limit)
-    let reserved = missing.reduce((sum, delta) => sum + introductionBytes(delta), 0)
-    for (const delta of missing) {
-      const introduction = introductionBytes(delta)
-      reserved -= introduction
-      const budget = Math.min(bytesLeft, Math.max(introduction, bytesLeft - reserved))
-      const packed = packDelta(delta, budget, this.sizes, this.nowMs, this.roomBytes)
-      if (packed?.delta.toVersion !== delta.peer.maxVersion && delta.fromVersion > 0) isCut = true
-      if (packed === undefined) continue
-      this.deltas.push(packed.delta)
-      bytesLeft -= packed.bytes
-      this.#bytesLeft -= packed.bytes
-    }
-    return isCut
-  }
+  return deltas
 }
 
-/** The size of the first delta with one entry. With less, a new node would make no progress while recent writes always wait. */
-const minUsefulBytes = (first: MissingDelta | undefined, sizes: Sizes): number => {
+/** The size of the first delta with one entry. With less space, the receiver would make no progress. */
+export const minUsefulBytes = (first: MissingDelta | undefined, sizes: Sizes): number => {
   if (first === undefined) return 0
   let bytes = sizes.deltaHeader(first.peer)
   first.peer.entries.eachSince(first.fromVersion, (entry) => {

@@ -1,3 +1,4 @@
+import type { WriteThrottle } from '../flow-control/write-throttle.js'
 import { formatAddress } from '../lib/address.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { PeerName, RumorMessage, Sender } from '../protocol/message.js'
@@ -6,20 +7,27 @@ import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { GossipTargets, fanoutOf } from './gossip-targets.js'
+import { Pushes } from './pushes.js'
 import { RumorPacking } from './rumor-packing.js'
-import { type DueRumor, RumorQueue } from './rumor-queue.js'
-import { maxStatusPauses, ordinaryNodes } from '../tuning.js'
+import { RumorQueue } from './rumor-queue.js'
+import { maxStatusPauses, ordinaryNodes, smallClusterPauses } from '../tuning.js'
 import type { Settings } from '../settings.js'
 
 /**
- * Dissemination: pushes fresh changes at once, without a digest (rumor mongering, Demers et al. 1987, section 1.4).
+ * Dissemination: spreads fresh changes at once, without a digest. Writes travel once, and only small announcements are redundant.
  *
- * A node sends each change to a few live peers. They apply it, and push it on if it was new to them. So a change reaches all nodes
- * after a few network hops, and not after a few rounds. With fan-out f and r repetitions it costs about f * r messages per node.
+ * 1. The writer pushes its writes to its direct targets (`Pushes`). In a small cluster these are all peers.
+ * 2. A node that gets new writes announces their version to a few peers (rumor mongering, Demers et al. 1987, section 1.4).
+ * 3. A node that lacks an announced version pulls it (`Pulls`), and continues with step 2.
+ *
+ * Joins, departures and status changes spread as in step 2. With fan-out f and r repetitions, a rumor costs about f * r messages per node.
  */
 export class Dissemination {
+  readonly pushes: Pushes
   /** Writes, joins and departures. */
   readonly #rumors: RumorQueue
+  /** The writes of peers in a small cluster. Their owner reaches all nodes itself, so these rumors only bridge a broken link. */
+  readonly #spareRumors: RumorQueue
   /** Suspicions, refutations, failures and recoveries. */
   readonly #statusRumors: RumorQueue
   readonly #targets: GossipTargets
@@ -27,29 +35,40 @@ export class Dissemination {
   constructor(
     private readonly context: Context,
     private readonly peers: PeerTable,
+    writes: WriteThrottle,
   ) {
-    const { rumorDelayMs, roundIntervalMs, rumorOverlapMs } = context.settings
-    this.#rumors = new RumorQueue(rumorDelayMs, roundIntervalMs, rumorOverlapMs)
-    this.#statusRumors = new RumorQueue(rumorDelayMs, roundIntervalMs, rumorOverlapMs, maxStatusPauses)
+    const { rumorDelayMs: pauseMs, roundIntervalMs: maxPauseMs } = context.settings
+    this.pushes = new Pushes(context, writes)
+    this.#rumors = new RumorQueue({ delayMs: 0, pauseMs, maxPauseMs })
+    this.#spareRumors = new RumorQueue({ delayMs: pauseMs, pauseMs: smallClusterPauses * pauseMs, maxPauseMs })
+    this.#statusRumors = new RumorQueue({ delayMs: pauseMs, pauseMs, maxPauseMs, maxPauses: maxStatusPauses })
     this.#targets = new GossipTargets(context, peers)
   }
 
   /** When the next push is due; `Infinity` for never. */
   get nextPushMs(): number {
-    return Math.min(this.#rumors.nextPushMs, this.#statusRumors.nextPushMs)
+    return Math.min(
+      this.pushes.nextMs,
+      this.#rumors.nextPushMs,
+      this.#spareRumors.nextPushMs,
+      this.#statusRumors.nextPushMs,
+    )
   }
 
-  /** The state of a peer, or of this node, changed. `versionBefore`: its max version before the change. */
-  spread(name: PeerName, versionBefore: number): void {
-    const peer = this.peers.stateOf(name)
-    if (this.context.settings.rumorFanout === 0 || peer === undefined) return
-    this.#rumors.add(peer, versionBefore, this.context.now.monotonicMs, this.#transmitLimit)
+  /** A peer joined, restarted or left. */
+  spread(name: PeerName): void {
+    this.#add(this.#rumors, name)
+  }
+
+  /** This node has got new writes of a peer. */
+  announce(name: PeerName): void {
+    this.#add(this.#targets.areAllPeers ? this.#spareRumors : this.#rumors, name)
   }
 
   /** This node is alive, which refutes a suspicion: its heartbeat is pushed whatever `rumorFanout` is. */
   refute(): void {
     const { own, now } = this.context
-    this.#rumors.add(own, own.maxVersion, now.monotonicMs, this.#transmitLimit)
+    this.#rumors.add(own, now.monotonicMs, this.#transmitLimit)
   }
 
   /**
@@ -57,33 +76,60 @@ export class Dissemination {
    * different nodes find them at different times, and each would cause a push of its own.
    */
   spreadStatus(replica: Replica): void {
-    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, this.#transmitLimit)
+    this.#statusRumors.add(replica, this.context.now.monotonicMs, this.#transmitLimit)
   }
 
   /** Pushes the status of a peer once more, unless a push is waiting anyway. */
   repeatStatus(replica: Replica): void {
     if (this.#statusRumors.has(replica.name)) return
-    this.#statusRumors.add(replica, replica.maxVersion, this.context.now.monotonicMs, 1)
+    this.#statusRumors.add(replica, this.context.now.monotonicMs, 1)
   }
 
-  /** Pushes the rumors that are due. */
+  /** Pushes the writes and the rumors that are due. */
   push(): void {
-    const nowMs = this.context.now.monotonicMs
+    const { own, now } = this.context
+    const nowMs = now.monotonicMs
     if (nowMs < this.nextPushMs) return
-    this.#push(this.#rumors.takeDue(nowMs), this.#statusRumors.takeDue(nowMs), () => this.#targets.next())
+    if (nowMs >= this.pushes.nextMs) {
+      if (this.pushes.hasNewWrites && !this.#targets.areAllPeers) this.#add(this.#rumors, own.name)
+      this.pushes.push(this.#targets.direct(), this.#transmitLimit)
+    }
+    const rumors = this.#rumors.takeDue(nowMs)
+    const spareRumors = this.#spareRumors.takeDue(nowMs)
+    const statusRumors = this.#dropEndedGenerations(this.#statusRumors.takeDue(nowMs))
+    if (rumors.length + spareRumors.length + statusRumors.length === 0) return
+    const packing = this.#packing()
+    const isSuspected = (peer: PeerGeneration): boolean => packing.suspicionOf(peer) !== undefined
+    packing.addSuspicions(this.#statusRumors, statusRumors.filter(isSuspected))
+    packing.addDeltas(this.#rumors, rumors)
+    packing.addDeltas(
+      this.#statusRumors,
+      statusRumors.filter((peer) => !isSuspected(peer)),
+    )
+    packing.addDeltas(this.#spareRumors, spareRumors)
+    // a writer knows its own writes
+    const isNews = ({ name }: Replica): boolean =>
+      rumors.length + statusRumors.length > 0 || spareRumors.some((rumor) => rumor.name !== name)
+    this.#send(packing, this.#targets.next().filter(isNews).map(senderOf))
+  }
+
+  /** Sends the writes that the direct targets lack, unless the goodbye carries the whole map. Call it before this node leaves. */
+  flush(): void {
+    const { own, sizes } = this.context
+    if (sizes.deltaHeader(own) + own.entries.bytes > this.#packing().budgetBytes)
+      this.pushes.flush(this.#targets.direct())
   }
 
   /**
    * Pushes this node's departure at once, to some live peers and to the nodes in `also`. The departure comes first in the message,
-   * because there will be no other. `versionBefore`: this node's max version before its last writes.
+   * because there will be no other.
    */
-  goodbye(versionBefore: number, fanout: number, also: readonly Sender[]): void {
+  goodbye(fanout: number, also: readonly Sender[]): void {
     const { own, now, random } = this.context
-    this.#rumors.add(own, versionBefore, now.monotonicMs, 1)
-    const due = this.#rumors.takeAll(now.monotonicMs)
-    const isOwn = ({ name }: DueRumor): boolean => name === own.name
-    const ownFirst = [...due.filter(isOwn), ...due.filter((rumor) => !isOwn(rumor))]
-    this.#push(ownFirst, [], () => this.peers.live.pick(random, fanout), also)
+    const others = this.#rumors.takeAll(now.monotonicMs).filter(({ name }) => name !== own.name)
+    const packing = this.#packing()
+    packing.addDeltas(this.#rumors, [own, ...others])
+    this.#send(packing, [...this.peers.live.pick(random, fanout).map(senderOf), ...also])
   }
 
   get #transmitLimit(): number {
@@ -91,36 +137,30 @@ export class Dissemination {
     return transmitLimit(settings, this.peers.live.size + 1, lossRate.estimate.rate)
   }
 
-  #push(
-    rumors: readonly DueRumor[],
-    statusRumors: readonly DueRumor[],
-    targetsOf: () => readonly Replica[],
-    also: readonly Sender[] = [],
-  ): void {
-    if (rumors.length === 0 && statusRumors.length === 0) return
-    const { settings, sizes, own, emit } = this.context
-    const sender = senderOf(own)
-    const budget = settings.maxMessageBytes / 2 - sizes.envelope(settings.cluster, sender, '')
-    const packing = new RumorPacking(this.context, this.peers, budget)
-    const isSuspected = (peer: PeerGeneration): boolean => packing.suspicionOf(peer) !== undefined
-    const current = this.#dropEndedGenerations(statusRumors)
-    packing.addSuspicions(this.#statusRumors, current.filter(isSuspected))
-    packing.addDeltas(this.#rumors, rumors)
-    packing.addDeltas(
-      this.#statusRumors,
-      current.filter((peer) => !isSuspected(peer)),
-    )
-    const { deltas } = packing
-    const suspicions = packing.suspicions.length === 0 ? undefined : packing.suspicions
+  #add(rumors: RumorQueue, name: PeerName): void {
+    const peer = this.peers.stateOf(name)
+    if (this.context.settings.rumorFanout === 0 || peer === undefined) return
+    rumors.add(peer, this.context.now.monotonicMs, this.#transmitLimit)
+  }
+
+  #packing(): RumorPacking {
+    const { settings, sizes, own } = this.context
+    const budget = settings.maxMessageBytes / 2 - sizes.envelope(settings.cluster, senderOf(own), '')
+    return new RumorPacking(this.context, this.peers, budget)
+  }
+
+  #send({ deltas, suspicions: packed }: RumorPacking, targets: readonly Sender[]): void {
+    const { settings, own, emit } = this.context
+    const suspicions = packed.length === 0 ? undefined : packed
     if (deltas.length === 0 && suspicions === undefined) return
-    const message: RumorMessage = { type: 'rumor', cluster: settings.cluster, sender, deltas, suspicions }
-    const targets = [...targetsOf().map(senderOf), ...also]
+    const { cluster } = settings
+    const message: RumorMessage = { type: 'rumor', cluster, sender: senderOf(own), deltas, suspicions }
     const byAddress = new Map(targets.map((target) => [formatAddress(target.address), target]))
     for (const receiver of byAddress.values()) emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 
   /** Removes rumors about earlier generations of a peer. The state of the later generation is a rumor of its own. */
-  #dropEndedGenerations(rumors: readonly DueRumor[]): readonly DueRumor[] {
+  #dropEndedGenerations(rumors: readonly PeerGeneration[]): readonly PeerGeneration[] {
     const isCurrent = ({ name, generation }: PeerGeneration): boolean =>
       this.peers.stateOf(name)?.generation === generation
     for (const rumor of rumors) if (!isCurrent(rumor)) this.#statusRumors.pushed(rumor.name)

@@ -2,6 +2,7 @@ import type { PeerTable } from '../membership/peer-table.js'
 import { PeerSample } from '../membership/peer-sample.js'
 import { silencePhi } from '../membership/phi-of-peer.js'
 import { randomBelow } from '../lib/random.js'
+import type { PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 import type { Settings } from '../settings.js'
 import type { Context } from '../step.js'
@@ -30,6 +31,7 @@ const roundsToSwap = 8
  */
 export class GossipTargets {
   readonly #sample: PeerSample
+  #direct: readonly PeerName[] = []
   #swappedMs: number
 
   constructor(
@@ -40,8 +42,30 @@ export class GossipTargets {
     this.#swappedMs = context.now.monotonicMs
   }
 
-  /** The targets of the next push. */
+  /** Whether all live peers are targets. */
+  get areAllPeers(): boolean {
+    return this.peers.live.size <= this.#places
+  }
+
+  /** The targets of the next rumor. */
   next(): Replica[] {
+    this.#refresh()
+    return this.#sample.take(fanoutOf(this.context.settings))
+  }
+
+  /** The targets of this node's own writes: all peers of a small cluster, and otherwise `rumorFanout` that rarely change. */
+  direct(): Replica[] {
+    const { rumorFanout } = this.context.settings
+    if (rumorFanout === 0) return []
+    if (this.areAllPeers) return [...this.peers.live]
+    this.#refresh()
+    const kept = this.#direct.filter((name) => this.#sample.has(name))
+    const others = this.#sample.members.map(({ name }) => name).filter((name) => !kept.includes(name))
+    this.#direct = [...kept, ...others].slice(0, rumorFanout)
+    return this.#direct.map((name) => this.peers.get(name) as Replica)
+  }
+
+  #refresh(): void {
     const { peers, context } = this
     const { now, settings } = context
     this.#sample.removeGone()
@@ -53,7 +77,6 @@ export class GossipTargets {
     const firstNew = peers.live.acceptNew()
     this.#sample.fill(this.#places, firstNew)
     this.#considerNew(firstNew)
-    return this.#sample.take(fanoutOf(settings))
   }
 
   get #places(): number {
@@ -62,8 +85,8 @@ export class GossipTargets {
 
   /** On the small side of a partition most targets are out of reach, and rumors would die out. */
   #removeSilentMajority(): void {
-    const { context, peers } = this
-    if (peers.live.size <= this.#places) return // no other peers could replace the targets
+    const { context } = this
+    if (this.areAllPeers) return // no other peers could replace the targets
     const silent = this.#sample.members.filter((target) => silencePhi(context, target) > context.settings.probePhi)
     if (silent.length > this.#places / 2) for (const { name } of silent) this.#sample.remove(name)
   }

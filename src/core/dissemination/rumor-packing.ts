@@ -4,7 +4,8 @@ import { packDelta } from '../anti-entropy/scuttle-depth.js'
 import type { PeerGeneration } from '../state/fingerprint.js'
 import type { PeerState } from '../state/peer-state.js'
 import type { Context } from '../step.js'
-import type { DueRumor, RumorQueue } from './rumor-queue.js'
+import { repeatedLastWrites } from '../tuning.js'
+import type { RumorQueue } from './rumor-queue.js'
 
 /**
  * Packs rumors into one push, up to a number of bytes. A rumor that does not fit beside others waits for the next push. One that would not fit
@@ -19,15 +20,15 @@ export class RumorPacking {
     private readonly context: Context,
     private readonly peers: PeerTable,
     /** The budget in bytes, without the envelope. */
-    private readonly budgetBytes: number,
+    readonly budgetBytes: number,
   ) {}
 
   /** Adds the deltas of these peers. */
-  addDeltas(rumors: RumorQueue, due: readonly DueRumor[]): void {
+  addDeltas(rumors: RumorQueue, due: readonly PeerGeneration[]): void {
     for (const rumor of due) {
       const holding = this.peers.stateOf(rumor.name)
-      const packed = holding === undefined ? undefined : this.#pack(holding, rumor, this.budgetBytes - this.#bytes)
-      if (packed === undefined && this.#bytes > 0) continue
+      const packed = holding === undefined ? undefined : this.#pack(holding)
+      if (packed !== undefined && this.#bytes + packed.bytes > this.budgetBytes) continue
       rumors.pushed(rumor.name)
       if (packed === undefined) continue
       this.deltas.push(packed.delta)
@@ -61,25 +62,18 @@ export class RumorPacking {
     return { name, generation, heartbeat, unansweredBy, unreachableFrom }
   }
 
-  /** Packs the delta that repeats the most recent writes and still fits. */
-  #pack(holding: PeerState, rumor: DueRumor, budgetBytes: number): ReturnType<typeof packDelta> {
-    if (holding.resync !== undefined || !this.peers.isGossiped(holding)) return undefined
-    const { sizes, now } = this.context
-    let packed: ReturnType<typeof packDelta>
-    for (const from of new Set(this.#starts(holding, rumor))) {
-      const missing = { peer: holding, fromVersion: Math.min(from, holding.maxVersion), isWholeMap: true }
-      packed = packDelta(missing, budgetBytes, sizes, now.monotonicMs)
-      if (packed?.delta.toVersion === holding.maxVersion) return packed
+  /** Packs an announcement: a delta without entries. The last writes of a peer that left go with it, so that subscribers see them first. */
+  #pack(peer: PeerState): ReturnType<typeof packDelta> {
+    if (peer.resync !== undefined || !this.peers.isGossiped(peer)) return undefined
+    const { own, sizes, now } = this.context
+    const { maxVersion, status } = peer
+    const starts = status === 'left' ? [Math.max(0, maxVersion - repeatedLastWrites), maxVersion] : [maxVersion]
+    // nobody can pull from a node that left, so its own last push carries everything that fits
+    if (status === 'left' && peer === own) starts.unshift(0)
+    for (const fromVersion of starts) {
+      const packed = packDelta({ peer, fromVersion, isWholeMap: true }, this.budgetBytes, sizes, now.monotonicMs)
+      if (packed?.delta.toVersion === maxVersion) return packed
     }
-    // other nodes cannot ask a peer that left for the rest, so a cut delta is better than none
-    return holding.status === 'left' ? packed : undefined
-  }
-
-  /** The versions from which a delta may start, the best first. */
-  #starts(holding: PeerState, { generation, overlapping, unpushed, newest }: DueRumor): readonly number[] {
-    if (generation !== holding.generation) return [0]
-    if (holding.status !== 'left') return [overlapping, unpushed, newest]
-    // other nodes cannot request what they lack of a peer that left, so its own last push carries everything
-    return holding === this.context.own ? [0, overlapping, unpushed] : [overlapping, unpushed]
+    return undefined
   }
 }

@@ -3,7 +3,6 @@ import { type Address, formatAddress } from '../lib/address.js'
 import { pickOne } from '../lib/random.js'
 import type { Context } from '../step.js'
 import type { Seeds } from '../membership/seeds.js'
-import type { RumorSink } from '../membership/state-merger.js'
 
 /** For this many rounds after its move, a node assumes that peers which do not answer have moved as well. */
 const searchRounds = 5
@@ -21,16 +20,13 @@ export class AddressChanges {
     private readonly context: Context,
     private readonly exchange: Exchange,
     private readonly seeds: Seeds,
-    private readonly rumors: RumorSink,
   ) {}
 
   /** This node has a new address. */
   moveTo(address: Address): void {
     const { own, now, settings, report } = this.context
     const [former, current] = [formatAddress(own.address), formatAddress(address)]
-    const versionBefore = own.maxVersion
     own.moveTo(address, now.monotonicMs)
-    this.rumors.spread(own.name, versionBefore)
     this.#searchUntilMs = now.monotonicMs + searchRounds * settings.roundIntervalMs
     this.search()
     const message = `the address of this machine changed from ${former} to ${current}: the node tells its peers`

@@ -81,7 +81,7 @@ export class PauseDetector {
 export class LocalHealth {
   /** A message that arrives before this time may have been queued during a pause of this node. */
   #backlogUntilMs = -Infinity
-  /** The number of the last exchange that started before the pause. */
+  /** The number of the last exchange or pull that started before the pause. */
   #lastBeforePause = 0
   readonly #pauses: PauseDetector
 
@@ -113,12 +113,13 @@ export class LocalHealth {
 
   /**
    * Cuts the deltas of a message that may have been queued during a pause of this node. The remaining time of an expiring
-   * entry is then out of date, so each delta ends before its first such entry. The next exchange brings the rest. A reply
-   * to an exchange that began after the pause stays whole.
+   * entry is then out of date, so each delta ends before its first such entry. The node pulls the rest. The answer
+   * to an exchange or a pull that began after the pause stays whole.
    */
   trusted<M extends Message>(message: M): M {
     if (!('deltas' in message) || this.context.now.monotonicMs >= this.#backlogUntilMs) return message
-    if (message.type === 'reply' && message.exchange > this.#lastBeforePause) return message
+    const request = message.type === 'reply' ? message.exchange : message.type === 'deltas' ? message.pull : undefined
+    if (request !== undefined && request > this.#lastBeforePause) return message
     return { ...message, deltas: message.deltas.map(untilOneExpires) }
   }
 

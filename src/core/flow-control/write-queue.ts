@@ -17,7 +17,7 @@ interface Slot {
 const addedBy = ({ write, isPublished }: Slot): number => Number(write.value !== undefined) - Number(isPublished)
 
 /**
- * The writes that exceed the write limit: at most one for each key, because a later write replaces an earlier one.
+ * The writes that wait during congestion: at most one for each key, because a later write replaces an earlier one.
  *
  * First come the keys whose published value expires soonest, so that no value expires on other nodes although the application renewed
  * it. Then the others follow in the order of their writes.
@@ -28,6 +28,8 @@ export class WriteQueue {
     (a, b) => a.publishedUntilMs < b.publishedUntilMs,
     (slot) => this.#isWaiting(slot),
   )
+  /** Stays before the oldest slot. A new iterator would first have to skip all deleted ones. */
+  readonly #byAge = this.#slots.values()
   #addedKeys = 0
   #taken = 0
 
@@ -100,8 +102,8 @@ export class WriteQueue {
   }
 
   #oldest(): Slot | undefined {
-    const [oldest] = this.#slots.values()
-    return oldest
+    // An iterator that has reached the end would not see later slots.
+    return this.#slots.size === 0 ? undefined : this.#byAge.next().value
   }
 
   #isWaiting(slot: Slot): boolean {

@@ -1,43 +1,40 @@
 import type { Pressure } from '../events.js'
 import type { Json } from '../lib/json.js'
-import { backlogAgeMs } from '../state/backlog.js'
 import type { Entry } from '../state/entry.js'
 import type { PendingWrite } from '../state/own-peer.js'
 import type { Context } from '../step.js'
 import { WriteQueue } from './write-queue.js'
-import { burstSeconds } from '../tuning.js'
+import { averageRounds } from '../tuning.js'
 
 /**
- * Publishes the application's writes: at once while they are below the write limit, and otherwise later.
+ * Publishes the application's writes: at once, unless the network is congested (Scuttlebutt's flow control, van Renesse et al. 2008,
+ * section 4).
  *
- * A gossip round carries a bounded number of bytes. Additional writes would make the copies on all nodes more and more stale. Here
- * they wait on the node that writes them, where a later write of the same key replaces an earlier one.
+ * Under congestion, writes wait on the node that makes them, and are published as fast as a peer pulls them. A later write of the same
+ * key replaces the waiting one and keeps its place. Without the queue it would move to the end of the backlog, so peers would never
+ * get a key that changes often.
  */
 export class WriteThrottle {
   readonly #queue = new WriteQueue()
-  readonly #bucket: TokenBucket
+  readonly #wanted: AverageRate
+  #throttledUntilMs = -Infinity
+  #limitPerSecond = Infinity
   /** The last pressure that was emitted. */
-  #emitted: Pressure | undefined
+  #emitted = noPressure
 
-  /** @param published Called after each write that changed the own map, with the max version before it. */
-  constructor(
-    private readonly context: Context,
-    private readonly published: (versionBefore: number) => void,
-  ) {
-    this.#bucket = new TokenBucket(context.now.monotonicMs)
+  constructor(private readonly context: Context) {
+    this.#wanted = new AverageRate(averageRounds * context.settings.roundIntervalMs, context.now.monotonicMs)
   }
 
-  /** When the next waiting write can be published; `Infinity` if none waits. */
+  /** When the waiting writes are published if no peer pulls them; `Infinity` if none waits. */
   get nextMs(): number {
-    const { writeRates, now } = this.context
-    return this.#queue.size === 0 ? Infinity : this.#bucket.nextMs(writeRates.limitPerSecond, now.monotonicMs)
+    return this.#queue.size === 0 ? Infinity : this.#throttledUntilMs
   }
 
   get pressure(): Pressure {
-    const { writeRates, now } = this.context
     return {
-      limitPerSecond: writeRates.limitPerSecond,
-      wantedPerSecond: writeRates.wantedPerSecond(now.monotonicMs),
+      limitPerSecond: this.#isThrottled ? this.#limitPerSecond : Infinity,
+      wantedPerSecond: this.#wanted.perSecond(this.context.now.monotonicMs),
       waitingKeys: this.#queue.size,
     }
   }
@@ -62,19 +59,31 @@ export class WriteThrottle {
 
   /** Publishes a write of the application, or adds it to the queue. */
   write(write: PendingWrite): void {
-    const { own, writeRates, now, report } = this.context
+    const { own, now, report } = this.context
     const nowMs = now.monotonicMs
     if (!own.wouldChange(write, nowMs)) return this.#queue.drop(write.key)
-    writeRates.countWrite(nowMs)
-    const isBelowLimit = this.#queue.size === 0 && this.#bucket.take(writeRates.limitPerSecond, nowMs)
-    if (isBelowLimit) return this.#publish(write)
+    this.#wanted.add(nowMs)
+    if (this.#queue.size === 0 && !this.#isThrottled) return this.#publish(write)
     this.#queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
     if (this.#queue.size > 1) return
-    const limit = Math.round(writeRates.limitPerSecond)
     const message =
-      `more is written than gossip can carry (${limit} writes a second): the latest write of each key waits; ` +
-      'write less, or raise maxMessageBytes on all nodes'
+      `this node writes more than any peer takes (about ${Math.round(this.#limitPerSecond)} writes a second): ` +
+      'the latest write of each key waits; write less, or give the peers more bandwidth or CPU'
     report({ kind: 'write-pressure', message })
+  }
+
+  /** Lets writes wait until that time; `-Infinity` if there is no congestion. `limitPerSecond`: how many writes peers take. */
+  throttle(untilMs: number, limitPerSecond: number): void {
+    this.#throttledUntilMs = untilMs
+    this.#limitPerSecond = limitPerSecond
+  }
+
+  /** A peer pulls the writes after `version`. Publishes waiting writes until there are more than its window takes. */
+  fillWindow(version: number, windowBytes: number): void {
+    if (this.#queue.size === 0) return
+    let bytes = 0
+    this.context.own.entries.eachSince(version, (entry) => (bytes += entry.bytes) <= windowBytes)
+    while (bytes <= windowBytes && this.#queue.size > 0) bytes += this.#publishNext()
   }
 
   /** Publishes a write of the node itself, ahead of the writes that wait. */
@@ -82,11 +91,10 @@ export class WriteThrottle {
     this.#publish(write)
   }
 
-  /** Publishes the waiting writes that the limit allows by now. */
+  /** Publishes the waiting writes if the congestion is over. */
   publishDue(): void {
-    const { writeRates, now } = this.context
-    while (this.#queue.size > 0 && this.#bucket.take(writeRates.limitPerSecond, now.monotonicMs)) this.#publishNext()
-    const wasWaiting = (this.#emitted?.waitingKeys ?? 0) > 0
+    if (!this.#isThrottled) this.flush()
+    const wasWaiting = this.#emitted.waitingKeys > 0
     if (this.#queue.size > 0 !== wasWaiting) this.emitPressure()
   }
 
@@ -101,14 +109,13 @@ export class WriteThrottle {
 
   /** Replaces a published value that has expired by its tombstone. */
   expire(entry: Entry): void {
-    const { own, now } = this.context
-    const { maxVersion } = own
+    const { own, now, emit } = this.context
     own.expire(entry, now.monotonicMs)
     this.#queue.expired(entry.key)
-    this.#changed(entry.key, maxVersion)
+    emit({ kind: 'own-update', key: entry.key })
   }
 
-  /** Publishes all waiting writes, because the node is about to leave. */
+  /** Publishes all waiting writes. */
   flush(): void {
     while (this.#queue.size > 0) this.#publishNext()
   }
@@ -116,62 +123,63 @@ export class WriteThrottle {
   /** Emits the pressure, if it changed. */
   emitPressure(): void {
     const { pressure } = this
-    const before = this.#emitted ?? { ...pressure, wantedPerSecond: 0, waitingKeys: 0 }
     const keys = ['limitPerSecond', 'wantedPerSecond', 'waitingKeys'] as const
-    if (keys.every((key) => pressure[key] === before[key])) return
+    if (keys.every((key) => pressure[key] === this.#emitted[key])) return
     this.#emitted = pressure
     this.context.emit({ kind: 'pressure', pressure })
   }
 
-  #publishNext(): void {
-    const write = this.#queue.take()
-    if (write !== undefined) this.#publish(write)
+  get #isThrottled(): boolean {
+    return this.context.now.monotonicMs < this.#throttledUntilMs
+  }
+
+  /** Returns the bytes that the write has added to the map. */
+  #publishNext(): number {
+    const { own } = this.context
+    const { maxVersion } = own
+    const write = this.#queue.take() as PendingWrite
+    this.#publish(write)
+    return own.maxVersion > maxVersion ? (own.entries.get(write.key)?.bytes ?? 0) : 0
   }
 
   #publish(write: PendingWrite): void {
-    const { own, now } = this.context
+    const { own, now, emit } = this.context
     const { maxVersion } = own
     own.write(write, now.monotonicMs)
-    if (own.maxVersion > maxVersion) this.#changed(write.key, maxVersion)
-  }
-
-  /** Tells subscribers of a change of the own map, and peers too if the change took a version. */
-  #changed(key: string, versionBefore: number): void {
-    const { own, now, settings, emit } = this.context
-    if (own.maxVersion > versionBefore) {
-      own.checkpoints.advance(versionBefore, versionBefore, now.monotonicMs, backlogAgeMs(settings))
-      this.published(versionBefore)
-    }
-    emit({ kind: 'own-update', key })
+    if (own.maxVersion > maxVersion) emit({ kind: 'own-update', key: write.key })
   }
 }
 
-/** A token bucket: each write takes a token, and tokens return at the rate of the current limit. */
-export class TokenBucket {
-  #tokens = Infinity
-  #filledMs: number
+/** The pressure of a node that has not written anything. */
+export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
 
-  constructor(nowMs: number) {
-    this.#filledMs = nowMs
+/** An average never quite reaches 0, so a lower rate counts as 0. */
+const minPerSecond = 0.0005
+
+/** How many events happen in a second: an exponentially weighted average. */
+class AverageRate {
+  #count = 0
+  #countedMs: number
+
+  /** @param memoryMs After this time an event counts for a third (1/e). */
+  constructor(
+    private readonly memoryMs: number,
+    nowMs: number,
+  ) {
+    this.#countedMs = nowMs
   }
 
-  /** Takes a token. Returns false if there is none. */
-  take(perSecond: number, nowMs: number): boolean {
-    this.#fill(perSecond, nowMs)
-    if (this.#tokens < 1) return false
-    this.#tokens -= 1
-    return true
+  add(nowMs: number): void {
+    this.#count = this.#decayed(nowMs) + 1
+    this.#countedMs = nowMs
   }
 
-  /** When the next token is available, if the limit stays the same. */
-  nextMs(perSecond: number, nowMs: number): number {
-    this.#fill(perSecond, nowMs)
-    return this.#tokens >= 1 ? nowMs : nowMs + ((1 - this.#tokens) / perSecond) * 1000
+  perSecond(nowMs: number): number {
+    const perSecond = (this.#decayed(nowMs) / this.memoryMs) * 1000
+    return perSecond < minPerSecond ? 0 : perSecond
   }
 
-  #fill(perSecond: number, nowMs: number): void {
-    const filled = this.#tokens + ((nowMs - this.#filledMs) / 1000) * perSecond
-    this.#tokens = Math.min(filled, Math.max(1, perSecond * burstSeconds))
-    this.#filledMs = nowMs
+  #decayed(nowMs: number): number {
+    return this.#count * Math.exp((this.#countedMs - nowMs) / this.memoryMs)
   }
 }

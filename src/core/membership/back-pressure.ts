@@ -31,6 +31,11 @@ export class BackPressure {
     return this.#declined.has(name)
   }
 
+  /** Whether the backoff of a peer is running. */
+  isDeclined(name: PeerName, nowMs: number): boolean {
+    return this.#declined.get(name)?.isActive(nowMs) === true
+  }
+
   declinedPeers(nowMs: number): readonly PeerName[] {
     return [...this.#declined].filter(([, backoff]) => backoff.isActive(nowMs)).map(([name]) => name)
   }

@@ -1,7 +1,6 @@
 import type { WriteThrottle } from '../flow-control/write-throttle.js'
 import { formatDuration } from '../lib/clock.js'
 import type { Delta } from '../protocol/message.js'
-import { backlogAgeMs } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
 import type { Applied, Replica } from '../state/replica.js'
 import { Resync } from '../state/resync.js'
@@ -27,12 +26,8 @@ export const applyDelta = (
     replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
     return undefined
   }
-  const { maxVersion } = replica
   const applied = peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), now.monotonicMs))
   replica.heardOf(delta.senderMaxVersion, now.monotonicMs)
-  if (replica.maxVersion > maxVersion) {
-    replica.advanceCheckpoints(maxVersion, delta.senderMaxVersion, now.monotonicMs, backlogAgeMs(settings))
-  }
   for (const entry of applied.expiring) deadlines.watch(replica.name, replica.entries, entry)
   emitUpdates(context, replica, applied.changes)
   if (applied.overKeyLimit) {

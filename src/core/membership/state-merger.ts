@@ -1,5 +1,4 @@
 import type { Delta, DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
-import { isBacklog } from '../state/backlog.js'
 import type { Deadlines } from '../state/deadlines.js'
 import { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
@@ -11,8 +10,10 @@ import { applyDelta } from './replica-updates.js'
 
 /** Receives the changes to spread as rumors. `Dissemination` implements it. */
 export interface RumorSink {
-  /** The state of a peer changed. `versionBefore`: its max version before the change. */
-  readonly spread: (name: PeerName, versionBefore: number) => void
+  /** A peer joined, restarted or left. */
+  readonly spread: (name: PeerName) => void
+  /** This node has got new writes of a peer. */
+  readonly announce: (name: PeerName) => void
   /** Only the status of a peer changed. */
   readonly spreadStatus: (replica: Replica) => void
 }
@@ -94,8 +95,8 @@ export class StateMerger {
   }
 
   /**
-   * Merges a delta. New writes in a rumor, or from the peer itself, become a rumor here as well. Returns whether to fetch the rest of a cut
-   * delta at once.
+   * Merges a delta. New writes in a rumor, or from the peer itself, become a rumor here as well. Returns whether the delta was cut,
+   * and was useful all the same.
    */
   mergeDelta(delta: Delta, sender: PeerName, isRumor: boolean): boolean {
     const { peers, context } = this
@@ -105,7 +106,6 @@ export class StateMerger {
     const known = { version: current?.maxVersion ?? 0, status: current?.status }
     if (current !== undefined && delta.senderMaxVersion > known.version) this.updateAddress(delta)
     const isCut = delta.toVersion < delta.senderMaxVersion
-    const isOld = isCut || (current !== undefined && this.#isCatchingUp(current))
     const replica = current ?? this.#introduce(delta, held, sender)
     // subscribers see a peer recover before its writes, and leave after them
     const isGoodbye = delta.status === 'left'
@@ -115,23 +115,15 @@ export class StateMerger {
     const isFurther = replica.maxVersion > known.version
     if (applied === undefined || applied.overKeyLimit) peers.backPressure.decline(delta.name, context.now.monotonicMs)
     else if (isFurther) peers.backPressure.accept(delta.name)
-    const isNew = (isFurther && (isRumor || !isOld)) || isStatusRumor(known.status, replica.status)
-    if (isNew && (isRumor || sender === delta.name)) {
+    const isNewStatus = isStatusRumor(known.status, replica.status)
+    if (isRumor || sender === delta.name) {
       // a peer sends its departure only once, so it does not wait for other rumors
-      if (isFurther || known.status === undefined || replica.status === 'left') {
-        this.rumors.spread(delta.name, known.version)
-      } else this.rumors.spreadStatus(replica)
+      if (isNewStatus && (known.status === undefined || replica.status === 'left')) this.rumors.spread(delta.name)
+      else if (isNewStatus) this.rumors.spreadStatus(replica)
+      // a cut delta that no rumor has announced is old state, which the other nodes have
+      if (isFurther && !isNewStatus && (isRumor || !isCut)) this.rumors.announce(delta.name)
     }
-    if (applied === undefined || !isCut) return false
-    return current === undefined || (applied.advanced && this.#isCatchingUp(replica))
-  }
-
-  /** Whether this node lacks old writes of a peer. They are fetched without waiting for rounds. */
-  #isCatchingUp(replica: Replica): boolean {
-    const { resync, maxVersion } = replica
-    return (
-      resync !== undefined || isBacklog({ peer: replica, fromVersion: maxVersion, isWholeMap: false }, this.context)
-    )
+    return applied !== undefined && isCut && (current === undefined || applied.advanced)
   }
 
   /** Adds a new peer, or a later generation of a known one. */
@@ -140,7 +132,6 @@ export class StateMerger {
     const wasAnnounced = former?.announced === true
     if (former === undefined && peers.isTaken) evictOneGone(context, peers)
     const replica = peers.add(delta)
-    replica.startCheckpoints(delta.senderMaxVersion, context.now.monotonicMs)
     if (wasAnnounced) {
       replica.announced = true
       emitMembership(context, 'restarted', replica)

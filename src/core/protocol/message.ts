@@ -130,12 +130,6 @@ interface Envelope {
   readonly receiver?: Sender | undefined
 }
 
-/** How fast a node may write, and how fast its application writes, in writes per 1,000 seconds. */
-export interface WriteRate {
-  readonly limit: number
-  readonly wanted: number
-}
-
 /** The first message of an exchange: the initiator's state. */
 export interface DigestMessage extends Envelope {
   readonly type: 'digest'
@@ -149,11 +143,9 @@ export interface DigestMessage extends Envelope {
   readonly from?: string | undefined
   /** An observer asks for the last failure of this peer. */
   readonly why?: PeerName | undefined
-  /** Left out while there is nothing to balance. */
-  readonly writeRate?: WriteRate | undefined
   /** The peers without a row. Never in a complete digest. */
   readonly positional?: PositionalDigest | undefined
-  /** The peers for whose state the sender has no capacity. */
+  /** The peers whose writes the sender does not want: it has no capacity for them, or is pulling them. */
   readonly declined?: readonly PeerName[] | undefined
   readonly rows: readonly DigestRow[]
 }
@@ -168,19 +160,30 @@ export interface ReplyMessage extends Envelope {
   readonly why?: string | undefined
   /** Set while the responder has not joined. Its reply then does not show that a cluster exists. */
   readonly isJoining?: true | undefined
-  /** The change of the initiator's write limit, in writes per 1,000 seconds. */
-  readonly writeRateChange?: number | undefined
   /** Answers a positional digest; `null` if the responder could not read it. */
   readonly positional?: PositionalReply | null | undefined
-  /** The peers for whose state the responder has no capacity. */
+  /** As in a digest. */
   readonly declined?: readonly PeerName[] | undefined
   readonly rows: readonly DigestRow[]
   readonly deltas: readonly Delta[]
 }
 
-/** The third message of an exchange: what the responder lacks. */
+/** Asks a node for writes that it has offered. */
+export interface PullMessage extends Envelope {
+  readonly type: 'pull'
+  /** A number that the answer repeats. */
+  readonly pull: number
+  /** How many bytes of deltas the answer may have. Pushes of the answering node's own writes may use the rest. */
+  readonly windowBytes: number
+  /** The peers whose writes the sender lacks, the most urgent first. */
+  readonly rows: readonly DigestRow[]
+}
+
+/** What the receiver lacks: the third message of an exchange, or the answer to a pull. */
 export interface DeltasMessage extends Envelope {
   readonly type: 'deltas'
+  /** The number of the pull that it answers. */
+  readonly pull?: number | undefined
   readonly deltas: readonly Delta[]
 }
 
@@ -207,7 +210,7 @@ export interface IndirectProbe {
   readonly result: 'ack' | 'unreachable' | undefined
 }
 
-/** Deltas that are pushed without a digest, suspicions, and indirect probes. */
+/** Deltas that are pushed without a digest, suspicions, and indirect probes. A delta without entries announces a version. */
 export interface RumorMessage extends Envelope {
   readonly type: 'rumor'
   readonly deltas: readonly Delta[]
@@ -237,7 +240,7 @@ export interface RefusalMessage extends Envelope {
 }
 
 /** The messages within a cluster. */
-export type InnerMessage = DigestMessage | ReplyMessage | DeltasMessage | RumorMessage
+export type InnerMessage = DigestMessage | ReplyMessage | PullMessage | DeltasMessage | RumorMessage
 
 /** All messages; see the wire format in docs/protocol.md. */
 export type Message = InnerMessage | RefusalMessage

@@ -5,8 +5,6 @@ import type { Delta, IndirectProbe, PeerName, DigestRow, Sender, SuspicionReport
 export interface Sizes {
   /** A message with empty lists and without optional properties. */
   readonly envelope: (cluster: string, sender: Sender, to: string) => number
-  /** A write rate, or a change of the write limit. */
-  readonly writeRate: number
   readonly row: (row: DigestRow) => number
   /** An empty list of names. */
   readonly names: number

@@ -3,7 +3,6 @@ import type { Address } from '../lib/address.js'
 import { type Json, jsonEqual } from '../lib/json.js'
 import type { PeerName, Status } from '../protocol/message.js'
 import type { Sizes } from '../protocol/sizes.js'
-import { Checkpoints } from './checkpoints.js'
 import type { Deadlines } from './deadlines.js'
 import { type Entry, expired } from './entry.js'
 import type { PeerState } from './peer-state.js'
@@ -36,7 +35,6 @@ export class OwnPeer implements PeerState {
   maxVersion = 0
   gcVersion = 0
   entries = new VersionedMap()
-  checkpoints = new Checkpoints(0, -Infinity)
   /** When the map last changed, on the monotonic clock. */
   changedMs = -Infinity
   #tombstones: TombstoneQueue
@@ -132,7 +130,6 @@ export class OwnPeer implements PeerState {
     this.#tombstones = new TombstoneQueue(this.entries, this.settings)
     this.#shortenedVersion = 0
     for (const entry of live) this.#append({ ...entry, version: this.maxVersion + 1 }, nowMs)
-    this.checkpoints = new Checkpoints(this.maxVersion, nowMs)
   }
 
   /** A move takes a version that has no entry, so that gossip spreads the address. */

@@ -1,7 +1,6 @@
 import type { Generation } from '../generation.js'
 import type { Address } from '../lib/address.js'
 import type { DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
-import type { Checkpoints } from './checkpoints.js'
 import type { VersionedMap } from './versioned-map.js'
 
 /** The state of one node as this node knows it. This node's own state has the same form. */
@@ -18,8 +17,6 @@ export interface PeerState {
   /** Tombstones up to this version were collected. */
   readonly gcVersion: number
   readonly entries: VersionedMap
-  /** Separates old writes from recent ones; `undefined` if the map is empty. */
-  readonly checkpoints: Checkpoints | undefined
   /** Set while the copy is built again. */
   readonly resync: { readonly maxVersion: number; readonly goal: number } | undefined
 }

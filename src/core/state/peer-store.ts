@@ -4,7 +4,6 @@ import type { Suspicion } from '../evidence/suspicion.js'
 import { type Address, formatAddress, isSameAddress, parseAddress } from '../lib/address.js'
 import type { Delta, PeerName, Status } from '../protocol/message.js'
 import type { Sizes } from '../protocol/sizes.js'
-import type { Checkpoints } from './checkpoints.js'
 import type { PeerGeneration } from './fingerprint.js'
 import { HeartbeatIntervals, type IntervalSettings } from './heartbeat-intervals.js'
 import type { Lag } from './lag.js'
@@ -64,7 +63,6 @@ export class OptionalState {
   resync: Resync | undefined
   failedProbes: FailedProbes | undefined
   suspicion: Suspicion | undefined
-  checkpoints: Checkpoints | undefined
 }
 
 /** The state of all peers. Each peer has a slot until it is removed. */

@@ -6,7 +6,6 @@ import type { Generation } from '../generation.js'
 import type { PeerName, Status } from '../protocol/message.js'
 import { field } from './peer-records.js'
 import type { PeerState } from './peer-state.js'
-import type { Checkpoints } from './checkpoints.js'
 import { OptionalState, flag, type PeerStore } from './peer-store.js'
 import type { Resync } from './resync.js'
 import { VersionedMap } from './versioned-map.js'
@@ -89,10 +88,6 @@ export class ReplicaFields implements PeerState {
 
   get entries(): VersionedMap {
     return this.kept?.entries ?? noEntries
-  }
-
-  get checkpoints(): Checkpoints | undefined {
-    return this.kept?.checkpoints
   }
 
   get resync(): Resync | undefined {

@@ -5,7 +5,6 @@ import { type Change, changeBetween, type Entry, entryOf, expired } from './entr
 import { Lag } from './lag.js'
 import { Resync } from './resync.js'
 import { ReplicaFields } from './replica-fields.js'
-import { Checkpoints } from './checkpoints.js'
 
 /** The result of applying a delta. */
 export interface Applied {
@@ -134,20 +133,6 @@ export class Replica extends ReplicaFields {
     return resync === undefined
       ? this.#append(delta, maxEntries, nowMs)
       : this.#advance(resync, delta, maxEntries, nowMs)
-  }
-
-  /** The peer was added. Everything up to `version` counts as old. */
-  startCheckpoints(version: number, nowMs: number): void {
-    if (version > 0) this.keep().checkpoints = new Checkpoints(version, nowMs)
-  }
-
-  /**
-   * The copy advanced beyond `version`, with a delta from a node that has everything up to `senderMax`. If the copy was empty, all of that
-   * counts as old, because the node that introduced the peer may have had no entries.
-   */
-  advanceCheckpoints(version: number, senderMax: number, nowMs: number, spanMs: number): void {
-    if (this.checkpoints === undefined) this.startCheckpoints(senderMax, nowMs)
-    else this.checkpoints.advance(version, senderMax, nowMs, spanMs)
   }
 
   /** Replaces an expired entry by its tombstone. */

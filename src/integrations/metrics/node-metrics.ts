@@ -158,7 +158,7 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
     {
       name: 'grapevine.write.limit',
-      description: 'Writes per second that this node may publish now.',
+      description: 'Writes per second that the fastest peer takes during congestion; infinite without congestion.',
       kind: 'gauge',
       read: one(() => pressure.limitPerSecond),
     },
@@ -170,7 +170,7 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
     {
       name: 'grapevine.write.waiting_keys',
-      description: 'Keys whose latest value waits because of the write limit.',
+      description: 'Keys whose latest value waits because of congestion.',
       kind: 'gauge',
       read: one(() => pressure.waitingKeys),
     },

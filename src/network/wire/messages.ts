@@ -3,21 +3,21 @@ import type {
   DeltasMessage,
   DigestMessage,
   IndirectProbe,
+  PullMessage,
   RefusalMessage,
   ReplyMessage,
   RumorMessage,
   Sender,
   SuspicionReport,
-  WriteRate,
 } from '../../core/protocol/message.js'
-import { comma, countBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
+import { comma, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
 import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
 import { delta } from './deltas.js'
 import { positionalDigest, positionalReply } from './positional.js'
 import { baseOf, decodeRows, encodeRows, row } from './rows.js'
 import { address, addressText, generation, heartbeat, integer, line, name } from './scalars.js'
 
-// The five messages of protocol version 1. docs/protocol.md explains each property.
+// The six messages of protocol version 1. docs/protocol.md explains each property.
 // `t.type` ignores unknown properties, so a later release may add some.
 
 const v = 1
@@ -33,18 +33,6 @@ const envelope = { v: t.number, c: name, t: t.string, s: sender }
 const exchange = integer('the number of an exchange')
 const observerText = line(0, wireLimits.maxMessageBytes)
 
-/** A million writes a second, in writes per 1,000 s. */
-const maxRate = 1e9
-const rate = integer('a write rate', 0, maxRate)
-
-const writeRate = converted(tuple('a limit and a wanted rate', [rate, rate]), {
-  decode: ([limit, wanted]) => ({ limit, wanted }),
-  encode: ({ limit, wanted }: WriteRate) => [limit, wanted] as const,
-})
-
-/** It also bounds the change of a limit in a reply. */
-export const writeRateBytes = fixedBytes('"w":[_,_],') + 2 * countBytes(maxRate)
-
 const digest = converted(
   t.type({
     ...envelope,
@@ -53,7 +41,6 @@ const digest = converted(
     full: t.boolean,
     from: optional(observerText),
     why: optional(observerText),
-    w: optional(writeRate),
     k: optional(positionalDigest),
     n: optional(list(name)),
     g: optional(generation),
@@ -62,7 +49,7 @@ const digest = converted(
   {
     decode: (wire): DigestMessage | Invalid => {
       const { c: cluster, s: sender, x: exchange, to, full: complete, from, why } = wire
-      const { w: writeRate, k: positional, n: declined } = wire
+      const { k: positional, n: declined } = wire
       if (complete && positional !== undefined) return new Invalid('a complete digest has a positional part')
       const rows = decodeRows(wire.rows, sender, wire.g)
       if (rows instanceof Invalid) return rows
@@ -75,7 +62,6 @@ const digest = converted(
         complete,
         from,
         why,
-        writeRate,
         positional,
         declined,
         rows,
@@ -83,8 +69,8 @@ const digest = converted(
     },
     encode: (message: DigestMessage) => {
       const { type, cluster: c, sender: s, exchange: x, to, complete: full, from, why } = message
-      const { writeRate: w, positional: k, declined: n, rows } = message
-      return { v, c, t: type, s, x, to, full, from, why, w, k, n, g: baseOf(rows), rows: encodeRows(rows, s) }
+      const { positional: k, declined: n, rows } = message
+      return { v, c, t: type, s, x, to, full, from, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s) }
     },
   },
 )
@@ -103,7 +89,6 @@ const reply = converted(
     ...envelope,
     x: exchange,
     j: optional(t.literal(true)),
-    w: optional(integer('the change of a write limit', -maxRate, maxRate)),
     next: optional(observerText),
     why: optional(observerText),
     k: optional(positionalReply),
@@ -115,7 +100,7 @@ const reply = converted(
   {
     decode: (wire): ReplyMessage | Invalid => {
       const { c: cluster, s: sender, x: exchange, next, why } = wire
-      const { j: isJoining, w: writeRateChange, k: positional, n: declined, deltas } = wire
+      const { j: isJoining, k: positional, n: declined, deltas } = wire
       const rows = decodeRows(wire.rows, sender, wire.g)
       if (rows instanceof Invalid) return rows
       return {
@@ -126,7 +111,6 @@ const reply = converted(
         next,
         why,
         isJoining,
-        writeRateChange,
         positional,
         declined,
         rows,
@@ -135,15 +119,33 @@ const reply = converted(
     },
     encode: (message: ReplyMessage) => {
       const { type, cluster: c, sender: s, exchange: x, next, why } = message
-      const { isJoining: j, writeRateChange: w, positional: k, declined: n, rows, deltas } = message
-      return { v, c, t: type, s, x, j, w, next, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s), deltas }
+      const { isJoining: j, positional: k, declined: n, rows, deltas } = message
+      return { v, c, t: type, s, x, j, next, why, k, n, g: baseOf(rows), rows: encodeRows(rows, s), deltas }
     },
   },
 )
 
-const deltas = converted(t.type({ ...envelope, deltas: list(delta) }), {
-  decode: ({ c: cluster, s: sender, deltas }): DeltasMessage => ({ type: 'deltas', cluster, sender, deltas }),
-  encode: ({ type, cluster: c, sender: s, deltas }: DeltasMessage) => ({ v, c, t: type, s, deltas }),
+const pullNumber = integer('the number of a pull')
+
+const pull = converted(
+  t.type({ ...envelope, x: pullNumber, w: integer('a window'), g: optional(generation), rows: list(row) }),
+  {
+    decode: (wire): PullMessage | Invalid => {
+      const { c: cluster, s: sender, x: pull, w: windowBytes } = wire
+      const rows = decodeRows(wire.rows, sender, wire.g)
+      return rows instanceof Invalid ? rows : { type: 'pull', cluster, sender, pull, windowBytes, rows }
+    },
+    encode: ({ type, cluster: c, sender: s, pull: x, windowBytes: w, rows }: PullMessage) => {
+      return { v, c, t: type, s, x, w, g: baseOf(rows), rows: encodeRows(rows, s) }
+    },
+  },
+)
+
+const deltas = converted(t.type({ ...envelope, x: optional(pullNumber), deltas: list(delta) }), {
+  decode: ({ c: cluster, s: sender, x: pull, deltas }): DeltasMessage => {
+    return { type: 'deltas', cluster, sender, pull, deltas }
+  },
+  encode: ({ type, cluster: c, sender: s, pull: x, deltas }: DeltasMessage) => ({ v, c, t: type, s, x, deltas }),
 })
 
 const suspicion = converted(tuple('a suspicion', [name, generation, heartbeat, list(name), list(name)]), {
@@ -211,4 +213,4 @@ const refusal = converted(
 )
 
 /** The codec of each type of message. */
-export const messages = { digest, reply, deltas, rumor, refusal }
+export const messages = { digest, reply, pull, deltas, rumor, refusal }

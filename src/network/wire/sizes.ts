@@ -7,7 +7,6 @@ import {
   envelopeBytes,
   indirectProbeBytes,
   suspicionBytes,
-  writeRateBytes,
 } from './messages.js'
 import { emptyPositionalBytes, emptySectionsBytes } from './positional.js'
 import { rowBytes } from './rows.js'
@@ -15,7 +14,6 @@ import { rowBytes } from './rows.js'
 /** The upper bounds with which the core packs messages. Each is defined beside the declaration that it measures. */
 export const jsonSizes: Sizes = {
   envelope: envelopeBytes,
-  writeRate: writeRateBytes,
   row: rowBytes,
   names: emptyDeclinedBytes,
   name: (name) => jsonBytes(name) + comma,

@@ -44,18 +44,21 @@ const run = (seed: number, loss: number) => {
   return { equalMs, failed, most, published: own.maxVersion, asked, differences: differencesOf(cluster) }
 }
 
-test.each([1, 2, 3, 4])('ten nodes converge within 2 s after one writes 5,000 values per second (seed %i)', (seed) => {
-  const { equalMs, failed, most, published, asked, differences } = run(seed, 0)
-  expect(equalMs).toBeLessThanOrEqual(2000)
-  expect(differences).toEqual([])
-  expect(failed).toEqual([])
-  expect(most.waiting).toBeLessThanOrEqual(keys)
-  expect(most.keys).toBe(keys)
-  expect(most.logged).toBeLessThanOrEqual(2 * keys + 16)
-  expect(most.ownBytes).toBeLessThanOrEqual(keys * entryBytes)
-  expect(most.heldBytes).toBeLessThanOrEqual(keys * entryBytes)
-  expect(published).toBeLessThan(asked) // the throttle merged some writes
-})
+test.each([1, 2, 3, 4])(
+  'ten nodes converge within 100 ms after one writes 5,000 values per second (seed %i)',
+  (seed) => {
+    const { equalMs, failed, most, published, asked, differences } = run(seed, 0)
+    expect(equalMs).toBeLessThanOrEqual(100)
+    expect(differences).toEqual([])
+    expect(failed).toEqual([])
+    expect(most.waiting).toBe(0)
+    expect(most.keys).toBe(keys)
+    expect(most.logged).toBeLessThanOrEqual(2 * keys + 16)
+    expect(most.ownBytes).toBeLessThanOrEqual(keys * entryBytes)
+    expect(most.heldBytes).toBeLessThanOrEqual(keys * entryBytes)
+    expect(published).toBe(asked)
+  },
+)
 
 test.each([1, 6])('at 25 percent loss, anti-entropy delivers what rumors missed, seed %i', (seed) => {
   const { equalMs, failed } = run(seed, 0.25)

@@ -1,102 +1,222 @@
 import type { Pressure } from '../../../src/core/events.js'
+import { minProbingMs } from '../../../src/core/tuning.js'
+import type { LinkRule } from '../../../src/testing/link.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'
 
-const cluster = (options = {}) => new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
+const value = 'x'.repeat(100)
+const slow = { bytesPerSecond: 50_000 }
+const keys = 1000
 
-test('a burst of a thousand writes is published at once', () => {
-  const calm: SimulatedCluster = cluster()
-  const [a, b] = calm.startMany(['a', 'b'])
-  calm.advanceBy(5000)
-  for (let i = 0; i < 1000; i++) a.set(`k${i}`, i)
-  expect(calm.node('a').writes.pressure.waitingKeys).toBe(0)
-  calm.advanceBy(500)
-  expect(b.entries('a:7000').size).toBe(1000)
-})
-
-test('above the limit, the latest write of each key is readable at once and published later', () => {
-  const busy: SimulatedCluster = cluster()
-  const [a, b] = busy.startMany(['a', 'b'])
-  busy.advanceBy(5000)
-  const pressures: Pressure[] = []
-  a.pressure$.subscribe((pressure) => pressures.push(pressure))
-  const warnings: string[] = []
-  a.diagnostics$.subscribe(({ message }) => warnings.push(message))
-  for (let i = 0; i < 3000; i++) a.set(`k${i % 1500}`, i)
-  expect(busy.node('a').writes.pressure.waitingKeys).toBe(1500)
-  expect(busy.node('a').own.maxVersion).toBe(1000)
-  expect(a.get('k1499')).toBe(2999)
-  a.delete('k1')
-  expect(a.get('k1')).toBeUndefined()
-  expect(warnings).toEqual([expect.stringMatching(/ waits; write less, or raise maxMessageBytes/)])
-  busy.advanceBy(3000)
-  expect(busy.node('a').writes.pressure.waitingKeys).toBe(0)
-  expect(b.entries('a:7000').size).toBe(1499)
-  expect(b.value('a:7000', 'k1499')).toBe(2999)
-  expect(differences(busy)).toEqual([])
-  expect(pressures[0]).toEqual({ limitPerSecond: 1000, wantedPerSecond: 0, waitingKeys: 0 })
-  expect(pressures[1]?.waitingKeys).toBe(1) // emitted as soon as the first write waits
-  expect(pressures.at(-1)?.waitingKeys).toBe(0)
-})
-
-test('leave publishes waiting writes', () => {
-  const busy: SimulatedCluster = cluster()
-  const [a, b] = busy.startMany(['a', 'b'])
-  busy.advanceBy(5000)
-  for (let i = 0; i < 1200; i++) a.set(`k${i}`, i)
-  expect(busy.node('a').writes.pressure.waitingKeys).toBe(200)
-  void a.leave()
-  busy.advanceBy(1000)
-  expect(b.peers.get('a:7000')?.status).toBe('left')
-  expect(b.entries('a:7000').size).toBeGreaterThan(500) // what fits into the goodbye
-})
-
-test('a write that expires while it waits replaces the previous value with a tombstone', () => {
-  const busy: SimulatedCluster = cluster()
-  const [a, b] = busy.startMany(['a', 'b'])
-  busy.advanceBy(5000)
-  a.set('lease', 'old')
-  busy.advanceBy(1000)
-  for (let i = 0; i < 1500; i++) a.set(`k${i}`, i)
-  const kinds: string[] = []
-  b.updates$.subscribe(({ key, kind }) => key === 'lease' && kinds.push(kind))
-  a.set('lease', 'new', busy.time('a').clock().wallMs + 100)
-  expect(a.get('lease')).toBe('new')
-  busy.advanceBy(200)
-  expect(a.get('lease')).toBeUndefined()
-  busy.advanceBy(3000)
-  expect(kinds).toEqual(['expired'])
-  expect(b.value('a:7000', 'lease')).toBeUndefined()
-})
-
-test('write limits have recovered an hour after an overload', () => {
-  const loaded: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
-  const nodes = loaded.startMany(['a', 'b', 'c', 'd'])
-  loaded.advanceBy(10_000)
-  // the writes of the first minute count as catch-up
-  for (let round = 0; round < 80; round++) {
-    for (const node of nodes) for (let i = 0; i < 100; i++) node.set(`k${i}`, `${round}${'x'.repeat(200)}`)
-    loaded.advanceBy(1000)
+/** Nodes named by one letter, whose links get this rule after they have met. */
+const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0) => {
+  const cluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, inputCostMs })
+  const nodes = cluster.startMany(Array.from(names))
+  cluster.advanceBy(5000)
+  cluster.network.setLinks(link)
+  /** Failures, suspicions and warnings of write pressure. */
+  const troubles = new Set<string>()
+  /** How many updates each node has got of each other, by names like `a>b`. */
+  const counts = new Map<string, number>()
+  const count = (way: string) => counts.set(way, (counts.get(way) ?? 0) + 1)
+  cluster.network.tap((message) => 'suspicions' in message && message.suspicions && troubles.add('suspicion'))
+  for (const node of nodes) {
+    node.failures$.subscribe(() => troubles.add('failure'))
+    node.diagnostics$.subscribe(({ kind }) => kind === 'write-pressure' && troubles.add(kind))
+    node.updates$.subscribe(({ peer }) => count(`${peer[0]}>${node.name[0]}`))
   }
-  const limits = () => loaded.names.map((name) => loaded.node(name).writes.pressure.limitPerSecond)
-  expect(Math.max(...limits())).toBeLessThan(100)
-  loaded.advanceBy(3_600_000)
-  expect(limits()).toEqual([1000, 1000, 1000, 1000])
+  let tick = 0
+  /** Lets nodes write their keys in turn, at these rates per second. Returns how many updates arrived in a second, by way. */
+  const write = (seconds: number, rates: Record<string, number>, eachTick = (): unknown => undefined) => {
+    counts.clear()
+    for (const end = tick + 50 * seconds; tick < end; tick++) {
+      for (const [name, rate] of Object.entries(rates)) {
+        for (let i = (tick * rate) / 50; i < ((tick + 1) * rate) / 50; i++) {
+          cluster.gossip(name).set(`k${i % keys}`, [tick, value])
+        }
+      }
+      eachTick()
+      cluster.advanceBy(20)
+    }
+    const arrived = new Map(counts)
+    return (way: string): number => (arrived.get(way) ?? 0) / seconds
+  }
+  const pressure = (name: string): Pressure => cluster.node(name).writes.pressure
+  return { cluster, a: nodes[0]!, b: nodes[1]!, write, pressure, troubles }
+}
+
+describe('on an idle network', () => {
+  test.each([150, 250, 900, 10_000])('a burst of %i values arrives within 200 ms, and no write waits', (count) => {
+    const { cluster, a, b, troubles } = start('abc')
+    for (let i = 0; i < count; i++) a.set(`user-${i}`, value)
+    cluster.advanceBy(200)
+    expect([b.entries(a.name).size, ...troubles]).toEqual([count])
+  })
+
+  test('none of 5,000 leases expires if all are renewed at once', () => {
+    const { cluster, a, b, troubles } = start('ab')
+    b.updates$.subscribe(({ kind }) => kind === 'expired' && troubles.add(kind))
+    for (let round = 0; round < 4; round++) {
+      for (const node of [a, b]) for (let i = 0; i < 5000; i++) node.set(`user-${i}`, value, { ttlMs: 15_000 })
+      cluster.advanceBy(10_000)
+    }
+    expect([b.entries(a.name).size, ...troubles]).toEqual([5000])
+  })
+
+  test.each(['a', 'b'])('a stall of %s for 1.5 s is no congestion', (stalled) => {
+    const { cluster, a, write, pressure, troubles } = start('ab')
+    for (let i = 0; i < 5000; i++) a.set(`user-${i}`, value)
+    cluster.advanceBy(10) // in the middle of the burst
+    cluster.pause(stalled)
+    write(1.5, stalled === 'a' ? {} : { a: 1000 })
+    cluster.resume(stalled)
+    write(0.5, { a: 1000 })
+    cluster.advanceBy(50)
+    expect([pressure('a').limitPerSecond, troubles.has('write-pressure'), ...differences(cluster)]).toEqual([
+      Infinity,
+      false,
+    ])
+  })
+
+  test('a paused peer is sent one window and a few announcements, however much is written', () => {
+    const { cluster, write } = start('ab')
+    cluster.pause('b')
+    const before = cluster.network.traffic.rumorBytes
+    write(3, { a: 2000 })
+    expect(cluster.network.traffic.rumorBytes - before).toBeLessThan(25_000)
+  })
 })
 
-test('congestion lowers the write limits, and the cluster converges afterwards', () => {
-  const congested: SimulatedCluster = cluster({ maxMessageBytes: 4096, maxEntryBytes: 512, rumorFanout: 0 })
-  const names = Array.from({ length: 8 }, (_, i) => `n${i}`)
-  const nodes = congested.startMany(names)
-  congested.advanceBy(10_000)
-  for (const node of nodes) for (let i = 0; i < 60; i++) node.set(`k${i}`, 'x'.repeat(40))
-  congested.advanceBy(20_000)
-  const limits = () => names.map((name) => congested.node(name).writes.pressure.limitPerSecond)
-  for (let round = 0; round < 40; round++) {
-    for (const node of nodes) for (let i = 0; i < 60; i++) node.set(`k${i}`, `${round}${'x'.repeat(40)}`)
-    congested.advanceBy(1000)
+describe('on links of 50 kB/s', () => {
+  test('200 writes a second arrive without waiting', () => {
+    const { write, troubles } = start('abc', slow)
+    expect(write(10, { a: 200 })('a>c')).toBeGreaterThan(195)
+    expect([...troubles]).toEqual([])
+  })
+
+  test('writers fill the links, share fairly, cause no suspicion, and recover within 2 s', () => {
+    const { cluster, write, pressure, troubles } = start('abc', slow)
+    const rates = { a: 500, b: 2000, c: 50 }
+    write(6, rates)
+    cluster.network.traffic.slowestMs = 0
+    const congested = write(10, rates)
+    expect(congested('a>c')).toBeGreaterThan(330)
+    expect(congested('b>c') / congested('a>c')).toBeCloseTo(1, 0)
+    expect(congested('c>a')).toBeCloseTo(50, -1)
+    expect(pressure('b').limitPerSecond).toBeCloseTo(congested('b>c'), -2)
+    expect(pressure('b').waitingKeys).toBeGreaterThan(keys / 2)
+    expect(cluster.network.traffic.slowestMs).toBeLessThan(minProbingMs)
+    expect([...troubles]).toEqual(['write-pressure'])
+
+    cluster.network.setLinks({ bytesPerSecond: Infinity })
+    write(1, rates)
+    expect(pressure('b')).toMatchObject({ limitPerSecond: Infinity, waitingKeys: 0 })
+    expect(write(1, rates)('b>c')).toBe(2000)
+  })
+
+  test('a key that changes all the time still arrives', () => {
+    const { a, b, write } = start('ab', slow)
+    const seen: unknown[] = []
+    b.updates$.subscribe(({ key, value }) => key === 'hot' && seen.push(value))
+    let hot = 0
+    write(5, { a: 2000 }, () => a.set('hot', hot++))
+    seen.length = 0
+    write(10, { a: 2000 }, () => a.set('hot', hot++))
+    expect(seen.length).toBeGreaterThanOrEqual(3)
+  })
+
+  test('a node that joins gets a large state without a suspicion', () => {
+    const { cluster, a, troubles } = start('ab')
+    for (let i = 0; i < 3000; i++) a.set(`user-${i}`, value)
+    cluster.advanceBy(1000)
+    cluster.network.setLinks(slow)
+    const newcomer = cluster.start('c')
+    cluster.runUntil(() => newcomer.status.kind === 'joined', 15_000)
+    expect([newcomer.entries(a.name).size, ...troubles]).toEqual([3000])
+  })
+})
+
+test('one slow peer gets what its link carries, and does not delay the others', () => {
+  const { cluster, write, troubles } = start('abc')
+  for (const from of 'ab') cluster.network.setLink(from, 'c', slow)
+  const arrived = write(10, { a: 2000 })
+  expect(arrived('a>b')).toBeGreaterThan(1990)
+  expect(arrived('a>c')).toBeGreaterThan(300)
+  expect([...troubles]).toEqual([])
+})
+
+test('writers share processes that take 5 ms for each message fairly, and none fails', () => {
+  const { cluster, write, troubles } = start('abc', {}, 5)
+  const arrived = write(10, { a: 1000, b: 1000 })
+  expect(arrived('a>c') / arrived('b>c')).toBeCloseTo(1, 1)
+  expect(troubles).not.toContain('failure')
+  expect(cluster.runUntil(() => differences(cluster).length === 0, 2000, 500)).toBeDefined()
+})
+
+test('a busy writer does not delay a quiet one behind the same slow link', () => {
+  const { cluster, write } = start('abcd')
+  for (const writer of 'ab') {
+    cluster.network.cut(writer, 'd')
+    cluster.network.cut('d', writer)
   }
-  expect(Math.max(...limits())).toBeLessThan(60)
-  expect(Math.min(...limits())).toBeGreaterThanOrEqual(1)
-  expect(congested.runUntil(() => differences(congested).length === 0, 120_000)).toBeDefined()
+  cluster.network.setLink('c', 'd', slow)
+  write(3, { a: 2000, b: 50 })
+  const arrived = write(10, { a: 2000, b: 50 })
+  expect(arrived('b>d')).toBeCloseTo(50, -1)
+  expect(arrived('a>d')).toBeGreaterThan(200)
+})
+
+describe('a write that waits', () => {
+  /** `a` has published a lease, and then more than its link carries in 3 s. */
+  const congested = () => {
+    const started = start('ab', slow)
+    const { cluster, a } = started
+    a.set('lease', 'old')
+    for (let i = 0; i < 2000; i++) a.set(`user-${i}`, value)
+    cluster.advanceBy(3000)
+    return started
+  }
+
+  test('is readable at once, is replaced by a later one, and arrives after the congestion', () => {
+    const { cluster, a, b } = congested()
+    const waiting: number[] = []
+    a.pressure$.subscribe(({ waitingKeys }) => waiting.push(waitingKeys))
+    for (let i = 0; i < 30; i++) a.set(`k${i % 10}`, i)
+    a.delete('user-1')
+    expect([a.get('k9'), a.get('user-1'), cluster.node('a').own.maxVersion]).toEqual([29, undefined, 2001])
+    cluster.advanceBy(5000)
+    expect([b.value(a.name, 'k9'), b.value(a.name, 'user-1'), ...differences(cluster)]).toEqual([29, undefined])
+    expect([waiting[0], waiting[1], Math.max(...waiting), waiting.at(-1)]).toEqual([0, 1, 11, 0])
+  })
+
+  test('is sent when the node leaves', () => {
+    const { cluster, a, b } = congested()
+    a.set('last', 1)
+    cluster.network.setLinks({ bytesPerSecond: 1e7 })
+    cluster.leave('a')
+    cluster.advanceBy(1000)
+    expect([b.peers.get(a.name)?.status, b.value(a.name, 'last')]).toEqual(['left', 1])
+  })
+
+  test('replaces the previous value with a tombstone if it expires meanwhile', () => {
+    const { cluster, a, b } = congested()
+    const kinds: string[] = []
+    b.updates$.subscribe(({ key, kind }) => key === 'lease' && kinds.push(kind))
+    a.set('lease', 'new', { ttlMs: 100 })
+    expect(a.get('lease')).toBe('new')
+    cluster.advanceBy(200)
+    expect(a.get('lease')).toBeUndefined()
+    cluster.advanceBy(5000)
+    expect([kinds, b.value(a.name, 'lease')]).toEqual([['expired'], undefined])
+  })
+})
+
+test('rumors about a peer whose state does not fit cause few pulls', () => {
+  const { cluster, write } = start('abcd')
+  cluster.start('full', { settings: { maxKeysPerPeer: 10 } })
+  write(20, { a: 50 })
+  let pulls = 0
+  cluster.network.tap(({ type }, from) => (pulls += Number(from.host === 'full' && type === 'pull')))
+  write(30, { a: 50 })
+  expect(pulls).toBeLessThan(5)
 })

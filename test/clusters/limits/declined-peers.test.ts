@@ -22,7 +22,7 @@ describe('a map that exceeds `maxStateBytes` of the receiver', () => {
     const [a, b] = lab.cluster('a', 'b', 'c', 'd', 'e') as [LabNode, LabNode]
     publish(lab, b)
     lab.run(120_000)
-    expect(a.map('b')).toEqual({})
+    expect(a.node.peers.backPressure.has('b')).toBe(true)
     lab.sent.length = 0
     for (let i = 0; i < 10; i++) {
       const b = a.node.peers.get('b')!

@@ -42,7 +42,7 @@ describe('a node that leaves', () => {
 
   test('includes its latest writes in the goodbye', () =>
     inVirtualTime((time) => {
-      const commands = time.hot('--wl---', { w: set('load', 1), l: leave })
+      const commands = time.hot('---(wl)', { w: set('load', 1), l: leave })
       const received = time.hot('n------', { n: known })
       const sends = '            ---g---'
       const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [entry('load', 1, 1)], left)) }

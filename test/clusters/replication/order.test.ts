@@ -20,7 +20,7 @@ describe('when a subscriber writes during an emission,', () => {
       received$: received,
       ...{ rounds$: silent, heartbeats$: silent, problems$: silent },
     }
-    const node = nodeA({ rumorFanout: 1 })
+    const node = nodeA()
     const effects$ = protocol(node, sources, () => ({ monotonicMs: 0, wallMs: epochMs }), noTime)
     const told = { first: [] as string[], second: [] as string[], versions: [] as number[] }
     effects$.subscribe((effect) => {

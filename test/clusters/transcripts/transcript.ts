@@ -76,6 +76,8 @@ const messageText = (message: Message): string => {
       return list('digest', message.rows.map(rowText))
     case 'reply':
       return list('reply', [...message.rows.map(rowText), ...message.deltas.map(deltaText)])
+    case 'pull':
+      return list('pull', message.rows.map(rowText))
     case 'deltas':
       return list('deltas', message.deltas.map(deltaText))
     case 'rumor': {

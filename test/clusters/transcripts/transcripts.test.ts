@@ -13,7 +13,9 @@ const expectFile = (name: string, { text }: Transcript): void => {
 
 describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
   it('match the messages and events of a write', () => {
-    const lab = new Transcript('A write: it spreads as a rumor. If the rumor gets lost, a round delivers the write.')
+    const lab = new Transcript(
+      'A write: it is pushed once. If the push gets lost, a pull or a round delivers the write.',
+    )
     const [ada, , cleo] = lab.cluster('ada', 'bob', 'cleo')
     lab.note('The nodes find each other')
     lab.run(5000)
@@ -22,6 +24,14 @@ describe('golden transcripts (UPDATE_TRANSCRIPTS=1 writes them again)', () => {
     for (let i = 0; i < 10; i++) {
       lab.advance(10)
       lab.deliverAll()
+    }
+    lab.note('ada sets role = api, and the push to cleo gets lost', { messages: true })
+    lab.reaches = (_, to) => to !== cleo
+    lab.set(ada!, 'role', 'api')
+    for (let i = 0; i < 10; i++) {
+      lab.advance(10)
+      lab.deliverAll()
+      lab.reaches = () => true
     }
     lab.note('ada sets load = 0.4, and no rumor reaches cleo', { messages: true })
     lab.reaches = (_, to) => to !== cleo

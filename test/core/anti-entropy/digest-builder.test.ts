@@ -4,33 +4,26 @@ import { Parts } from '../support/context.js'
 
 const names = ['a', 'bb', 'ccc', 'dddd']
 
-const parts = (): Parts => {
-  const parts = new Parts()
-  for (const name of names) parts.peers.backPressure.decline(name, 0)
-  return parts
-}
+const { context } = new Parts()
 
 const bytesOf = (some: readonly string[]): number =>
   some.reduce((bytes, name) => bytes + jsonSizes.name(name), jsonSizes.names)
 
 describe('the names of declined peers', () => {
   it('are left out if no peer is declined', () => {
-    const { context, peers } = new Parts()
-    expect(declinedNames(context, peers, 1000)).toEqual({ names: undefined, bytes: 0 })
+    expect(declinedNames(context, [], 1000)).toEqual({ names: undefined, bytes: 0 })
   })
 
   it('are all sent if they fit', () => {
-    const { context, peers } = parts()
-    const { names: told, bytes } = declinedNames(context, peers, 1000)
+    const { names: told, bytes } = declinedNames(context, names, 1000)
     expect([...told!].sort()).toEqual(names)
     expect(bytes).toBe(bytesOf(names))
   })
 
   it('take turns if they exceed the budget', () => {
-    const { context, peers } = parts()
     const seen = new Set<string>()
     for (let i = 0; i < 30; i++) {
-      const { names: told, bytes } = declinedNames(context, peers, 20)
+      const { names: told, bytes } = declinedNames(context, names, 20)
       expect(bytes).toBe(bytesOf(told!))
       expect(bytes).toBeLessThanOrEqual(20)
       for (const name of told!) seen.add(name)
@@ -39,7 +32,6 @@ describe('the names of declined peers', () => {
   })
 
   it('are left out where not even one fits', () => {
-    const { context, peers } = parts()
-    expect(declinedNames(context, peers, 5)).toEqual({ names: undefined, bytes: 0 })
+    expect(declinedNames(context, names, 5)).toEqual({ names: undefined, bytes: 0 })
   })
 })

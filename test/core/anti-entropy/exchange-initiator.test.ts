@@ -3,6 +3,7 @@ import { DigestBuilder } from '../../../src/core/anti-entropy/digest-builder.js'
 import { VersionsFingerprint } from '../../../src/core/anti-entropy/positional/versions-fingerprint.js'
 import { ExchangeInitiator } from '../../../src/core/anti-entropy/exchange-initiator.js'
 import { MessageBudget } from '../../../src/core/anti-entropy/message-budget.js'
+import { Pulls } from '../../../src/core/anti-entropy/pulls.js'
 import { addressOf } from '../support/make.js'
 import { Parts } from '../support/context.js'
 import { joiningOf } from '../support/membership.js'
@@ -13,11 +14,13 @@ const asking = ({ isProbe = true } = {}) => {
   const parts = new Parts()
   const { context, peers, own } = parts
   const b = parts.meet('b')
+  const budget = new MessageBudget(context, own)
   const digests = new DigestBuilder(
     context,
     peers,
-    new MessageBudget(context, own),
+    budget,
     new VersionsFingerprint(context, peers),
+    new Pulls(context, peers, budget, () => 0),
   )
   const { identity, seeds, joining } = joiningOf(parts)
   const questions = new ExchangeInitiator(context, peers, digests, identity, seeds, joining)

@@ -68,10 +68,9 @@ describe('writes shortly before a goodbye', () => {
     const { lab, nodes } = cluster({}, 'a', 'b')
     const [a, b] = nodes
     lab.set(a, 'x', 0)
-    lab.pushLate(a)
-    lab.advance(10)
+    lab.advance(1)
     lab.set(a, 'k', 1)
-    lab.advance(100)
+    lab.advance(10)
     lab.deliverAll()
     expect(b.map('a')).toEqual({ x: 0 })
     leave(lab, a)
@@ -87,15 +86,14 @@ describe('writes shortly before a goodbye', () => {
     expect(b.map('a')).toEqual({ k: 1 })
   })
 
-  it('arrive with the goodbye if they were throttled, even if the whole map does not fit', () => {
+  it('arrive with the goodbye even if the whole map does not fit', () => {
     const { lab, nodes } = cluster({ rumorFanout: 0, maxMessageBytes: 8192 }, 'a', 'b')
     const [a, b] = nodes
-    for (let i = 0; i < 1010; i++) lab.set(a, `k${i % 500}`, `value ${i}`) // 1000 at once, the rest waits
-    expect(a.node.writes.pressure.waitingKeys).toBe(10)
-    for (let i = 0; i < 20; i++) lab.exchange(a, b)
-    expect(b.node.peers.get('a')?.maxVersion).toBe(1000)
+    for (let i = 0; i < 500; i++) lab.set(a, `k${i}`, `value ${i}`)
+    lab.exchange(a, b)
+    for (let i = 0; i < 10; i++) lab.set(a, `k${i}`, 'last')
     leave(lab, a)
-    expect(b.node.peers.get('a')?.maxVersion).toBe(1010)
+    expect(b.node.peers.get('a')?.maxVersion).toBe(510)
   })
 })
 
@@ -108,17 +106,22 @@ describe('a goodbye whose writes do not fit into one message', () => {
     return { b, eventsOf: b.eventsOf('a') }
   }
 
-  it('delivers the departure and the oldest writes', () => {
-    const { b, eventsOf } = leaving(20, 100)
+  it('follows further messages with these writes', () => {
+    const { b, eventsOf } = leaving(50, 100)
+    expect([eventsOf, Object.keys(b.map('a')!).length]).toEqual([['joined', 'left'], 50])
+  })
+
+  it('delivers the departure and the oldest writes if eight messages do not suffice', () => {
+    const { b, eventsOf } = leaving(200, 100)
     expect(eventsOf).toEqual(['joined', 'left'])
     const { maxVersion } = b.node.peers.get('a')!
-    expect(maxVersion).toBeGreaterThan(3)
-    expect(maxVersion).toBeLessThan(20)
+    expect(maxVersion).toBeGreaterThan(50)
+    expect(maxVersion).toBeLessThan(200)
     expect(Object.keys(b.map('a')!)).toEqual(Array.from({ length: maxVersion }, (_, i) => `k${i}`))
   })
 
   it('delivers the departure even if no write fits', () => {
-    const { b, eventsOf } = leaving(2, 1500)
+    const { b, eventsOf } = leaving(2, 2500)
     expect(eventsOf).toEqual(['joined', 'left'])
     expect(b.map('a')).toEqual({})
   })

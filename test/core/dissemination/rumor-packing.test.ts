@@ -5,28 +5,15 @@ import { Lab } from '../support/lab.js'
 import { delta, set } from '../support/make.js'
 import { membershipOf, takeRumor } from '../support/membership.js'
 
-describe('a rumor about a live peer that does not fit', () => {
-  it('is left to the next exchange', () => {
-    const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096 })
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    lab.run(10_000)
-    const large = 'x'.repeat(2500)
-    lab.set(a, 'k', large)
-    lab.advance(100)
-    expect(lab.wire).toEqual([])
-    lab.run(3000)
-    expect(a.node.nextWakeMs).toBe(Infinity)
-    expect(b.map('a')).toEqual({ k: large })
-  })
-})
-
 describe('rumors that do not fit into one push', () => {
-  /** The pushes of `a` after it learns of three peers at once, each with a value of `length` characters. */
+  /** The pushes of `a` after it learns that three peers have left, each with a last value of `length` characters. */
   const pushed = (length: number, cluster = 'test') => {
     const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096, cluster })
     const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
     lab.run(10_000)
-    const deltas = ['p', 'q', 'r'].map((name) => delta({ name, entries: [set(1, 'k', 'x'.repeat(length))] }))
+    const deltas = ['p', 'q', 'r'].map((name) =>
+      delta({ name, status: 'left', entries: [set(1, 'k', 'x'.repeat(length))] }),
+    )
     lab.tell(b, a, ...deltas)
     for (let i = 0; i < 50; i++) lab.advance(20)
     return lab.wire.flatMap(({ to, message }) => (to === b && message.type === 'rumor' ? [message] : []))
@@ -59,7 +46,7 @@ const suspecting = (count: number, nameLength: number) => {
   for (const name of names)
     parts.peers.get(name)?.suspect({ heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] }, 0)
   const pushes = () => {
-    parts.nowMs = dissemination.nextPushMs
+    parts.nowMs = Math.max(20, dissemination.nextPushMs)
     dissemination.push()
     return [...new Set(takeRumor(parts).map(({ said }) => said))]
   }
@@ -83,10 +70,10 @@ describe('suspicions in rumors', () => {
 
   it('leave half of the budget to other rumors', () => {
     const { parts, dissemination, pushes } = suspecting(30, 100)
-    parts.meet('other', { entries: [set(1, 'k', 'x'.repeat(700))] })
-    dissemination.spread('other', 0)
+    parts.meet('other', { status: 'left', entries: [set(1, 'k', 'x'.repeat(700))] })
+    dissemination.spread('other')
     const [message] = pushes()
-    expect(message?.deltas).toMatchObject([{ name: 'other', toVersion: 1 }])
+    expect(message?.deltas).toMatchObject([{ name: 'other', fromVersion: 0 }])
     expect(message?.suspicions?.length).toBeGreaterThan(3)
   })
 

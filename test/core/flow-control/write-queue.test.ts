@@ -1,6 +1,4 @@
 import fc from 'fast-check'
-import { TokenBucket } from '../../../src/core/flow-control/write-throttle.js'
-import { WantedRate } from '../../../src/core/flow-control/write-rates.js'
 import { WriteQueue } from '../../../src/core/flow-control/write-queue.js'
 
 const write = (key: string, value: number) => ({ key, value, deadlineMs: Infinity, bytes: 10 })
@@ -45,6 +43,17 @@ describe('the queue of writes', () => {
     }
     expect(taken.filter((key) => key.startsWith('lasting'))).toEqual(['lasting 0', 'lasting 1', 'lasting 2'])
     expect(taken.slice(0, 3)).not.toContain('lasting 0') // values that expire soon come first
+  })
+
+  it('returns 200,000 writes for about the CPU time that adding them took', () => {
+    const queue = new WriteQueue()
+    const cpuUs = (step: (i: number) => unknown): number => {
+      const before = process.cpuUsage()
+      for (let i = 0; i < 200_000; i++) step(i)
+      return process.cpuUsage(before).user
+    }
+    const addingUs = cpuUs((i) => queue.put(write(`k${i}`, i), undefined))
+    expect(cpuUs(() => queue.take())).toBeLessThan(4 * addingUs)
   })
 
   it('removes a dropped key', () => {
@@ -94,33 +103,5 @@ describe('the queue of writes', () => {
         expect(queue.take()).toBeUndefined()
       }),
     )
-  })
-})
-
-describe('the token bucket', () => {
-  it('allows a burst of one second, then the limit', () => {
-    const allowance = new TokenBucket(0)
-    const taken = (perSecond: number, nowMs: number): number => {
-      let count = 0
-      while (allowance.take(perSecond, nowMs)) count++
-      return count
-    }
-    expect(taken(100, 0)).toBe(100)
-    expect(taken(100, 50)).toBe(5)
-    expect(allowance.nextMs(100, 50)).toBeCloseTo(60, 6)
-    expect(taken(100, 100_000)).toBe(100)
-    expect(taken(0.5, 100_001)).toBe(0)
-    expect(taken(0.5, 102_001)).toBe(1)
-  })
-})
-
-describe('the wanted rate', () => {
-  it('follows a steady write rate, and decays when the writes stop', () => {
-    const rate = new WantedRate(3000, 0)
-    for (let ms = 0; ms < 30_000; ms += 20) rate.add(ms)
-    expect(rate.perSecond(30_000)).toBeGreaterThan(48)
-    expect(rate.perSecond(30_000)).toBeLessThan(52)
-    expect(rate.perSecond(33_000)).toBeCloseTo(rate.perSecond(30_000) / Math.E, 6)
-    expect(rate.perSecond(90_000)).toBeLessThan(1e-6)
   })
 })

@@ -1,20 +1,17 @@
 import { WriteThrottle } from '../../../src/core/flow-control/write-throttle.js'
 import { Parts } from '../support/context.js'
 
-/** A write throttle with a limit of one write per second, and no token left. */
+/** A write throttle that has published one write, and is throttled for 10 s. */
 const make = () => {
   const parts = new Parts()
   const { own, context } = parts
-  for (let round = 0; round < 12; round++) {
-    context.writeRates.congested()
-    context.writeRates.round(0)
-  }
-  const flow = new WriteThrottle(context, () => undefined)
+  const flow = new WriteThrottle(context)
   const set = (key: string, deadlineMs = Infinity) => own.set({ key, value: 1, deadlineMs, bytes: 10 }, parts.nowMs)
   const offer = (key: string) => {
     flow.write({ key, value: 2, deadlineMs: Infinity, bytes: 10 })
   }
   offer('first')
+  flow.throttle(10_000, 1)
   return { parts, own, flow, set, offer }
 }
 
@@ -61,4 +58,30 @@ test('pressure is emitted at once when writes begin and cease to wait', () => {
   expect(toldBy(() => offer('second'))).toEqual([1])
   expect(toldBy(() => offer('third'))).toEqual([])
   expect(toldBy(() => flow.flush())).toEqual([0])
+})
+
+test('a pull publishes waiting writes until they exceed its window', () => {
+  const { own, flow, offer } = make()
+  for (const key of 'abcdefgh') offer(key)
+  flow.fillWindow(0, 35)
+  expect([own.maxVersion, flow.pressure.waitingKeys]).toEqual([4, 5])
+  flow.fillWindow(0, 35)
+  expect(own.maxVersion).toBe(4)
+})
+
+test('all waiting writes are published when no peer pulls any more', () => {
+  const { parts, flow, offer } = make()
+  offer('second')
+  expect(flow.pressure).toMatchObject({ limitPerSecond: 1, waitingKeys: 1 })
+  parts.nowMs = flow.nextMs
+  flow.publishDue()
+  expect([parts.nowMs, flow.pressure]).toMatchObject([10_000, { limitPerSecond: Infinity, waitingKeys: 0 }])
+})
+
+test('the wanted rate follows a steady write rate, and falls to 0 when the writes stop', () => {
+  const { parts, flow, offer } = make()
+  for (; parts.nowMs < 30_000; parts.nowMs += 20) offer(`k${parts.nowMs}`)
+  expect(flow.pressure.wantedPerSecond).toBeCloseTo(50, 0)
+  parts.nowMs = 90_000
+  expect(flow.pressure.wantedPerSecond).toBe(0)
 })

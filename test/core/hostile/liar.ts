@@ -39,16 +39,14 @@ export class Liar {
 
   message(): Message {
     const envelope = { cluster: 'test', sender: this.#sender() }
-    switch (this.#dice.between(0, 3)) {
+    switch (this.#dice.between(0, 4)) {
       case 0: {
         const columns = this.#dice.chance(0.5) ? this.#columns() : undefined
         const complete = columns === undefined && this.#dice.chance(0.6)
-        const pace = this.#maybe(0.3, () => ({ limit: this.#count(), wanted: this.#count() }))
         const asked = {
           exchange: this.#count(),
           to: this.#dice.one(['me:1', 'seed:1']),
           complete,
-          writeRate: pace,
           positional: columns,
         }
         return {
@@ -61,12 +59,15 @@ export class Liar {
       }
       case 1: {
         const exchange = this.#dice.chance(0.8) ? (this.asked.at(-1)?.exchange ?? 1) : this.#count()
-        const shift = this.#maybe(0.2, () => this.#dice.one([-1e9, 1e9, 5, -5]))
-        const answer = { exchange, writeRateChange: shift, positional: this.#ahead(), declined: this.#declined() }
+        const answer = { exchange, positional: this.#ahead(), declined: this.#declined() }
         return { type: 'reply', ...envelope, ...answer, rows: this.#list(8, () => this.#row()), deltas: this.#deltas() }
       }
-      case 2:
-        return { type: 'deltas', ...envelope, deltas: this.#deltas() }
+      case 2: {
+        const rows = this.#list(8, () => this.#row())
+        return { type: 'pull', ...envelope, pull: this.#count(), windowBytes: this.#count(), rows }
+      }
+      case 3:
+        return { type: 'deltas', ...envelope, pull: this.#maybe(0.5, () => this.#count()), deltas: this.#deltas() }
       default:
         return { type: 'rumor', ...envelope, deltas: this.#deltas(), suspicions: this.#suspicions() }
     }

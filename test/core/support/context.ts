@@ -3,7 +3,6 @@ import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import { LossRate } from '../../../src/core/evidence/probe-loss.js'
 import { RoundTripTimes } from '../../../src/core/evidence/round-trip-times.js'
 import type { Diagnostic } from '../../../src/core/events.js'
-import { WriteRates } from '../../../src/core/flow-control/write-rates.js'
 import { Identity } from '../../../src/core/membership/identity.js'
 import { NameClaim } from '../../../src/core/membership/name-claim.js'
 import { PeerTable } from '../../../src/core/membership/peer-table.js'
@@ -40,7 +39,6 @@ export class Parts {
       lastFailures: new Map(),
       lossRate: new LossRate(),
       roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
-      writeRates: new WriteRates(1, 1000, 0),
       coverage: new DigestCoverage(0),
       now: at(0),
       emit,

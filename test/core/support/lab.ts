@@ -185,15 +185,6 @@ export class Lab {
     }
   }
 
-  /** Delays a node's push by 60 ms, so that its next push waits for 960 ms. */
-  pushLate(node: LabNode): void {
-    node.paused = true
-    this.advance(80)
-    node.paused = false
-    this.advance(0.5)
-    this.deliverAll()
-  }
-
   #tick(node: LabNode): void {
     const phase = (this.nowMs + node.phaseMs) % 1000
     if (node.node.nextEvaluationMs <= this.nowMs) this.step(node, { kind: 'evaluation' })

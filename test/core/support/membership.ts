@@ -1,5 +1,6 @@
 import { makeIdentity, type Parts } from './context.js'
 import { FailureDetector } from '../../../src/core/failure-detection/failure-detector.js'
+import { WriteThrottle } from '../../../src/core/flow-control/write-throttle.js'
 import { IndirectProbes } from '../../../src/core/failure-detection/indirect-probes.js'
 import { StateMerger } from '../../../src/core/membership/state-merger.js'
 import { ActiveView } from '../../../src/core/membership/active-view.js'
@@ -28,7 +29,7 @@ export const joiningOf = ({ context, peers }: Pick<Parts, 'context' | 'peers'>, 
 
 /** Connects the failure detector, the dissemination and the exchange of one node. */
 export const membershipOf = ({ context, peers }: Parts) => {
-  const dissemination = new Dissemination(context, peers)
+  const dissemination = new Dissemination(context, peers, new WriteThrottle(context))
   const backoff = new SuspicionBackoff(context.settings.roundIntervalMs)
   const suspicions = new Suspicions(context, peers, dissemination, backoff)
   const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)

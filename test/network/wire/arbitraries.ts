@@ -164,9 +164,6 @@ export const indirectProbe: fc.Arbitrary<IndirectProbe> = fc.record({
 const rows = fc.array(row, { maxLength: 8 })
 const deltas = fc.array(delta, { maxLength: 3 })
 const envelope = { cluster: name, sender }
-const rate = fc.oneof(fc.nat(10_000_000), fc.integer({ min: 0, max: 1e9 }))
-const writeRate = fc.record({ limit: rate, wanted: rate })
-const writeRateChange = fc.integer({ min: -1e9, max: 1e9 })
 const upTo = (most: number) => fc.array(fc.oneof(fc.constant(0), count), { maxLength: most })
 const sections: fc.Arbitrary<Sections> = fc.array(count, { maxLength: 8 }).chain((sizes) =>
   fc.integer({ min: Math.max(1, sizes.length), max: Number.MAX_SAFE_INTEGER }).chain((of) =>
@@ -232,7 +229,6 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       exchange: count,
       to: addressText,
       complete: fc.boolean(),
-      writeRate,
       declined,
       rows,
     },
@@ -245,7 +241,6 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       exchange: count,
       to: addressText,
       complete: fc.constant(false),
-      writeRate,
       positional: positionalDigest,
       declined,
       rows,
@@ -258,7 +253,6 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
       ...envelope,
       exchange: count,
       isJoining: fc.constant(true as const),
-      writeRateChange,
       positional: positionalReply,
       declined,
       rows,
@@ -266,7 +260,11 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
     },
     { requiredKeys: ['type', 'cluster', 'sender', 'exchange', 'rows', 'deltas'] },
   ),
-  fc.record({ type: fc.constant('deltas' as const), ...envelope, deltas }),
+  fc.record({ type: fc.constant('pull' as const), ...envelope, pull: count, windowBytes: count, rows }),
+  fc.record(
+    { type: fc.constant('deltas' as const), ...envelope, pull: count, deltas },
+    { requiredKeys: ['type', 'cluster', 'sender', 'deltas'] },
+  ),
   fc.record(
     {
       type: fc.constant('rumor' as const),

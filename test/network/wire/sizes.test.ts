@@ -113,7 +113,6 @@ describe('jsonSizes', () => {
         const rowBytes = sum(rowsOf(m).map(jsonSizes.row))
         const reserved =
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
-          ('writeRate' in m || 'writeRateChange' in m ? jsonSizes.writeRate : 0) +
           columnBytes(m) +
           declinedBytes(m) +
           suspicionBytes(m) +

@@ -1,5 +1,4 @@
 import type { Diagnostic } from '../../../src/core/events.js'
-import { initialWritesPerSecond } from '../../../src/core/tuning.js'
 import type { Generation } from '../../../src/core/generation.js'
 import type { GossipNode } from '../../../src/core/node.js'
 import type { DigestMessage, ReplyMessage } from '../../../src/core/protocol/message.js'
@@ -28,7 +27,7 @@ export const wanted: readonly string[] = [
   ...['columns in sections', 'sections read', 'sections named'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
   ...['move', 'namesake', 'yielded', 'clock a year off'],
-  ...['write refused', 'too-many-peers', 'state-full', 'limit halved', 'limit levelled', 'writes wait'],
+  ...['write refused', 'too-many-peers', 'state-full', 'pull', 'writes wait'],
   ...mixedOptions.map((option) => `own ${option}`),
 ]
 
@@ -53,7 +52,6 @@ export class Counter {
   readonly #peers = new PerPeer<Known>()
   readonly #own = new PerPeer<{ gcVersion: number }>()
   readonly #gone = new PerPeer<true>()
-  readonly #limits = new WeakMap<GossipNode, number>()
 
   fault(fault: Fault): void {
     this.#count(fault.kind === 'write' && fault.ttlMs !== undefined ? 'expiring write' : fault.kind)
@@ -78,7 +76,6 @@ export class Counter {
     this.#count('steps')
     this.#effects(step)
     this.#maps(step)
-    this.#limit(step)
     const gcVersion = this.#own.of(step.node).get('')?.gcVersion ?? 0
     if (step.node.own.gcVersion > gcVersion) this.#count('collection')
     this.#own.of(step.node).set('', { gcVersion: step.node.own.gcVersion })
@@ -109,7 +106,7 @@ export class Counter {
         const { message } = effect
         if (message.type === 'digest') this.#digest(message)
         if (message.type === 'reply') this.#answer(message, node, input)
-        if (message.type === 'reply' && message.writeRateChange !== undefined) this.#count('limit levelled')
+        if (message.type === 'pull') this.#count('pull')
         if (message.type === 'rumor') {
           if (message.suspicions !== undefined) this.#count('suspicion')
           if (message.probes !== undefined) this.#count('indirect probe')
@@ -163,12 +160,6 @@ export class Counter {
       peers.set(name, { generation, maxVersion, resync, staged: resync?.maxVersion ?? 0 })
     }
     for (const name of peers.keys()) if (node.peers.get(name) === undefined) peers.delete(name)
-  }
-
-  #limit({ node }: Step): void {
-    const limit = node.writes.pressure.limitPerSecond
-    if (limit === (this.#limits.get(node) ?? initialWritesPerSecond) / 2) this.#count('limit halved')
-    this.#limits.set(node, limit)
   }
 
   #count(what: string): void {

@@ -78,13 +78,12 @@ const caps: Family = {
   busy: (dice) => dice.one([1, 2, 4]),
 }
 
-/** More writes than gossip can carry: limits are halved and balanced, and writes wait. */
+/** More writes than fit into a message: nodes pull the rest, and writes wait while links are slow. */
 const pressure: Family = {
   ...general,
   name: 'write pressure',
   options: (dice) => ({
     ...smallMessages(dice.one([1024, 1280, 1536])),
-    minWritesPerSecond: dice.one([1, 2, 10]),
     rumorFanout: dice.one([0, 3]),
   }),
   busy: (dice, nodes) => dice.between(2, nodes),

@@ -12,6 +12,7 @@ import {
   withVersions,
 } from '../../../../src/core/anti-entropy/positional/positional-digest.js'
 import { VersionsFingerprint } from '../../../../src/core/anti-entropy/positional/versions-fingerprint.js'
+import { WriteThrottle } from '../../../../src/core/flow-control/write-throttle.js'
 import { Dissemination } from '../../../../src/core/dissemination/dissemination.js'
 import { SuspicionBackoff, Suspicions } from '../../../../src/core/failure-detection/suspicions.js'
 import { StateMerger } from '../../../../src/core/membership/state-merger.js'
@@ -27,7 +28,7 @@ const holding = (columnar: PositionalForm = withVersions, maxDigestPeers = 128) 
   const { context, peers } = parts
   for (const name of ['a', 'b', 'c']) parts.meet(name, { heartbeat: 10, entries: [set(1, 'k'), deleted(2, 'l')] })
   const columns: PositionalDigest = makePositionalDigest(context, peers, 10_000, columnar).positional!.digest
-  const dissemination = new Dissemination(context, peers)
+  const dissemination = new Dissemination(context, peers, new WriteThrottle(context))
   const suspicions = new Suspicions(context, peers, dissemination, new SuspicionBackoff(1000))
   const merger = new StateMerger(context, peers, new Deadlines(), dissemination, suspicions)
   const reader = new PositionalDigestReader(

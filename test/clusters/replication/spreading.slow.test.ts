@@ -1,0 +1,65 @@
+import type { LinkRule } from '../../../src/testing/link.js'
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
+import { hosts } from '../support.js'
+
+/** About 120 bytes with key and version. */
+const value = 'x'.repeat(100)
+
+const start = (size: number, link: Partial<LinkRule>) => {
+  const cluster = new SimulatedCluster({ seed: 1, link })
+  const [writer, ...readers] = cluster.startMany(hosts(size))
+  cluster.introduce()
+  cluster.advanceBy(size > 30 ? 2000 : 20_000)
+  /** Makes so many writes. Returns the mean time until all nodes have one. */
+  const write = (count: number, gapMs: number): number => {
+    const writes = Array.from({ length: count }, () => ({ atMs: 0, missing: readers.length, tookMs: NaN }))
+    for (const { updates$ } of readers) {
+      updates$.subscribe(({ key }) => {
+        const write = writes[Number(key)]!
+        if (--write.missing === 0) write.tookMs = cluster.scheduler.now() - write.atMs
+      })
+    }
+    for (const [i, write] of writes.entries()) {
+      write.atMs = cluster.scheduler.now()
+      writer!.set(String(i), value)
+      cluster.advanceBy(gapMs)
+    }
+    cluster.runUntil(() => writes.every(({ missing }) => missing === 0), 10_000)
+    return writes.reduce((sum, { tookMs }) => sum + tookMs, 0) / count
+  }
+  return { cluster, write }
+}
+
+test.each([3, 5, 30, 100])(
+  'each of %i nodes gets a steady stream of writes once, in less than three times its bytes',
+  (size) => {
+    const { cluster, write } = start(size, { latencyMs: 1 })
+    let entries = 0
+    cluster.network.tap((message) => {
+      if ('deltas' in message) for (const delta of message.deltas) entries += delta.entries.length
+    })
+    const before = cluster.network.traffic.bytes
+    expect(write(200, 5)).toBeLessThan(150)
+    const received = 200 * (size - 1)
+    expect(entries / received).toBeLessThan(1.2)
+    expect((cluster.network.traffic.bytes - before) / received).toBeLessThan(3 * 120)
+  },
+)
+
+// The last column is the time that pushes took which repeated 200 ms of writes and were relayed by every node.
+test.each([
+  [3, 0.05, 15],
+  [3, 0.25, 21],
+  [10, 0.25, 45],
+  [30, 0.05, 65],
+  [30, 0.25, 75],
+])('%i nodes at a loss of %d get a steady stream within 1.5 times %i ms', (size, loss, floodingMs) => {
+  const { write } = start(size, { latencyMs: 2, jitterMs: 2, loss })
+  expect(write(size === 30 ? 200 : 1000, 11)).toBeLessThan(1.5 * floodingMs)
+})
+
+test('a write gets around a broken link within 50 ms', () => {
+  const { cluster, write } = start(3, { latencyMs: 1 })
+  cluster.network.cut('n0', 'n2')
+  expect(write(3, 1000)).toBeLessThan(50)
+})
