@@ -120,7 +120,7 @@ describe('an interrupted run', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'started', 'failed', 'completed'])
   })
 
-  test.each([50, 150])('is not begun by a node that pauses %i ms after its claim', (afterMs) => {
+  test.each([50, 150, 250])('is not begun by a node that pauses %i ms after its claim', (afterMs) => {
     const fleet = scheduling(every10s, 0)
     const { node } = fleet.untilNextCall()
     fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
@@ -213,6 +213,20 @@ test('two nodes that register a due job at the same moment and both claim it run
   fleet.cluster.advanceBy(9990)
   for (const { jobs, work } of members) jobs.schedule('report', every10s, work())
   fleet.cluster.advanceBy(5000)
+  expect(fleet.seconds).toEqual([10])
+})
+
+test('a node whose claim waits in flow control does not begin the run', () => {
+  const fleet = new Fleet(() => undefined)
+  const members = [fleet.start('a'), fleet.start('b')]
+  fleet.cluster.advanceBy(5000)
+  const [owner, busy] = members[0]!.gossip.owner('schedule:report') === 'a:7000' ? members : members.reverse()
+  busy!.jobs.schedule('report', every10s, busy!.work())
+  fleet.cluster.advanceBy(4990)
+  for (let i = 0; i < 4000; i++) busy!.gossip.set(`key-${i}`, i)
+  fleet.cluster.advanceBy(1000)
+  owner!.jobs.schedule('report', every10s, owner!.work())
+  fleet.cluster.advanceBy(8000)
   expect(fleet.seconds).toEqual([10])
 })
 
