@@ -156,8 +156,9 @@ export class Exchange {
     if (message.type === 'rumor') return
     if (message.pull !== undefined) this.pulls.answered(message)
     // a joining node that has pulled everything joins with the reply to its next exchange
-    const mayJoin = message.pull !== undefined && this.joining.isFetching && this.pulls.underWay.length === 0
-    if (mayJoin || (isIncomplete && message.pull === undefined)) this.#catchUp.requestNext(message.sender.address)
+    const isExchangeDue =
+      message.pull === undefined ? isIncomplete : !this.joining.hasJoined && this.pulls.underWay.length === 0
+    if (isExchangeDue) this.#catchUp.requestNext(message.sender.address)
   }
 
   /** Answers a pull with as many writes as its window takes, and at least one. Returns the deltas of the answer. */

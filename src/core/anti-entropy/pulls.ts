@@ -59,7 +59,9 @@ export class Pulls {
 
   /** The offers that this node is pulling from nodes that answer. Exchanges need not bring these writes. */
   get underWay(): Offer[] {
-    return [...this.#wants.values()].filter(({ source }) => !source.isSilent).map(({ offer }) => offer)
+    return [...this.#wants.values()].flatMap(({ source, offer }) =>
+      source.isSilent || this.lacking(offer) === undefined ? [] : [offer],
+    )
   }
 
   /** Whether this node lacks writes of a peer that a rumor has announced. */

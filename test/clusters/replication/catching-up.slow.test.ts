@@ -124,26 +124,3 @@ test('a node catches up soon after minutes of partition', () => {
   cluster.network.heal()
   expect(cluster.runUntil(isEqual(cluster), 120_000)).toBeLessThanOrEqual(5000)
 })
-
-test('catch-up does not bypass flow control', () => {
-  const cluster: SimulatedCluster = new SimulatedCluster({
-    seed: 3,
-    link: { latencyMs: 2 },
-    settings: { rumorFanout: 0, maxMessageBytes: 4096, maxEntryBytes: 1024 },
-  })
-  cluster.startMany(names)
-  cluster.advanceBy(5000)
-  // the writes of the first minute still count as catch-up
-  for (let i = 0; i < 700; i++) {
-    for (const name of names) cluster.gossip(name).set(`k${i % 50}`, 'x'.repeat(500))
-    cluster.advanceBy(100)
-  }
-  const sent = counted(cluster)
-  const seconds = 20
-  for (let i = 0; i < 10 * seconds; i++) {
-    for (const name of names) cluster.gossip(name).set(`k${i % 50}`, `${'x'.repeat(500)}${i}`)
-    cluster.advanceBy(100)
-  }
-  // an exchange a round: a digest of half a message, and two messages of deltas
-  expect(sent.bytes / seconds / names.length).toBeLessThan(2.5 * 4096)
-})

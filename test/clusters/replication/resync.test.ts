@@ -146,7 +146,7 @@ test('hundreds of unrequested parts of a resync cause only one request', () => {
     const effects = Array.from({ length: pieces }, () => delta({ ...life, toVersion: (reached += 1) })).flatMap(
       (piece) => lab.say(owner, behind, { type: 'rumor', cluster: 'test', sender, deltas: [piece] }),
     )
-    return effects.filter((effect) => 'message' in effect && effect.message.type === 'pull').length
+    return effects.filter((effect) => effect.kind === 'reply' && effect.message.type === 'pull').length
   }
   expect(questionsTo(1)).toBe(1)
   expect(questionsTo(500)).toBe(0)
