@@ -43,6 +43,7 @@ export class Running implements Stepper {
   /** Emits each time that the failure detector runs, which it does only while a probe is overdue or a peer is in doubt. */
   readonly evaluations$ = this.#evaluations.asObservable()
   readonly #stop = new Subject<void>()
+  #steps = 0
   /** Only a node with keys has one. */
   readonly #handshake: Handshake | undefined
 
@@ -76,8 +77,10 @@ export class Running implements Stepper {
   }
 
   command(command: Command): void {
-    if ('key' in command) this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
+    const steps = this.#steps
     this.#commands.next(command)
+    const isQueued = this.#steps === steps
+    if (isQueued && 'key' in command) this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
   }
 
   report(diagnostic: Diagnostic): void {
@@ -130,6 +133,7 @@ export class Running implements Stepper {
   /** Takes one step of the node, and shows it to `environment.watch`. */
   step(input: Input, now: Instant): readonly Effect[] {
     const { node, environment, queued } = this
+    this.#steps += 1
     const effects = node.step(input, now)
     if (input.kind === 'command' && 'key' in input.command) queued.taken()
     if (input.kind === 'evaluation') this.#evaluations.next()
@@ -165,10 +169,9 @@ export class QueuedWrites {
     return this.#latest.get(key)
   }
 
-  /** Records that the core has handled one write. */
+  /** Records that the core has handled one write, which was queued unless nothing is. */
   taken(): void {
-    this.#waiting -= 1
-    if (this.#waiting === 0) this.#latest.clear()
+    if (this.#waiting > 0 && --this.#waiting === 0) this.#latest.clear()
   }
 
   /** The number of queued keys: a cheap upper bound for `addedKeys`. */

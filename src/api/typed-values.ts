@@ -1,6 +1,6 @@
 import type { Config } from './options/config.js'
 import type { Diagnostic, Update as CoreUpdate } from '../core/events.js'
-import { type Json, jsonFault } from '../core/lib/json.js'
+import { copyJson, type Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/protocol/message.js'
 import type { Sizes } from '../core/protocol/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
@@ -108,18 +108,12 @@ export class TypedValues<V extends object> {
   #toJson(key: string, value: unknown): Json {
     try {
       const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
-      const fault = jsonFault(encoded, this.config.maxDepth)
-      if (fault !== undefined) throw new Error(fault)
-      return copy(encoded as Json)
+      return copyJson(encoded, this.config.maxDepth)
     } catch (cause) {
       throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })
     }
   }
 }
-
-/** A separate copy, so that later changes to the application's object are not published. Drops properties that are `undefined`. */
-const copy = (json: Json): Json =>
-  typeof json === 'object' && json !== null ? (JSON.parse(JSON.stringify(json)) as Json) : json
 
 /** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
 const deepFreeze = <T extends Json>(json: T): T => {

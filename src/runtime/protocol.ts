@@ -1,13 +1,13 @@
 import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import {
   asyncScheduler,
-  concatMap,
   EMPTY,
   endWith,
   filter,
   map,
   merge,
-  type Observable,
+  Observable,
+  type OperatorFunction,
   type SchedulerLike,
   share,
   Subject,
@@ -97,9 +97,23 @@ export function protocol(
   ).pipe(
     inOrder(),
     takeWhile((input) => input !== 'stop'),
-    concatMap(step),
+    expandEach(step),
     share(),
   )
+}
+
+/** Like `concatMap` for arrays. That operator subscribes to each array, which takes a sixth of the time of a write. */
+function expandEach<T, U>(project: (value: T) => readonly U[]): OperatorFunction<T, U> {
+  return (source$) =>
+    new Observable<U>((subscriber) =>
+      source$.pipe(map((value) => project(value))).subscribe({
+        next: (values) => {
+          for (const value of values) subscriber.next(value)
+        },
+        error: (cause: unknown) => subscriber.error(cause),
+        complete: () => subscriber.complete(),
+      }),
+    )
 }
 
 /** The application's commands as inputs. Completes after `leave`, because a node must not write after its goodbye. */

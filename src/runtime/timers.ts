@@ -2,16 +2,12 @@ import {
   asyncScheduler,
   concat,
   defer,
-  distinctUntilChanged,
-  EMPTY,
-  filter,
   interval,
   map,
-  type Observable,
+  Observable,
   repeat,
   type SchedulerLike,
-  switchMap,
-  take,
+  type Subscription,
   timer,
 } from 'rxjs'
 import { type Random, randomBelow } from '../core/lib/random.js'
@@ -86,19 +82,43 @@ export function wakeUps(
 /** One day. Node's timers overflow after 24 days. */
 const maxDelayMs = 86_400_000
 
+/** This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators cost as much as the message. */
 function atDeadlines(
   deadlineMs$: Observable<number>,
   monotonicMs: () => number,
   scheduler: SchedulerLike,
 ): Observable<unknown> {
-  const at$ = (deadlineMs: number): Observable<unknown> =>
-    defer(() => timer(Math.min(maxDelayMs, Math.ceil(deadlineMs - monotonicMs())), scheduler)).pipe(
-      repeat(), // a timer may fire before the deadline
-      filter(() => monotonicMs() >= deadlineMs),
-      take(1),
-    )
-  return deadlineMs$.pipe(
-    distinctUntilChanged(),
-    switchMap((deadlineMs) => (deadlineMs === Infinity ? EMPTY : at$(deadlineMs))),
-  )
+  return new Observable<void>((subscriber) => {
+    let deadlineMs = Infinity
+    let waiting: Subscription | undefined
+    let isSourceComplete = false
+    const wait = (): void => {
+      const delayMs = Math.max(0, Math.min(maxDelayMs, Math.ceil(deadlineMs - monotonicMs())))
+      waiting = deadlineMs === Infinity ? undefined : scheduler.schedule(fire, delayMs)
+    }
+    const fire = (): void => {
+      waiting?.unsubscribe()
+      if (monotonicMs() < deadlineMs) return wait() // a timer may fire early
+      waiting = undefined
+      subscriber.next()
+      completeIfDone()
+    }
+    const completeIfDone = (): void => {
+      if (isSourceComplete && waiting === undefined) subscriber.complete()
+    }
+    subscriber.add(() => waiting?.unsubscribe())
+    return deadlineMs$.subscribe({
+      next: (nextMs) => {
+        if (nextMs === deadlineMs) return
+        deadlineMs = nextMs
+        waiting?.unsubscribe()
+        wait()
+      },
+      error: (cause: unknown) => subscriber.error(cause),
+      complete: () => {
+        isSourceComplete = true
+        completeIfDone()
+      },
+    })
+  })
 }

@@ -43,6 +43,7 @@ export class FailureDetector {
   /** The monotonic time of the next evaluation; `Infinity` if there is nothing to evaluate. */
   get nextMs(): number {
     if (this.#isUrgent) return -Infinity
+    if (this.#redialsMs.size === 0 && this.peers.store.unsettled.size === 0) return Infinity // each write asks
     let nextMs = Math.min(...this.#redialsMs.values())
     for (const { suspicion } of this.#inDoubt()) {
       nextMs = Math.min(nextMs, this.#probedMs + this.context.settings.evaluationIntervalMs)

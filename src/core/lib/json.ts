@@ -2,38 +2,49 @@
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [key: string]: Json }
 
 /**
- * Why `value` cannot travel as JSON unchanged, or `undefined` when it can. Properties that are `undefined` are ignored, as JSON drops
- * them.
+ * Copies a value as JSON would, so that later changes to the original do not reach the copy. Properties that are `undefined` are dropped.
  *
- * Functions, symbols, bigints, NaN, infinities, class instances, holes and cycles would arrive changed. A value that nests deeper than
- * `maxDepth` could overflow the stack of a node that relays it.
+ * Throws an error that names the place if the value cannot travel as JSON unchanged. Functions, symbols, bigints, NaN, infinities, class
+ * instances, holes and cycles would arrive changed. A value that nests deeper than `maxDepth` could overflow the stack of a node that
+ * relays it.
  */
-export const jsonFault = (value: unknown, maxDepth: number): string | undefined => {
-  const inspect = (part: unknown, depth: number, path: string): string | undefined => {
-    if (part === null || typeof part === 'string' || typeof part === 'boolean') return undefined
-    if (typeof part === 'number') {
-      return Number.isFinite(part) ? undefined : `${path} is ${String(part)}, which JSON has no form for`
-    }
-    if (typeof part !== 'object') return `${path} is of type ${typeof part}, which JSON has no form for`
-    if (depth === 0) return `${path} nests deeper than ${maxDepth} levels (or refers to itself)`
-    if (!Array.isArray(part) && !isPlain(part)) return `${path} is not a plain object`
-    if ('toJSON' in part && typeof part.toJSON === 'function') return `${path} has a toJSON method`
-    if (Array.isArray(part)) {
-      for (let i = 0; i < part.length; i++) {
-        const fault = inspect(part[i], depth - 1, `${path}[${i}]`)
-        if (fault !== undefined) return fault
-      }
-      return undefined
-    }
-    for (const [key, child] of Object.entries(part)) {
-      if (child === undefined) continue
-      const fault = inspect(child, depth - 1, `${path}.${key}`)
-      if (fault !== undefined) return fault
-    }
-    return undefined
+export const copyJson = (value: unknown, maxDepth: number): Json => copyPart(value, [], maxDepth)
+
+type Path = (string | number)[]
+
+const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
+  if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
+  if (typeof part === 'number') {
+    if (Number.isFinite(part)) return part === 0 ? 0 : part // JSON has no -0
+    throw faultAt(path, `is ${String(part)}, which JSON has no form for`)
   }
-  return inspect(value, maxDepth, 'the value')
+  if (typeof part !== 'object') throw faultAt(path, `is of type ${typeof part}, which JSON has no form for`)
+  if (path.length === maxDepth) throw faultAt(path, `nests deeper than ${maxDepth} levels (or refers to itself)`)
+  if (!Array.isArray(part) && !isPlain(part)) throw faultAt(path, 'is not a plain object')
+  if ('toJSON' in part && typeof part.toJSON === 'function') throw faultAt(path, 'has a toJSON method')
+  if (Array.isArray(part)) return Array.from(part, (item, index) => copyChild(item, index, path, maxDepth))
+  const copy: Record<string, Json> = {}
+  for (const key of Object.keys(part)) {
+    const child: unknown = part[key as keyof object]
+    if (child === undefined) continue
+    const value = copyChild(child, key, path, maxDepth)
+    // an assignment to this key would set the prototype
+    if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
+    else copy[key] = value
+  }
+  return copy
 }
+
+const copyChild = (child: unknown, key: string | number, path: Path, maxDepth: number): Json => {
+  if (typeof child === 'string') return child
+  path.push(key)
+  const copy = copyPart(child, path, maxDepth)
+  path.pop()
+  return copy
+}
+
+const faultAt = (path: Path, fault: string): Error =>
+  new Error(`the value${path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')} ${fault}`)
 
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
 const isPlain = (object: object): boolean => {

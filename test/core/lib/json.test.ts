@@ -1,13 +1,30 @@
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { isWithinDepth, type Json, jsonEqual, jsonFault } from '../../../src/core/lib/json.js'
+import { copyJson, isWithinDepth, type Json, jsonEqual } from '../../../src/core/lib/json.js'
 
 const cycle: Record<string, unknown> = {}
 cycle.self = cycle
 const hole: unknown[] = [1]
 hole[2] = 3
 
-describe('jsonFault', () => {
+/** Why `copyJson` refuses a value. */
+const jsonFault = (value: unknown, maxDepth: number): string | undefined => {
+  try {
+    copyJson(value, maxDepth)
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+describe('copyJson', () => {
+  it('returns what a round trip through JSON returns, and shares no object with the original', () => {
+    const value = JSON.parse('{"__proto__":{"a":[-0]},"b":[{}]}') as { b: object[] }
+    const copy = copyJson({ ...value, dropped: undefined }, 5) as typeof value
+    expect(JSON.stringify(copy)).toBe(JSON.stringify(value))
+    expect([Object.keys(copy), copy.b[0] === value.b[0], copyJson(-0, 5)]).toEqual([['__proto__', 'b'], false, 0])
+  })
+
   it.each<[string, unknown]>([
     ['null', null],
     ['a nested value', { a: [1, 'x', { b: [] }], c: false }],
@@ -94,7 +111,7 @@ describe('isWithinDepth', () => {
     expect(isWithinDepth(value, depth)).toBe(within)
   })
 
-  it('agrees with jsonFault', () => {
+  it('agrees with copyJson', () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 6 }), fc.nat(6), (value, depth) => {
         expect(isWithinDepth(value, depth)).toBe(jsonFault(value, depth) === undefined)
