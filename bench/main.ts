@@ -65,6 +65,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/nestjs.md',
     load: () => import('./messages/nestjs.js'),
   },
+  'socket-io-rooms': {
+    description: 'routing by room among eight Socket.IO servers, beside the Redis sharded adapter (needs redis-server 7)',
+    page: 'docs/socket.io.md',
+    load: () => import('./messages/socket-io-rooms.js'),
+  },
   detection: {
     description: 'detection times, false failures and partitions (simulated)',
     page: 'docs/at-scale.md',

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
 import { createMessages } from '../../src/messages/index.js'
-import { type AdapterFactory, createAdapter } from '../../src/integrations/socket.io/index.js'
+import { type AdapterFactory, type AdapterOptions, createAdapter } from '../../src/integrations/socket.io/index.js'
 import { loadClient } from './brokers.js'
 
 /** How a server finds the others. */
@@ -15,17 +15,21 @@ export interface Plan {
 
 type Start = (plan: Plan) => Promise<{ readonly adapter: AdapterFactory | typeof Adapter; readonly seed: number }>
 
-const ours: Start = async ({ seed }) => {
-  const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
-  return { adapter: createAdapter(gossip, await createMessages(gossip)), seed: gossip.address.port }
-}
+const gossipWith =
+  (options: AdapterOptions): Start =>
+  async ({ seed }) => {
+    const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
+    return { adapter: createAdapter(gossip, await createMessages(gossip), options), seed: gossip.address.port }
+  }
 
-const redis: Start = async ({ redisPort: port }) => {
-  const { createClient } = loadClient('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
-  const theirs = loadClient('@socket.io/redis-adapter') as { createAdapter: (...clients: unknown[]) => AdapterFactory }
-  const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
-  return { adapter: theirs.createAdapter(await client(), await client()), seed: port }
-}
+const redisWith =
+  (create: 'createAdapter' | 'createShardedAdapter'): Start =>
+  async ({ redisPort: port }) => {
+    const { createClient } = loadClient('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
+    const theirs = loadClient('@socket.io/redis-adapter') as Record<typeof create, (...clients: unknown[]) => AdapterFactory>
+    const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
+    return { adapter: theirs[create](await client(), await client()), seed: port }
+  }
 
 /** The floor: the first server writes lines of JSON to a socket. It has no rooms, binary data, limits, confirmations or membership. */
 const bare: Start = async ({ seed }) => {
@@ -75,6 +79,13 @@ const bare: Start = async ({ seed }) => {
 }
 
 /** What is compared. */
-export const adapters = { ours, redis, bare }
+export const adapters = {
+  ours: gossipWith({}),
+  routed: gossipWith({ routeByRoom: true }),
+  redis: redisWith('createAdapter'),
+  sharded: redisWith('createShardedAdapter'),
+  bare,
+  inMemory: (() => Promise.resolve({ adapter: Adapter, seed: 0 })) satisfies Start,
+}
 
 export type System = keyof typeof adapters

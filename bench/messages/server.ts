@@ -14,6 +14,8 @@ export interface Load {
   readonly bytes: number
   readonly perTurn: number
   readonly intervalMs?: number
+  /** By default the room that all clients are in. */
+  readonly room?: string
 }
 
 /** All processes of a machine share this clock. */
@@ -48,6 +50,16 @@ const commands = {
     while (io.sockets.sockets.size === 0 || (await io.sockets.adapter.serverCount()) < servers) await setTimeout(20)
   },
 
+  async join(room: string) {
+    for (const socket of io.sockets.sockets.values()) await socket.join(room)
+  },
+
+  /** The CPU time of this process so far. */
+  cpuMs() {
+    const { user, system } = process.cpuUsage()
+    return (user + system) / 1000
+  },
+
   /** Records the next messages. A flood has no meaningful latency, so it is spared the cost of the clock. */
   record({ messages, intervalMs }: Load, clients: boolean) {
     withClients = clients
@@ -69,12 +81,12 @@ const commands = {
   recorded: () => recording,
 
   /** Returns when it began. */
-  async emit({ messages, bytes, perTurn, intervalMs }: Load) {
+  async emit({ messages, bytes, perTurn, intervalMs, room = 'room' }: Load) {
     const text = 'x'.repeat(bytes)
     const startMs = nowMs()
     for (let sent = 0; sent < messages; sent += perTurn) {
       const sentMs = nowMs()
-      for (let i = 0; i < perTurn; i++) io.to('room').emit('message', sentMs, text)
+      for (let i = 0; i < perTurn; i++) io.to(room).emit('message', sentMs, text)
       await (intervalMs === undefined ? setImmediate() : setTimeout(intervalMs))
     }
     return startMs

@@ -1,3 +1,4 @@
+import { sum } from '../lib/report.js'
 import type { System } from './adapters.js'
 import type { Broker } from './brokers.js'
 import { callerOf, startProcess } from './processes.js'
@@ -5,11 +6,12 @@ import type { Commands, Load } from './server.js'
 
 const call = callerOf<Commands>()
 
-/** Starts three servers with one client each. The first server sends. */
-export const startServers = async (system: System, redis: Broker) => {
+/** Starts servers with one client each. The first server sends. */
+export const startServers = async (system: System, redis: Broker, count = 3) => {
   const clients = startProcess('clients.js')
-  const servers = [startProcess('server.js'), startProcess('server.js'), startProcess('server.js')] as const
-  const [sender, , last] = servers
+  const servers = Array.from({ length: count }, () => startProcess('server.js'))
+  const [sender, last] = [servers[0]!, servers.at(-1)!]
+  const redisCpuMs = (): number => (system === 'redis' || system === 'sharded' ? redis.cpuMs() : 0)
   let seed: number | undefined
   for (const server of servers) {
     const started = await call(server, 'start', system, { seed, redisPort: redis.port })
@@ -17,21 +19,33 @@ export const startServers = async (system: System, redis: Broker) => {
     clients.send(started.port)
     await call(server, 'ready', 0)
   }
-  await call(sender, 'ready', servers.length)
+  await call(sender, 'ready', system === 'inMemory' ? 1 : count)
 
   return {
     /** Emits, and waits until all servers have all messages. */
     async emit(load: Load, withClients: boolean) {
       await Promise.all(servers.map((server) => call(server, 'record', load, withClients)))
-      const redisBeforeMs = redis.cpuMs()
+      const redisBeforeMs = redisCpuMs()
       const startMs = await call(sender, 'emit', load)
       const recorded = await Promise.all(servers.map((server) => call(server, 'recorded')))
-      const redisMs = system === 'redis' ? redis.cpuMs() - redisBeforeMs : 0
+      const redisMs = redisCpuMs() - redisBeforeMs
       return {
         latenciesMs: recorded.slice(1).flatMap(({ latenciesMs }) => latenciesMs),
         tookMs: Math.max(...recorded.map(({ endMs }) => endMs)) - startMs,
         cpuMs: recorded.reduce((sum, { cpuMs }) => sum + cpuMs, redisMs),
       }
+    },
+
+    /** Emits to a room that only one server has, and waits until that server has all messages. Returns the CPU time of all processes. */
+    async emitToRoom(load: Load, where: 'local' | 'remote') {
+      const receiver = where === 'local' ? sender : last
+      const cpuMs = async () => sum(await Promise.all(servers.map((server) => call(server, 'cpuMs')))) + redisCpuMs()
+      await call(receiver, 'join', where)
+      await call(receiver, 'record', load, true)
+      const beforeMs = await cpuMs()
+      await call(sender, 'emit', { ...load, room: where })
+      await call(receiver, 'recorded')
+      return (await cpuMs()) - beforeMs
     },
 
     async growthWhileOneHangs(load: Load) {

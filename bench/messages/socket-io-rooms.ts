@@ -1,0 +1,46 @@
+import { digits, markdown, median, paragraphs, progress, ratio, type Run } from '../lib/report.js'
+import { startBroker } from './brokers.js'
+import { stopProcesses } from './processes.js'
+import type { Load } from './server.js'
+import { type Servers, startServers } from './servers.js'
+
+const serverCount = 8
+const loads: Readonly<Record<string, Load>> = {
+  'one emit every 5 ms': { messages: 200, bytes: 200, perTurn: 1, intervalMs: 5 },
+  'bursts of 100': { messages: 5000, bytes: 200, perTurn: 100 },
+}
+const places = { local: 'room on this server', remote: 'room on one other server' } as const
+/** Until the compiler has optimized the code that runs once for each turn. */
+const warmUp: Load = { messages: 5000, bytes: 200, perTurn: 1 }
+
+/** The CPU time that an emit to a small room costs the whole cluster. */
+export const run: Run = async ({ runs, quick }) => {
+  const redis = await startBroker('redis-server')
+  const systems = ['routed', 'ours', 'sharded', 'inMemory'] as const
+  const all = await Promise.all(systems.map((system) => startServers(system, redis, serverCount)))
+  const rows: string[][] = []
+  for (const where of ['local', 'remote'] as const) {
+    progress(places[where])
+    const able = where === 'local' ? all : all.slice(0, -1)
+    for (const servers of able) await servers.emitToRoom(warmUp, where)
+    for (const [title, load] of Object.entries(loads)) {
+      const cpuUs = await measure(able, load, where, quick ? 1 : 5 * runs)
+      const cells = systems.map((_, i) => (i < cpuUs.length ? `${digits(cpuUs[i]!)} µs` : ''))
+      rows.push([`${places[where]}, ${title}`, ...cells, ratio(cpuUs[0]! / cpuUs[2]!)])
+    }
+  }
+  stopProcesses()
+  return paragraphs(
+    `One of ${serverCount} servers on loopback emits messages of 200 bytes to a room with one client. The figures are the CPU time of all servers and Redis for one emit. They include the gossip and the write to the client.`,
+    markdown(['', '`routeByRoom`', 'without it', 'Redis sharded', 'no adapter', '`routeByRoom` / Redis sharded'], rows),
+  )
+}
+
+/** The systems take short turns, so that other work on the machine disturbs all of them alike. */
+const measure = async (all: readonly Servers[], load: Load, where: keyof typeof places, turns: number): Promise<number[]> => {
+  const samples = all.map((): number[] => [])
+  for (let turn = 0; turn < turns; turn++) {
+    for (const [i, servers] of all.entries()) samples[i]!.push((1000 * (await servers.emitToRoom(load, where))) / load.messages)
+  }
+  return samples.map(median)
+}
