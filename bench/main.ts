@@ -66,7 +66,8 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./messages/nestjs.js'),
   },
   'socket-io-rooms': {
-    description: 'routing by room among eight Socket.IO servers, beside the Redis sharded adapter (needs redis-server 7)',
+    description:
+      'routing by room among eight Socket.IO servers, beside the Redis sharded adapter (needs redis-server 7)',
     page: 'docs/socket.io.md',
     load: () => import('./messages/socket-io-rooms.js'),
   },

@@ -25,8 +25,13 @@ const gossipWith =
 const redisWith =
   (create: 'createAdapter' | 'createShardedAdapter'): Start =>
   async ({ redisPort: port }) => {
-    const { createClient } = loadClient('redis') as { createClient: (options: object) => { connect(): Promise<unknown> } }
-    const theirs = loadClient('@socket.io/redis-adapter') as Record<typeof create, (...clients: unknown[]) => AdapterFactory>
+    const { createClient } = loadClient('redis') as {
+      createClient: (options: object) => { connect(): Promise<unknown> }
+    }
+    const theirs = loadClient('@socket.io/redis-adapter') as Record<
+      typeof create,
+      (...clients: unknown[]) => AdapterFactory
+    >
     const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
     return { adapter: theirs[create](await client(), await client()), seed: port }
   }

@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises'
 import { sum } from '../lib/report.js'
 import type { System } from './adapters.js'
 import type { Broker } from './brokers.js'
@@ -21,6 +22,14 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
   }
   await call(sender, 'ready', system === 'inMemory' ? 1 : count)
 
+  /** The CPU time of all processes during some work. */
+  const costOf = async (work: () => Promise<void>) => {
+    const cpuMs = async () => sum(await Promise.all(servers.map((server) => call(server, 'cpuMs')))) + redisCpuMs()
+    const [beforeMs, startMs] = [await cpuMs(), performance.now()]
+    await work()
+    return { tookMs: performance.now() - startMs, cpuMs: (await cpuMs()) - beforeMs }
+  }
+
   return {
     /** Emits, and waits until all servers have all messages. */
     async emit(load: Load, withClients: boolean) {
@@ -36,17 +45,18 @@ export const startServers = async (system: System, redis: Broker, count = 3) => 
       }
     },
 
-    /** Emits to a room that only one server has, and waits until that server has all messages. Returns the CPU time of all processes. */
+    /** Emits to a room that only one server has, and waits until that server has all messages. */
     async emitToRoom(load: Load, where: 'local' | 'remote') {
       const receiver = where === 'local' ? sender : last
-      const cpuMs = async () => sum(await Promise.all(servers.map((server) => call(server, 'cpuMs')))) + redisCpuMs()
       await call(receiver, 'join', where)
       await call(receiver, 'record', load, true)
-      const beforeMs = await cpuMs()
-      await call(sender, 'emit', { ...load, room: where })
-      await call(receiver, 'recorded')
-      return (await cpuMs()) - beforeMs
+      return costOf(async () => {
+        await call(sender, 'emit', { ...load, room: where })
+        await call(receiver, 'recorded')
+      })
     },
+
+    idle: (ms: number) => costOf(() => setTimeout(ms)),
 
     async growthWhileOneHangs(load: Load) {
       last.kill('SIGSTOP')

@@ -24,23 +24,44 @@ export const run: Run = async ({ runs, quick }) => {
     const able = where === 'local' ? all : all.slice(0, -1)
     for (const servers of able) await servers.emitToRoom(warmUp, where)
     for (const [title, load] of Object.entries(loads)) {
-      const cpuUs = await measure(able, load, where, quick ? 1 : 5 * runs)
-      const cells = systems.map((_, i) => (i < cpuUs.length ? `${digits(cpuUs[i]!)} µs` : ''))
-      rows.push([`${places[where]}, ${title}`, ...cells, ratio(cpuUs[0]! / cpuUs[2]!)])
+      const costs = await measure(able, load, where, quick ? 1 : 5 * runs)
+      const cells = systems.map((_, i) => (costs[i] ? `${digits(costs[i].netUs)} (${digits(costs[i].grossUs)})` : ''))
+      const [routed, , sharded] = costs as [Cost, Cost, Cost]
+      const ratios = `${ratio(routed.netUs / sharded.netUs)} (${ratio(routed.grossUs / sharded.grossUs)})`
+      rows.push([`${places[where]}, ${title}`, ...cells, ratios])
     }
   }
   stopProcesses()
   return paragraphs(
-    `One of ${serverCount} servers on loopback emits messages of 200 bytes to a room with one client. The figures are the CPU time of all servers and Redis for one emit. They include the gossip and the write to the client.`,
+    `One of ${serverCount} servers on loopback emits messages of 200 bytes to a room with one client. The figures are the µs of CPU time that one emit adds in all servers and Redis together, with the write to the client. Those in brackets also include what the idle processes use in the same time, which is mostly gossip.`,
     markdown(['', '`routeByRoom`', 'without it', 'Redis sharded', 'no adapter', '`routeByRoom` / Redis sharded'], rows),
   )
 }
 
+interface Cost {
+  readonly grossUs: number
+  /** Without the CPU time that the processes use when they are idle. */
+  readonly netUs: number
+}
+
 /** The systems take short turns, so that other work on the machine disturbs all of them alike. */
-const measure = async (all: readonly Servers[], load: Load, where: keyof typeof places, turns: number): Promise<number[]> => {
-  const samples = all.map((): number[] => [])
+const measure = async (
+  all: readonly Servers[],
+  load: Load,
+  where: keyof typeof places,
+  turns: number,
+): Promise<Cost[]> => {
+  const samples = all.map((): Cost[] => [])
   for (let turn = 0; turn < turns; turn++) {
-    for (const [i, servers] of all.entries()) samples[i]!.push((1000 * (await servers.emitToRoom(load, where))) / load.messages)
+    const idle = await Promise.all(all.map((servers) => servers.idle(1000)))
+    for (const [i, servers] of all.entries()) {
+      const { cpuMs, tookMs } = await servers.emitToRoom(load, where)
+      const idleMs = (idle[i]!.cpuMs * tookMs) / idle[i]!.tookMs
+      samples[i]!.push({ grossUs: (1000 * cpuMs) / load.messages, netUs: (1000 * (cpuMs - idleMs)) / load.messages })
+    }
   }
-  return samples.map(median)
+  return samples.map((costs) => ({
+    grossUs: median(costs.map(({ grossUs }) => grossUs)),
+    netUs: median(costs.map(({ netUs }) => netUs)),
+  }))
 }

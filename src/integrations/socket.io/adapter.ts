@@ -5,12 +5,22 @@ import {
   type Room,
   type Session as Restored,
 } from 'socket.io-adapter'
+import type { Command, LocalSockets, Namespaces } from './namespaces.js'
+import type { Questions } from './questions.js'
 import type { Recovery } from './recovery.js'
-import type { Command, LocalSockets, Relay } from './relay.js'
+import type { Relay } from './relay.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import type { Session, Sessions } from './sessions.js'
-import { eventType, interrupt, type IoNamespace, type IoSocket, type Packet, type Selection } from './socket-io.js'
+import {
+  type Data,
+  eventType,
+  interrupt,
+  type IoNamespace,
+  type IoSocket,
+  type Packet,
+  type Selection,
+} from './socket-io.js'
 
 /** What all namespaces of one Socket.IO server share. */
 export interface Parts {
@@ -18,13 +28,15 @@ export interface Parts {
   readonly routes: Routes
   readonly sessions: Sessions
   readonly recovery: Recovery
+  readonly namespaces: Namespaces
   readonly relay: Relay
+  readonly questions: Questions
 }
 
 /** A client chooses its session id and its offset. Real ones are much shorter, and longer ones are not worth sending to all servers. */
 const maxIdLength = 64
 
-/** One namespace of a Socket.IO server. It passes operations to the relay. Its base class, the in-memory adapter, serves the local sockets. */
+/** One namespace of a Socket.IO server. It passes each operation to all servers. Its base class, the in-memory adapter, serves the local sockets. */
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
   /** `undefined` without connection state recovery. */
@@ -44,7 +56,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   override init(): void {
     const { nsp, parts } = this
-    parts.relay.add(nsp.name, this)
+    parts.namespaces.add(nsp.name, this)
     this.on('create-room', (room: Room) => parts.routes.hold(nsp.name, room))
     this.on('delete-room', (room: Room) => parts.routes.release(nsp.name, room))
     // `io.adapter()` replaces an adapter without closing it.
@@ -53,7 +65,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   override close(): void {
-    this.parts.relay.remove(this.nsp.name, this)
+    this.parts.namespaces.remove(this.nsp.name, this)
   }
 
   override serverCount(): Promise<number> {
@@ -97,16 +109,16 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     count: (clients: number) => void,
     ack: (answer: unknown) => void,
   ): void {
-    const { relay, servers } = this.parts
-    // Socket.IO needs exactly as many counts as `serverCount` says now. The relay reports one, for all servers together.
+    const { questions, servers } = this.parts
+    // Socket.IO needs exactly as many counts as `serverCount` says now. The last one has the clients of all servers.
     servers.live.forEach(() => count(0))
-    relay
+    questions
       .askClients$(this.#selectionOf(options), packet.data, options.flags ?? {})
       .subscribe((report) => servers.guard(() => (report[0] === 'count' ? count(report[1]) : ack(report[1]))))
   }
 
   override fetchSockets(options: BroadcastOptions): Promise<unknown[]> {
-    return this.parts.relay.fetchSockets(this.#selectionOf(options), options.flags ?? {})
+    return this.parts.questions.fetchSockets(this.#selectionOf(options), options.flags ?? {})
   }
 
   override addSockets(options: BroadcastOptions, rooms: Room[]): void {
@@ -122,25 +134,22 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   override serverSideEmit(data: unknown[]): void {
-    const { relay, servers } = this.parts
+    const { relay, questions, servers } = this.parts
     if (typeof data.at(-1) !== 'function') return relay.emitToServers(this.nsp.name, data)
     const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
-    void relay.askServers(this.nsp.name, data).then(({ error, answers }) => servers.guard(() => ack(error, answers)))
+    void questions
+      .askServers(this.nsp.name, data)
+      .then(({ error, answers }) => servers.guard(() => ack(error, answers)))
   }
 
   // Operations on the local sockets
 
-  deliver(selection: Selection, data: readonly unknown[], flags: BroadcastFlags, offset: string | undefined): void {
+  deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, optionsOf(selection, flags))
   }
 
-  ask(
-    selection: Selection,
-    data: readonly unknown[],
-    flags: BroadcastFlags,
-    ack: (answer: unknown) => void,
-  ): [number, () => void] {
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void] {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
     super.broadcastWithAck(packet, optionsOf(selection, flags), (count) => (clients = count), ack)
@@ -158,7 +167,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     return super.fetchSockets(optionsOf(selection)) as Promise<IoSocket[]>
   }
 
-  receiveFromServer(data: readonly unknown[]): void {
+  receiveFromServer(data: Data): void {
     this.nsp._onServerSideEmit(data)
   }
 
@@ -196,8 +205,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   #connect(socket: IoSocket): void {
-    const { relay, sessions } = this.parts
-    relay.add(this.nsp.name, this) // the namespace may have been cleaned up while the client was connecting
+    const { namespaces, sessions } = this.parts
+    namespaces.add(this.nsp.name, this) // the namespace may have been cleaned up while the client was connecting
     if (this.#lifetimeMs === undefined) return
     const session = socket.recovered ? sessions.get(socket.pid) : this.#createSession(socket)
     if (session === undefined || session.arrival !== undefined) return this.#refuse(socket)
@@ -208,7 +217,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     session.lifetimeMs = this.#lifetimeMs
     this.#sessions.set(socket.id, session)
     try {
-      for (const { id, data } of session.events) socket.packet({ type: eventType, data: [...data, id] })
+      for (const { id, data } of session.events)
+        if (data !== null) socket.packet({ type: eventType, data: [...data, id] })
     } catch {
       this.#refuse(socket) // the `emit` of that event has thrown the same error
     }

@@ -10,6 +10,8 @@ import { didYouMean } from '../../lib/options.js'
 import { show } from '../../lib/show.js'
 import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
 import { GossipAdapter, type Parts } from './adapter.js'
+import { Namespaces } from './namespaces.js'
+import { Questions } from './questions.js'
 import { Recovery } from './recovery.js'
 import { Relay } from './relay.js'
 import { Routes } from './routes.js'
@@ -69,7 +71,7 @@ export const createAdapter = <V extends object, S extends MessageSchema>(
   // no arrow function: Socket.IO calls it with `new`
   return function (untyped) {
     const namespace = untyped as IoNamespace
-    if (slot.server !== namespace.server && !parts.relay.isEmpty) throw nameInUse(name)
+    if (slot.server !== namespace.server && !parts.namespaces.isEmpty) throw nameInUse(name)
     slot.server = namespace.server
     return new GossipAdapter(namespace, parts)
   }
@@ -80,9 +82,11 @@ const start = (gossip: Node, messages: Messages, name: string, routeByRoom: bool
   const routes = new Routes(servers, routeByRoom)
   const sessions = new Sessions(servers, routes)
   const recovery = new Recovery(servers, routes, sessions)
-  const relay = new Relay(servers, routes, sessions)
+  const namespaces = new Namespaces()
+  const relay = new Relay(servers, routes, namespaces, sessions)
+  const questions = new Questions(servers, routes, namespaces)
   servers.start()
-  return { servers, routes, sessions, recovery, relay }
+  return { servers, routes, sessions, recovery, namespaces, relay, questions }
 }
 
 const nameInUse = (name: string): ConfigError =>

@@ -44,7 +44,7 @@ interface Contents extends Pick<Session, 'pid' | 'data' | 'offset' | 'lifetimeMs
 }
 
 /** The stream of step 3. An event travels once, however many sessions have it. */
-type Part = ['progress', Progress] | ['event', id: string, data: readonly unknown[]] | ['session', Contents]
+type Part = ['progress', Progress] | ['event', id: string, data: StoredEvent['data']] | ['session', Contents]
 
 /** A session may move while the servers are asked for it. So it counts as lost only if two searches find nothing. */
 const maxMisses = 2

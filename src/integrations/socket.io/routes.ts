@@ -1,4 +1,4 @@
-import { EMPTY, filter, finalize, retry, startWith, Subject, takeUntil, timer } from 'rxjs'
+import { EMPTY, filter, finalize, interval, retry, startWith, Subject, takeUntil, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import type { Servers } from './servers.js'
@@ -9,6 +9,9 @@ type Change = readonly [added: readonly number[], removed: readonly number[]]
 
 const firstRetryMs = 250
 const maxRetryMs = 30_000
+const pauseCheckMs = 500
+/** The smallest `pauseToleranceMs`. */
+const pauseMs = 1000
 
 /**
  * Which servers have which rooms, for the option `routeByRoom`.
@@ -25,6 +28,8 @@ export class Routes {
   readonly #unannounced = new Set<number>()
   readonly #changes = new Subject<Change>()
   #suspensions = 0
+  /** When this process was last known to run. `undefined` until a server has sent its rooms. */
+  #runningMs: number | undefined
 
   constructor(
     private readonly servers: Servers,
@@ -48,7 +53,9 @@ export class Routes {
 
   /** Those of the servers that may have selected sockets. */
   select(peers: readonly PeerName[], { namespace, rooms }: Selection): readonly PeerName[] {
-    if (this.#tables.size === 0 || rooms.length === 0 || this.#suspensions > 0) return peers
+    if (this.#tables.size === 0 || rooms.length === 0) return peers
+    this.#noticePause()
+    if (this.#suspensions > 0) return peers
     const hashes = rooms.map((room) => hashOf(namespace, room))
     return peers.filter((peer) => {
       const table = this.#tables.get(peer)
@@ -65,7 +72,7 @@ export class Routes {
     if (this.isEnabled) this.#count(hashOf(namespace, room), -1)
   }
 
-  /** Sends every packet to all servers until they have announced the rooms that a `socketsJoin` of this server has just created. */
+  /** Sends every packet to all servers until their rooms are known again, for example those that a `socketsJoin` has just created. */
   suspend(): void {
     if (!this.isEnabled && this.#tables.size === 0) return
     this.#suspensions += 1
@@ -98,6 +105,19 @@ export class Routes {
     for (const hash of added) table.add(hash)
     for (const hash of removed) table.delete(hash)
     this.#tables.set(peer, table)
+    if (this.#runningMs !== undefined) return
+    const { keys, closed$ } = this.servers
+    this.#noticePause()
+    interval(pauseCheckMs, keys.scheduler)
+      .pipe(takeUntil(closed$))
+      .subscribe(() => this.#noticePause())
+  }
+
+  /** A `join` does not wait for a server that is reported as failed. So after a pause, this server may lack rooms. */
+  #noticePause(): void {
+    const nowMs = this.servers.keys.clock().monotonicMs
+    if (nowMs - (this.#runningMs ?? nowMs) > pauseMs) this.suspend()
+    this.#runningMs = nowMs
   }
 }
 

@@ -1,4 +1,5 @@
-import { delay, endWith, ignoreElements, type Observable, race, Subject, takeUntil, timer } from 'rxjs'
+import { delay, endWith, filter, ignoreElements, type Observable, race, Subject, takeUntil, timer } from 'rxjs'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import { type Messages, RequestError, type RequestHandler, type StreamHandler } from '../../messages/index.js'
@@ -43,11 +44,15 @@ export class Servers {
   readonly removed$ = new Subject<PeerName>()
   /** Emits when the messages of this node have closed. */
   readonly closed$: Observable<unknown>
+  /** Emits when this server has missed messages of another, which may have been events. */
+  readonly gaps$: Observable<unknown>
   readonly keys: Namespace
   /** The topic of events and commands, and the prefix of all other topics. */
   readonly topic: string
 
   readonly #servers = new Map<PeerName, Server>()
+  /** A server that was forgotten in a long partition may report its gap before gossip shows its key again. */
+  readonly #former = new BoundedMap<PeerName, true>(1000)
   readonly #askSync: (peer: PeerName, phase: Phase) => Observable<SyncAnswer>
   readonly #idPrefix = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
   /** The work that waits for the start. `undefined` afterwards. */
@@ -65,6 +70,7 @@ export class Servers {
     this.keys = gossip.namespace('socket.io')
     this.topic = `grapevine-rx/socket.io/${name}`
     this.closed$ = endOf(messages.peers$)
+    this.gaps$ = messages.gaps$.pipe(filter(({ peer }) => this.#servers.has(peer) || this.#former.has(peer)))
     this.#askSync = this.defineRequest('sync', (phase: Phase, { peer }) => {
       const server = phase === 'finished' ? this.#servers.get(peer) : this.#add(peer)
       if (server !== undefined) server.hasFinished = phase === 'finished'
@@ -162,6 +168,11 @@ export class Servers {
     }
   }
 
+  /** For a packet that is too long or is no JSON. Socket.IO has no way to tell the caller. */
+  reportLoss(cause: unknown): void {
+    this.keys.report({ kind: 'messages-lost', count: 1, message: `a Socket.IO packet was lost: ${messageOf(cause)}` })
+  }
+
   /** Of two servers that start together, the second to reach a third server learns of the first from its answer. */
   async #introduce(): Promise<void> {
     await this.gossip.joined().catch(() => undefined)
@@ -223,6 +234,7 @@ export class Servers {
 
   #remove(peer: PeerName): void {
     this.#servers.delete(peer)
+    this.#former.set(peer, true)
     this.#updateLists()
     this.removed$.next(peer)
   }

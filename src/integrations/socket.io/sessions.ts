@@ -2,13 +2,14 @@ import { type Subscription, takeUntil, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
-import { interrupt, type IoSocket, type Selection } from './socket-io.js'
+import { type Data, interrupt, type IoSocket, type Selection } from './socket-io.js'
 
 /** An event that a client may have missed. The sessions of a server share it. */
 export interface StoredEvent {
   /** The client gets it as the last argument, and presents it as its offset when it returns. */
   readonly id: string
-  readonly data: readonly unknown[]
+  /** `null` for a volatile event. */
+  readonly data: Data | null
   readonly storedMs: number
 }
 
@@ -51,7 +52,9 @@ export class Sessions {
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
-  ) {}
+  ) {
+    servers.gaps$.subscribe(() => this.all.forEach((session) => this.remove(session)))
+  }
 
   get all(): Session[] {
     return [...this.#byPid.values()]
@@ -128,7 +131,7 @@ export class Sessions {
   }
 
   /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
-  store(selection: Selection, id: string, data: readonly unknown[], isLocal: boolean): void {
+  store(selection: Selection, id: string, data: Data | null, isLocal: boolean): void {
     if (this.#byPid.size === 0) return
     const event = { id, data, storedMs: this.nowMs }
     for (const { events, arrival } of this.select(selection)) if (!isLocal || arrival === undefined) events.push(event)

@@ -4,11 +4,13 @@ import type { Adapter, Room } from 'socket.io-adapter'
 /** `PacketType.EVENT` of the Socket.IO protocol. */
 export const eventType = 2
 
+/** The name of an event, and its arguments. */
+export type Data = readonly unknown[]
+
 /** An event for clients. */
 export interface Packet {
   readonly type: number
-  /** The name of the event, and its arguments. */
-  readonly data: readonly unknown[]
+  readonly data: Data
   /** The number of the acknowledgement, if the event asks for one. */
   readonly id?: number
 }
@@ -24,7 +26,7 @@ export interface IoNamespace {
   readonly sockets: ReadonlyMap<string, IoSocket>
   use(middleware: (socket: IoSocket, next: () => void) => void): void
   prependListener(event: 'connect', listener: (socket: IoSocket) => void): void
-  _onServerSideEmit(data: readonly unknown[]): void
+  _onServerSideEmit(data: Data): void
 }
 
 export interface IoSocket {

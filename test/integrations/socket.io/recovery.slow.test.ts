@@ -180,6 +180,25 @@ describe('a client recovers', () => {
     expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
   })
 
+  test('if its last event was volatile and ended in a string', async () => {
+    const { client, b } = await start()
+    b.volatile.emit('x', 'typing')
+    await site.advance(20)
+    client.drop()
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, ['typing']])
+  })
+
+  test('with 600 others whose server has left', async () => {
+    const { a, b, c } = await start()
+    const clients = Array.from({ length: 601 }, () => site.client(a))
+    await site.advance(20)
+    await site.settle(site.shutDown(a))
+    c.emit('x', 1)
+    clients.forEach((client, i) => client.reconnect(i % 2 === 0 ? b : c))
+    await site.advance(100)
+    expect(clients.filter(({ socket, heard }) => socket.recovered === true && heard.join() === '1')).toHaveLength(601)
+  })
+
   test('if its last event is older than maxDisconnectionDuration', async () => {
     const { client, b } = await start({ recovery: { maxDisconnectionDuration: 1000 } })
     await site.advance(7000)
@@ -320,5 +339,15 @@ describe('a client is not recovered', () => {
     for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
     await site.until(() => !client.socket.connected)
     expect(await site.reconnect(client, a)).toBe(false)
+  })
+
+  test('after a partition in which a server has given up events for it', async () => {
+    const { client, a, c } = await start()
+    site.cluster.network.partition(['c'], ['a', 'b'])
+    c.to('room').emit('x', 1)
+    await site.advance(50_000)
+    site.cluster.network.heal()
+    await site.until(() => !client.socket.connected)
+    expect([await site.reconnect(client, a), client.heard]).toEqual([false, []])
   })
 })

@@ -175,6 +175,17 @@ describe('routing by room', () => {
     expect(clients.map(({ heard }) => heard.sort().join())).toEqual(['a,d', 'a,d'])
   })
 
+  test('a server that wakes from a pause reaches a room that was joined meanwhile', async () => {
+    const [a, b] = await start({ routeByRoom: true })
+    const client = await site.connect(b)
+    site.cluster.pause('a')
+    await site.settle(Promise.resolve(client.onServer().join('room')))
+    site.cluster.time('a').whenRunning(() => a.to('room').emit('x', 1))
+    site.cluster.resume('a')
+    await site.advance(3000)
+    expect(client.heard).toEqual([1])
+  })
+
   test('a room that was joined during a partition gets its packets afterwards, and routing resumes', async () => {
     const [a, b, c] = await start({ routeByRoom: true })
     const client = await site.connect(b)

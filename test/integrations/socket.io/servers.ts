@@ -4,7 +4,7 @@ import { createGossip, type Gossip } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import * as t from 'io-ts'
-import { Server, type Socket as ServerSocket } from 'socket.io'
+import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
 /** Short intervals keep the tests fast. */
@@ -21,11 +21,15 @@ export let clients: Socket[] = []
 /** The server's side of each client. */
 export let sockets: ServerSocket[] = []
 
-const startServer = async (name: string, seeds: readonly string[]): Promise<Node> => {
+export const startServer = async (
+  name: string,
+  seeds: readonly string[],
+  options: Partial<ServerOptions> = {},
+): Promise<Node> => {
   const gossip = createGossip({ cluster: 'sockets', name, seeds, ...pace })
   const messages = await createMessages(gossip, { schema: { chat: t.string } }) // the adapter is exempt from it
   const http = createServer()
-  const io = new Server(http, { adapter: createAdapter(gossip, messages) })
+  const io = new Server(http, { adapter: createAdapter(gossip, messages), ...options })
   await new Promise<void>((resolve) => http.listen(0, resolve))
   return { gossip, io, port: (http.address() as AddressInfo).port }
 }

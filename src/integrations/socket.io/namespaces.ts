@@ -1,0 +1,44 @@
+import type { BroadcastFlags, Room } from 'socket.io-adapter'
+import type { Data, IoSocket, Selection } from './socket-io.js'
+
+/** What `socketsJoin`, `socketsLeave` and `disconnectSockets` do to the selected sockets. */
+export type Command = readonly ['join' | 'leave', rooms: Room[]] | readonly ['disconnect', closesConnection: boolean]
+
+/** The sockets of one namespace on this server. */
+export interface LocalSockets {
+  deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void
+  /** Returns the number of receivers, and a function that ends the wait for their answers. */
+  ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void]
+  execute(selection: Selection, command: Command): void
+  find(selection: Selection): Promise<IoSocket[]>
+  receiveFromServer(data: Data): void
+}
+
+/**
+ * The open namespaces of this server.
+ *
+ * Clients choose the names and the number of dynamic namespaces, so the servers do not announce them. A server also answers for a
+ * namespace that it does not have.
+ */
+export class Namespaces {
+  readonly #byName = new Map<string, readonly LocalSockets[]>()
+
+  get isEmpty(): boolean {
+    return this.#byName.size === 0
+  }
+
+  /** A name has two entries if `cleanupEmptyChildNamespaces` has removed a namespace while a client was connecting to it. */
+  get(name: string): readonly LocalSockets[] {
+    return this.#byName.get(name) ?? []
+  }
+
+  add(name: string, local: LocalSockets): void {
+    if (!this.get(name).includes(local)) this.#byName.set(name, [...this.get(name), local])
+  }
+
+  remove(name: string, local: LocalSockets): void {
+    const others = this.get(name).filter((other) => other !== local)
+    if (others.length > 0) this.#byName.set(name, others)
+    else this.#byName.delete(name)
+  }
+}
