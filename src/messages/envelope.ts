@@ -65,7 +65,9 @@ export const encode = (envelope: Envelope): Encoded => {
 }
 
 export const frameOf = (envelopes: readonly Encoded[]): Buffer => {
-  const json = Buffer.from(`[${envelopes.map(({ text }) => text).join()}]\0`)
+  // ASCII has the same bytes in Latin-1, which Node copies instead of encoding it.
+  const isAscii = envelopes.every(({ text, bytes }) => text.length === bytes)
+  const json = Buffer.from(`[${envelopes.map(({ text }) => text).join()}]\0`, isAscii ? 'latin1' : 'utf8')
   const binaries = envelopes.map(({ binary }) => binary).filter((binary) => binary !== undefined)
   return binaries.length === 0 ? json : Buffer.concat([json, ...binaries])
 }

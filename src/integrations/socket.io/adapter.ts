@@ -145,6 +145,8 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   // Operations on the local sockets
 
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
+    // The base class would encode the packet even if nobody gets it.
+    if (selection.rooms.length > 0 && !selection.rooms.some((room) => this.rooms.has(room))) return
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
     super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, optionsOf(selection, flags))
   }
@@ -258,8 +260,10 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 }
 
+const noRooms = new Set<Room>()
+
 const optionsOf = ({ rooms, except }: Selection, flags: BroadcastFlags = {}): BroadcastOptions => ({
   rooms: new Set(rooms),
-  except: new Set(except),
+  except: except.length === 0 ? noRooms : new Set(except),
   flags,
 })

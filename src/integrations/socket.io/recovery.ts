@@ -46,9 +46,8 @@ interface Contents extends Pick<Session, 'pid' | 'data' | 'offset' | 'lifetimeMs
 /** The stream of step 3. An event travels once, however many sessions have it. */
 type Part = ['progress', Progress] | ['event', id: string, data: StoredEvent['data']] | ['session', Contents]
 
-/** A session may move while the servers are asked for it. So it counts as lost only if two searches find nothing. */
-const maxMisses = 2
-const maxSearches = 6
+/** A third server may take a session first, for example from a server that leaves. The search then begins again. */
+const maxSearches = 5
 /** Longer than a sync can take. */
 const transferTimeoutMs = 15_000
 const sessionsPerHandover = 500
@@ -91,15 +90,11 @@ export class Recovery {
     await this.servers.started()
     let session = await this.#claim(claim)
     const isWanted = (): boolean => this.#claims.get(claim.pid) === claim && !this.isLeaving
-    for (
-      let searches = 0, misses = 0;
-      !session && isWanted() && searches < maxSearches && misses < maxMisses;
-      searches++
-    ) {
+    for (let searches = 0; session === undefined && isWanted() && searches < maxSearches; searches++) {
       const found = await this.#search(claim)
-      if (found === undefined) misses += 1
-      else await this.#move(found.peer, [found.offer])
+      if (found !== undefined) await this.#move(found.peer, [found.offer])
       session = await this.#claim(claim)
+      if (found === undefined) break
     }
     const result = isWanted() ? session : undefined
     if (this.#claims.get(claim.pid) === claim) this.#claims.delete(claim.pid)
@@ -116,6 +111,7 @@ export class Recovery {
     return session.socket === undefined && session.expiresMs > sessions.nowMs ? session : undefined
   }
 
+  /** Also finds a session that is moving: the old server syncs with this one before it lets go, and the new server has it by then. */
   #search(claim: Claim): Promise<{ peer: PeerName; offer: Offer } | undefined> {
     const answers = this.servers.live.map((peer) =>
       this.#find(peer, claim).pipe(

@@ -6,17 +6,18 @@ import type { Servers } from './servers.js'
 import type { Sessions } from './sessions.js'
 import type { Data, Selection } from './socket-io.js'
 
-/** Nearly all messages are events. They are flat, because writing and parsing JSON is the largest cost of the adapter. */
-type Message =
-  | readonly [
-      'event',
-      id: string,
-      namespace: string,
-      Data,
-      rooms: readonly Room[],
-      except?: readonly Room[],
-      flags?: BroadcastFlags,
-    ]
+/** Nearly all messages are events. They are short, because writing and parsing JSON is the largest cost of the adapter. */
+type Event = readonly [
+  id: string,
+  namespace: string,
+  Data,
+  rooms: readonly Room[],
+  except?: readonly Room[],
+  flags?: BroadcastFlags,
+]
+
+/** All other messages. A later version may add kinds, which this one ignores. */
+type Notice =
   | readonly ['command', Selection, Command]
   | readonly ['server-event', namespace: string, Data]
   /** The sender could not encode an event. */
@@ -24,6 +25,8 @@ type Message =
 
 /** Carries out the operations without an answer on all servers. On this server they take effect at once, as with the in-memory adapter. */
 export class Relay {
+  readonly #noticeTopic: string
+
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
@@ -31,7 +34,9 @@ export class Relay {
     private readonly sessions: Sessions,
   ) {
     const { messages, topic } = servers
-    messages.of$<Message>(topic).subscribe(({ peer, value }) => servers.guard(() => this.#receive(peer, value)))
+    this.#noticeTopic = `${topic}/notice`
+    messages.of$<Event>(topic).subscribe(({ peer, value }) => servers.guard(() => this.#receiveEvent(peer, value)))
+    messages.of$<Notice>(this.#noticeTopic).subscribe(({ value }) => servers.guard(() => this.#receiveNotice(value)))
   }
 
   emit(selection: Selection, data: Data, flags: BroadcastFlags): void {
@@ -39,12 +44,11 @@ export class Relay {
     const isLocal = flags.local === true
     const id = this.servers.nextId(isLocal)
     const isPlain = except.length === 0 && flags.volatile === undefined && flags.compress === undefined
-    const message: Message = isPlain
-      ? ['event', id, namespace, data, rooms]
-      : ['event', id, namespace, data, rooms, except, flags]
+    const event: Event = isPlain ? [id, namespace, data, rooms] : [id, namespace, data, rooms, except, flags]
     this.servers.whenStarted(() => {
       const peers = isLocal ? [] : this.routes.select(this.servers.all, selection)
-      if (!this.#send(peers, message) && flags.volatile === undefined) this.#send(peers, ['lost', selection])
+      if (!this.#send(peers, this.servers.topic, event) && flags.volatile === undefined)
+        this.#notify(peers, ['lost', selection])
     })
     this.#deliver(selection, data, flags, id)
   }
@@ -52,7 +56,7 @@ export class Relay {
   command(selection: Selection, command: Command, flags: BroadcastFlags): void {
     if (flags.local !== true) {
       this.servers.whenStarted(() => {
-        this.#send(this.routes.select(this.servers.all, selection), ['command', selection, command])
+        this.#notify(this.routes.select(this.servers.all, selection), ['command', selection, command])
         if (command[0] === 'join') this.routes.suspend()
       })
       this.#endAbsentSessions(selection, command)
@@ -61,24 +65,24 @@ export class Relay {
   }
 
   emitToServers(namespace: string, data: Data): void {
-    this.servers.whenStarted(() => this.#send(this.servers.all, ['server-event', namespace, data]))
+    this.servers.whenStarted(() => this.#notify(this.servers.all, ['server-event', namespace, data]))
   }
 
-  #receive(peer: PeerName, message: Message): void {
-    switch (message[0]) {
-      case 'event': {
-        const [, id, namespace, data, rooms, except = [], flags = {}] = message
-        this.servers.received(peer, id)
-        return this.#deliver({ namespace, rooms, except }, data, flags, id)
-      }
+  #receiveEvent(peer: PeerName, [id, namespace, data, rooms, except = [], flags = {}]: Event): void {
+    this.servers.received(peer, id)
+    this.#deliver({ namespace, rooms, except }, data, flags, id)
+  }
+
+  #receiveNotice(notice: Notice): void {
+    switch (notice[0]) {
       case 'command':
-        this.#endAbsentSessions(message[1], message[2])
-        for (const local of this.namespaces.get(message[1].namespace)) local.execute(message[1], message[2])
-        return
+        this.#endAbsentSessions(notice[1], notice[2])
+        for (const local of this.namespaces.get(notice[1].namespace)) local.execute(notice[1], notice[2])
+        return this.routes.announce() // before the answer to the sync that ends the sender's suspension
       case 'server-event':
-        return this.namespaces.get(message[1]).at(-1)?.receiveFromServer(message[2])
+        return this.namespaces.get(notice[1]).at(-1)?.receiveFromServer(notice[2])
       case 'lost':
-        for (const session of this.sessions.select(message[1])) this.sessions.remove(session)
+        for (const session of this.sessions.select(notice[1])) this.sessions.remove(session)
     }
   }
 
@@ -101,10 +105,14 @@ export class Relay {
     }
   }
 
+  #notify(peers: readonly PeerName[], notice: Notice): void {
+    this.#send(peers, this.#noticeTopic, notice)
+  }
+
   /** Returns `false` if the message cannot travel. */
-  #send(peers: readonly PeerName[], message: Message): boolean {
+  #send(peers: readonly PeerName[], topic: string, message: Event | Notice): boolean {
     try {
-      if (peers.length > 0) this.servers.messages.send(peers, this.servers.topic, message)
+      if (peers.length > 0) this.servers.messages.send(peers, topic, message)
       return true
     } catch (cause) {
       this.servers.reportLoss(cause)

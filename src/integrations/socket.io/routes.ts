@@ -76,11 +76,15 @@ export class Routes {
   suspend(): void {
     if (!this.isEnabled && this.#tables.size === 0) return
     this.#suspensions += 1
-    // A server may answer the first round trip in the turn of the command, which is before it announces the rooms.
-    void this.servers
-      .sync()
-      .then(() => this.servers.sync())
-      .then(() => (this.#suspensions -= 1))
+    void this.servers.sync().then(() => (this.#suspensions -= 1))
+  }
+
+  /** Sends the changes of the rooms now. Otherwise those of one callback leave together after it. */
+  announce(): void {
+    const hashes = [...this.#unannounced]
+    this.#unannounced.clear()
+    const isHeld = (hash: number): boolean => this.#holders.has(hash)
+    if (hashes.length > 0) this.#changes.next([hashes.filter(isHeld), hashes.filter((hash) => !isHeld(hash))])
   }
 
   #count(hash: number, difference: number): void {
@@ -88,16 +92,9 @@ export class Routes {
     if (before + difference > 0) this.#holders.set(hash, before + difference)
     else this.#holders.delete(hash)
     if (before > 0 && this.#holders.has(hash)) return
-    if (this.#unannounced.size === 0) queueMicrotask(() => this.#announce())
+    if (this.#unannounced.size === 0) queueMicrotask(() => this.announce())
     this.#unannounced.add(hash)
     if (before === 0) this.announced = this.servers.sync()
-  }
-
-  #announce(): void {
-    const hashes = [...this.#unannounced]
-    this.#unannounced.clear()
-    const isHeld = (hash: number): boolean => this.#holders.has(hash)
-    this.#changes.next([hashes.filter(isHeld), hashes.filter((hash) => !isHeld(hash))])
   }
 
   #apply(peer: PeerName, [added, removed]: Change): void {

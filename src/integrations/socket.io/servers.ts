@@ -47,7 +47,7 @@ export class Servers {
   /** Emits when this server has missed messages of another, which may have been events. */
   readonly gaps$: Observable<unknown>
   readonly keys: Namespace
-  /** The topic of events and commands, and the prefix of all other topics. */
+  /** The topic of events, and the prefix of all other topics. It travels with each message. */
   readonly topic: string
 
   readonly #servers = new Map<PeerName, Server>()
@@ -68,7 +68,7 @@ export class Servers {
     private readonly name: string,
   ) {
     this.keys = gossip.namespace('socket.io')
-    this.topic = `grapevine-rx/socket.io/${name}`
+    this.topic = `grapevine-rx/io/${name}`
     this.closed$ = endOf(messages.peers$)
     this.gaps$ = messages.gaps$.pipe(filter(({ peer }) => this.#servers.has(peer) || this.#former.has(peer)))
     this.#askSync = this.defineRequest('sync', (phase: Phase, { peer }) => {

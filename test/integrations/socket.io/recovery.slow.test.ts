@@ -88,6 +88,29 @@ describe.each([
     expect([client.socket.recovered, client.heard]).toEqual([true, [1, 2, 3, 4]])
   })
 
+  test.each([
+    ['c', 'new'],
+    ['c', 'old'],
+    ['new', 'c'],
+  ])('the link from %s to %s may stall at any moment of a move', async (...link) => {
+    const { client, a, b, c } = await start({ routeByRoom })
+    const sent: number[] = []
+    for (let stallMs = 0; stallMs < 30; stallMs++) {
+      const [old, fresh] = stallMs % 2 === 0 ? [a, b] : [b, a]
+      const [from, to] = link.map((role) => ({ old, new: fresh })[role]?.name ?? role)
+      client.drop()
+      client.reconnect(fresh)
+      for (let ms = 0; ms < 40; ms++) {
+        if (ms === stallMs) site.cluster.network.cut(from!, to!)
+        c.to('room').emit('x', sent.push(sent.length) - 1)
+        await site.advance(1)
+      }
+      site.cluster.network.heal()
+      await site.advance(200)
+    }
+    expect(client.heard).toEqual(sent)
+  })
+
   test('a client is not recovered if a server that cannot be reached still has an event for it', async () => {
     const { client, b, c } = await start({ routeByRoom })
     site.cluster.network.cut('c', 'a')
@@ -232,6 +255,19 @@ describe('a client recovers', () => {
     expect(await site.reconnect(client, c)).toBe(true)
   })
 
+  test('if its session moves on while the new server searches for it', async () => {
+    const { client, a, c } = await start()
+    site.cluster.network.cut('c', 'a')
+    client.drop()
+    client.reconnect(c)
+    await site.advance(20)
+    void a.gossip.leave()
+    await site.advance(200)
+    site.cluster.network.heal()
+    await site.until(() => client.socket.connected)
+    expect(client.socket.recovered).toBe(true)
+  })
+
   test('in a dynamic namespace that was cleaned up when it dropped', async () => {
     const { a, b } = await start()
     for (const io of [a, b]) {
@@ -320,6 +356,21 @@ describe('a client is not recovered', () => {
     client.reconnect(b)
     await site.settle(new Promise((resolve) => client.socket.once('connect_error', resolve)))
     expect([client.heard, client.socket.receiveBuffer]).toEqual([[], []])
+  })
+
+  test('while an earlier attempt is in a middleware, and its new socket works', async () => {
+    const { client, b } = await start({ recovery: { skipMiddlewares: false } })
+    const delaysMs = [200, 0]
+    b.use((_, next) => site.cluster.scheduler.schedule(() => next(), delaysMs.shift()))
+    client.drop()
+    client.reconnect(b)
+    await site.advance(50)
+    client.drop()
+    expect(await site.reconnect(client, b)).toBe(false)
+    await site.advance(200)
+    b.emit('x', 1)
+    await site.advance(20)
+    expect(client.heard).toEqual([1])
   })
 
   test('if its session ends during its middlewares', async () => {

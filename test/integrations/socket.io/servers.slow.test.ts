@@ -28,6 +28,8 @@ describe('servers that come and go', () => {
 
   test('two servers that start together know each other when their first clients have connected', async () => {
     await start()
+    site.cluster.startMany(['d', 'e'])
+    await site.advance(1000)
     const servers = [await site.start('d'), await site.start('e')]
     const clients = servers.map((server) => site.client(server))
     await site.until(() => clients.every(({ socket }) => socket.connected))
@@ -125,8 +127,7 @@ describe('routing by room', () => {
   /** The names of the servers that get packets from now on, once for each packet. */
   const watch = (servers: readonly Node[]): string[] => {
     const receivers: string[] = []
-    for (const { name, messages } of servers)
-      messages.of$('grapevine-rx/socket.io/main').subscribe(() => receivers.push(name))
+    for (const { name, messages } of servers) messages.of$('grapevine-rx/io/main').subscribe(() => receivers.push(name))
     return receivers
   }
 
@@ -179,6 +180,7 @@ describe('routing by room', () => {
     const [a, b] = await start({ routeByRoom: true })
     const client = await site.connect(b)
     site.cluster.pause('a')
+    await site.advance(8000)
     await site.settle(Promise.resolve(client.onServer().join('room')))
     site.cluster.time('a').whenRunning(() => a.to('room').emit('x', 1))
     site.cluster.resume('a')

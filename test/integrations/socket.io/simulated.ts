@@ -24,11 +24,11 @@ export class Site {
     this.cluster = new SimulatedCluster({ seed: options.seed ?? 1 })
   }
 
-  /** Starts a node with a server. It greets each client, because a client can recover only after its first event. */
+  /** Starts a server, and its node unless that runs. It greets each client, because a client can recover only after its first event. */
   async start(name: string, overrides: SiteOptions = {}) {
     const { recovery, messages: limits, routeByRoom } = { ...this.options, ...overrides }
     const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status.kind !== 'draining')
-    const gossip = this.cluster.start(name, { seeds })
+    const gossip = this.cluster.names.includes(name) ? this.cluster.gossip(name) : this.cluster.start(name, { seeds })
     gossip.diagnostics$.subscribe(
       (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),
     )
