@@ -1,4 +1,4 @@
-import { once } from 'node:events'
+import { type EventEmitter, once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
@@ -26,13 +26,17 @@ const redisWith =
   (create: 'createAdapter' | 'createShardedAdapter'): Start =>
   async ({ redisPort: port }) => {
     const { createClient } = loadClient('redis') as {
-      createClient: (options: object) => { connect(): Promise<unknown> }
+      createClient: (options: object) => EventEmitter & { connect(): Promise<unknown> }
     }
     const theirs = loadClient('@socket.io/redis-adapter') as Record<
       typeof create,
       (...clients: unknown[]) => AdapterFactory
     >
-    const client = () => createClient({ socket: { host: '127.0.0.1', port } }).connect()
+    // At the end, Redis may be killed before this process.
+    const client = () =>
+      createClient({ socket: { host: '127.0.0.1', port } })
+        .on('error', () => undefined)
+        .connect()
     return { adapter: theirs[create](await client(), await client()), seed: port }
   }
 

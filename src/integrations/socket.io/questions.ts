@@ -32,26 +32,26 @@ const defaultTimeoutMs = 5000
 
 /** The operations that wait for answers of all live servers: broadcasts with acknowledgements, `fetchSockets` and `serverSideEmitWithAck`. */
 export class Questions {
-  readonly #fetch: (peer: PeerName, selection: Selection, timeoutMs: number) => Observable<unknown[]>
-  readonly #askServer: (peer: PeerName, question: [string, Data], timeoutMs: number) => Observable<unknown[]>
-  readonly #askClients: (peer: PeerName, question: [Selection, Data, BroadcastFlags]) => Observable<Report>
+  readonly #fetch$: (peer: PeerName, selection: Selection, timeoutMs: number) => Observable<unknown[]>
+  readonly #askServer$: (peer: PeerName, question: [string, Data], timeoutMs: number) => Observable<unknown[]>
+  readonly #askClients$: (peer: PeerName, question: [Selection, Data, BroadcastFlags]) => Observable<Report>
 
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
     private readonly namespaces: Namespaces,
   ) {
-    this.#fetch = servers.defineRequest('fetch', async (selection: Selection) =>
+    this.#fetch$ = servers.defineRequest('fetch', async (selection: Selection) =>
       (await this.#find(selection)).map(describe),
     )
-    this.#askServer = servers.defineRequest('ask-server', ([namespace, data]: [string, Data]) => {
+    this.#askServer$ = servers.defineRequest('ask-server', ([namespace, data]: [string, Data]) => {
       const local = this.namespaces.get(namespace).at(-1)
       if (local === undefined) return []
       return new Promise<unknown[]>((resolve) =>
         local.receiveFromServer([...data, (answer: unknown) => resolve([answer])]),
       )
     })
-    this.#askClients = servers.defineStream(
+    this.#askClients$ = servers.defineStream(
       'ask-clients',
       ([selection, data, flags]: [Selection, Data, BroadcastFlags]) => this.#askLocalClients$(selection, data, flags),
     )
@@ -59,26 +59,26 @@ export class Questions {
 
   /** Sends an event that asks for acknowledgements. Emits one count, when all servers have told theirs. */
   askClients$(selection: Selection, data: Data, flags: BroadcastFlags): Observable<Report> {
-    const ask = (peer: PeerName): Observable<Report> => {
+    const ask$ = (peer: PeerName): Observable<Report> => {
       let hasCount = false
-      return this.#askClients(peer, [selection, data, flags]).pipe(
+      return this.#askClients$(peer, [selection, data, flags]).pipe(
         tap(() => (hasCount = true)),
         catchError((cause: unknown) => (isGone(cause) && !hasCount ? of<Report>(['count', 0]) : this.#fail(cause))),
       )
     }
     const peers$ = flags.local === true ? of([]) : this.#peers$(selection)
-    const remote$ = peers$.pipe(mergeMap((peers) => withOneCount(peers.map(ask))))
+    const remote$ = peers$.pipe(mergeMap((peers) => withOneCount$(peers.map(ask$))))
     const local$ = this.#askLocalClients$(selection, data, flags).pipe(
       catchError((cause: unknown) => this.#fail(cause)),
     )
     // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
     const end$ = timer(Math.max(flags.timeout ?? 0, defaultTimeoutMs), this.servers.keys.scheduler)
-    return withOneCount([remote$, local$]).pipe(takeUntil(end$))
+    return withOneCount$([remote$, local$]).pipe(takeUntil(end$))
   }
 
   async fetchSockets(selection: Selection, { local, timeout = defaultTimeoutMs }: BroadcastFlags): Promise<unknown[]> {
     if (local === true) return this.#find(selection)
-    const remote = this.#gather(selection, (peer) => this.#fetch(peer, selection, timeout))
+    const remote = this.#gather(selection, (peer) => this.#fetch$(peer, selection, timeout))
     const [own, { answers, error }] = await Promise.all([this.#find(selection), remote])
     if (error !== null) throw error
     return [...own, ...answers]
@@ -86,7 +86,7 @@ export class Questions {
 
   askServers(namespace: string, data: Data): Promise<Gathered> {
     const everybody = { namespace, rooms: [], except: [] }
-    return this.#gather(everybody, (peer) => this.#askServer(peer, [namespace, data], defaultTimeoutMs))
+    return this.#gather(everybody, (peer) => this.#askServer$(peer, [namespace, data], defaultTimeoutMs))
   }
 
   /** Emits once: the live servers that may have selected sockets. */
@@ -100,19 +100,18 @@ export class Questions {
   }
 
   /** Waits for all servers. One that is gone has no answers, and causes no error. */
-  async #gather(selection: Selection, ask: (peer: PeerName) => Observable<unknown[]>): Promise<Gathered> {
+  async #gather(selection: Selection, ask$: (peer: PeerName) => Observable<unknown[]>): Promise<Gathered> {
     const errors: Error[] = []
-    const orNothing = catchError<unknown[], Observable<unknown[]>>((error: Error) => {
-      if (!isGone(error)) errors.push(error)
-      return of([])
-    })
-    const answers = await firstValueFrom(
-      this.#peers$(selection).pipe(
-        mergeAll(),
-        mergeMap((peer) => ask(peer).pipe(orNothing)),
-        toArray(),
-      ),
+    const note = (error: unknown): unknown[] => {
+      if (!isGone(error)) errors.push(error as Error)
+      return []
+    }
+    const answers$ = this.#peers$(selection).pipe(
+      mergeAll(),
+      mergeMap((peer) => ask$(peer).pipe(catchError((error: unknown) => of(note(error))))),
+      toArray(),
     )
+    const answers = await firstValueFrom(answers$, { defaultValue: [] })
     const [cause = null] = errors
     const timeout = `timeout reached: only ${answers.length - errors.length} responses received out of ${answers.length}`
     return { answers: answers.flat(), error: codeOf(cause) === 'TIMEOUT' ? new Error(timeout, { cause }) : cause }
@@ -158,18 +157,18 @@ const describe = ({ id, handshake, rooms, data }: IoSocket) => ({
 })
 
 /** Merges reports. Each source has one count, and the result has their sum. */
-const withOneCount = (sources: readonly Observable<Report>[]): Observable<Report> => {
+const withOneCount$ = (sources: readonly Observable<Report>[]): Observable<Report> => {
   const counts: number[] = []
-  const total = (): Observable<Report> =>
+  const total$ = (): Observable<Report> =>
     counts.length === sources.length ? of(['count', counts.reduce((a, b) => a + b, 0)]) : EMPTY
   return merge(
-    total(),
+    total$(),
     ...sources.map((reports$) =>
       reports$.pipe(
         mergeMap((report) => {
           if (report[0] === 'ack') return of(report)
           counts.push(report[1])
-          return total()
+          return total$()
         }),
       ),
     ),

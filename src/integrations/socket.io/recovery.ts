@@ -55,9 +55,9 @@ const sessionsPerHandover = 500
 export class Recovery {
   /** From the call of `gossip.leave()` on. */
   isLeaving = false
-  readonly #find: (peer: PeerName, claim: Claim) => Observable<Offer | undefined>
-  readonly #take: (peer: PeerName, offers: readonly Offer[]) => Observable<Part>
-  readonly #handOver: (peer: PeerName, offers: readonly Offer[]) => Observable<void>
+  readonly #find$: (peer: PeerName, claim: Claim) => Observable<Offer | undefined>
+  readonly #take$: (peer: PeerName, offers: readonly Offer[]) => Observable<Part>
+  readonly #handOver$: (peer: PeerName, offers: readonly Offer[]) => Observable<void>
   /** The latest claim for each session that is being restored. */
   readonly #claims = new Map<string, Claim>()
   #transfers = 0
@@ -68,12 +68,12 @@ export class Recovery {
     private readonly routes: Routes,
     private readonly sessions: Sessions,
   ) {
-    this.#find = servers.defineRequest('find', async (claim: Claim) => {
+    this.#find$ = servers.defineRequest('find', async (claim: Claim) => {
       const session = await this.#claim(claim)
       return session && offerOf(session)
     })
-    this.#take = servers.defineStream('take', (offers: readonly Offer[]) => this.#give(offers))
-    this.#handOver = servers.defineRequest('hand-over', (offers: readonly Offer[], { peer }) =>
+    this.#take$ = servers.defineStream('take', (offers: readonly Offer[]) => this.#give(offers))
+    this.#handOver$ = servers.defineRequest('hand-over', (offers: readonly Offer[], { peer }) =>
       this.#move(peer, offers),
     )
     const delay = servers.gossip.delayLeave('Socket.IO sessions', (isLeaving) => {
@@ -114,7 +114,7 @@ export class Recovery {
   /** Also finds a session that is moving: the old server syncs with this one before it lets go, and the new server has it by then. */
   #search(claim: Claim): Promise<{ peer: PeerName; offer: Offer } | undefined> {
     const answers = this.servers.live.map((peer) =>
-      this.#find(peer, claim).pipe(
+      this.#find$(peer, claim).pipe(
         filter((offer) => offer !== undefined),
         map((offer) => ({ peer, offer })),
         catchError(() => EMPTY),
@@ -160,7 +160,7 @@ export class Recovery {
     }
     const silent = [...silentBefore, ...(routes.isEnabled ? await servers.sync() : [])] // announces the rooms
     try {
-      await this.#take(peer, offers)
+      await this.#take$(peer, offers)
         .pipe(timeout({ each: transferTimeoutMs, scheduler: servers.keys.scheduler }))
         .forEach(read)
     } catch (cause) {
@@ -221,7 +221,8 @@ export class Recovery {
     for (;;) {
       const batch = this.sessions.all.slice(0, sessionsPerHandover)
       if (batch.length === 0) return
-      await firstValueFrom(this.#handOver(peer, batch.map(offerOf))).catch(() => undefined)
+      const done$ = this.#handOver$(peer, batch.map(offerOf)).pipe(catchError(() => EMPTY))
+      await firstValueFrom(done$, { defaultValue: undefined })
       if (batch.every((session) => this.sessions.has(session))) return
     }
   }

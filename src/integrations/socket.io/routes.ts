@@ -1,4 +1,4 @@
-import { EMPTY, filter, finalize, interval, retry, startWith, Subject, takeUntil, timer } from 'rxjs'
+import { EMPTY, filter, finalize, interval, mergeMap, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import type { Servers } from './servers.js'
@@ -35,20 +35,19 @@ export class Routes {
     private readonly servers: Servers,
     readonly isEnabled: boolean,
   ) {
-    const roomsOf = servers.defineStream<undefined, Change>('rooms', () =>
+    const roomsOf$ = servers.defineStream<undefined, Change>('rooms', () =>
       isEnabled ? this.#changes.pipe(startWith<Change>([[...this.#holders.keys()], []])) : EMPTY,
     )
-    const delay = (_: unknown, failures: number) =>
+    const backoff$ = (_: unknown, failures: number) =>
       timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (failures - 1)), servers.keys.scheduler)
-    servers.added$.subscribe((peer) => {
-      roomsOf(peer, undefined)
-        .pipe(
-          finalize(() => this.#tables.delete(peer)),
-          retry({ delay, resetOnSuccess: true }),
-          takeUntil(servers.removed$.pipe(filter((removed) => removed === peer))),
-        )
-        .subscribe((change) => servers.guard(() => this.#apply(peer, change)))
-    })
+    const follow$ = (peer: PeerName) =>
+      roomsOf$(peer, undefined).pipe(
+        tap((change) => this.#apply(peer, change)),
+        finalize(() => this.#tables.delete(peer)),
+        retry({ delay: backoff$, resetOnSuccess: true }),
+        takeUntil(servers.removed$.pipe(filter((removed) => removed === peer))),
+      )
+    servers.added$.pipe(mergeMap(follow$)).subscribe()
   }
 
   /** Those of the servers that may have selected sockets. */

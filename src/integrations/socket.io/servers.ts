@@ -1,4 +1,4 @@
-import { delay, endWith, filter, ignoreElements, type Observable, race, Subject, takeUntil, timer } from 'rxjs'
+import { delayWhen, endWith, filter, ignoreElements, type Observable, race, Subject, takeUntil, timer } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
@@ -40,8 +40,10 @@ export class Servers {
   all: readonly PeerName[] = []
   /** The servers that can answer questions. */
   live: readonly PeerName[] = []
-  readonly added$ = new Subject<PeerName>()
-  readonly removed$ = new Subject<PeerName>()
+  readonly #added = new Subject<PeerName>()
+  readonly #removed = new Subject<PeerName>()
+  readonly added$ = this.#added.asObservable()
+  readonly removed$ = this.#removed.asObservable()
   /** Emits when the messages of this node have closed. */
   readonly closed$: Observable<unknown>
   /** Emits when this server has missed messages of another, which may have been events. */
@@ -53,7 +55,7 @@ export class Servers {
   readonly #servers = new Map<PeerName, Server>()
   /** A server that was forgotten in a long partition may report its gap before gossip shows its key again. */
   readonly #former = new BoundedMap<PeerName, true>(1000)
-  readonly #askSync: (peer: PeerName, phase: Phase) => Observable<SyncAnswer>
+  readonly #askSync$: (peer: PeerName, phase: Phase) => Observable<SyncAnswer>
   readonly #idPrefix = Buffer.from(crypto.getRandomValues(new Uint8Array(6))).toString('base64url')
   /** The work that waits for the start. `undefined` afterwards. */
   #waiting: (() => void)[] | undefined = []
@@ -69,9 +71,9 @@ export class Servers {
   ) {
     this.keys = gossip.namespace('socket.io')
     this.topic = `grapevine-rx/io/${name}`
-    this.closed$ = endOf(messages.peers$)
+    this.closed$ = endOf$(messages.peers$)
     this.gaps$ = messages.gaps$.pipe(filter(({ peer }) => this.#servers.has(peer) || this.#former.has(peer)))
-    this.#askSync = this.defineRequest('sync', (phase: Phase, { peer }) => {
+    this.#askSync$ = this.defineRequest('sync', (phase: Phase, { peer }) => {
       const server = phase === 'finished' ? this.#servers.get(peer) : this.#add(peer)
       if (server !== undefined) server.hasFinished = phase === 'finished'
       return { lastId: this.#lastId, servers: phase === 'starting' ? this.live : [] }
@@ -85,8 +87,13 @@ export class Servers {
     const changes: Observable<unknown>[] = [keys.values$(name), gossip.peers$]
     for (const changes$ of changes) changes$.pipe(takeUntil(closed$)).subscribe(() => this.#followGossip())
     closed$.subscribe(() => this.all.forEach((peer) => this.#remove(peer)))
-    // A node that stops closes its messages, too, and takes no more writes.
-    closed$.pipe(delay(0, keys.scheduler), takeUntil(endOf(gossip.peers$))).subscribe(() => keys.set(name, false))
+    // A node that stops closes its messages in the same turn, and takes no more writes.
+    closed$
+      .pipe(
+        delayWhen(() => Promise.resolve()),
+        takeUntil(endOf$(gossip.peers$)),
+      )
+      .subscribe(() => keys.set(name, false))
     race(this.#introduce(), timer(startTimeoutMs, keys.scheduler), closed$).subscribe(() => {
       for (const work of this.#waiting ?? []) this.guard(work) // includes work that is added meanwhile
       this.#waiting = undefined
@@ -187,7 +194,7 @@ export class Servers {
   async #syncNow(): Promise<readonly PeerName[]> {
     const silent: PeerName[] = []
     const syncWith = (peer: PeerName): Promise<void> =>
-      this.#askSync(peer, this.#phase)
+      this.#askSync$(peer, this.#phase)
         .forEach(({ lastId, servers }) => {
           this.received(peer, lastId)
           for (const other of servers) if (this.gossip.peers.get(other)?.status !== 'left') this.#add(other)
@@ -227,7 +234,7 @@ export class Servers {
     if (peer !== this.gossip.name && !this.#servers.has(peer)) {
       this.#servers.set(peer, { status: this.gossip.peers.get(peer)?.status, lastId: undefined, hasFinished: false })
       this.#updateLists()
-      this.added$.next(peer)
+      this.#added.next(peer)
     }
     return this.#servers.get(peer)
   }
@@ -236,7 +243,7 @@ export class Servers {
     this.#servers.delete(peer)
     this.#former.set(peer, true)
     this.#updateLists()
-    this.removed$.next(peer)
+    this.#removed.next(peer)
   }
 
   #updateLists(): void {
@@ -245,7 +252,7 @@ export class Servers {
   }
 }
 
-const endOf = (values$: Observable<unknown>): Observable<unknown> => values$.pipe(ignoreElements(), endWith(undefined))
+const endOf$ = (values$: Observable<unknown>): Observable<unknown> => values$.pipe(ignoreElements(), endWith(undefined))
 
 export const codeOf = (error: unknown): RequestError['code'] | undefined =>
   error instanceof RequestError ? error.code : undefined

@@ -42,7 +42,10 @@ class World {
   add(server: Server): void {
     const i = this.clients.length
     const client = this.site.client(server, namespaceOf(i))
-    client.socket.on('ask', (value: number, answer: (i: number) => void) => (client.heard.push(value), answer(i)))
+    client.socket.on('ask', (value: number, answer: (i: number) => void) => {
+      client.heard.push(value)
+      answer(i)
+    })
     client.socket.on('disconnect', (reason) => reason === 'io server disconnect' && client.heard.push(reason))
     this.clients.push(client)
   }

@@ -219,7 +219,7 @@ describe('a client recovers', () => {
     c.emit('x', 1)
     clients.forEach((client, i) => client.reconnect(i % 2 === 0 ? b : c))
     await site.advance(100)
-    expect(clients.filter(({ socket, heard }) => socket.recovered === true && heard.join() === '1')).toHaveLength(601)
+    expect(clients.filter(({ socket, heard }) => socket.recovered && heard.join() === '1')).toHaveLength(601)
   })
 
   test('if its last event is older than maxDisconnectionDuration', async () => {
@@ -376,7 +376,10 @@ describe('a client is not recovered', () => {
   test('if its session ends during its middlewares', async () => {
     const { client, b, c } = await start({ recovery: { skipMiddlewares: false } })
     const disconnected = jest.fn()
-    b.use((_, next) => (b.socketsLeave('room'), next()))
+    b.use((_, next) => {
+      b.socketsLeave('room')
+      next()
+    })
     b.on('connection', (socket) => socket.on('disconnect', disconnected).emit('x', 'too late'))
     client.drop()
     client.reconnect(b)

@@ -72,7 +72,7 @@ export class Site {
     client.reconnect(server)
     await this.until(() => client.socket.connected)
     await this.advance(20)
-    return client.socket.recovered === true
+    return client.socket.recovered
   }
 
   advance(ms: number): Promise<void> {
@@ -106,7 +106,7 @@ export const withEngine = (io: Server): Server => {
   const close = (): void => connections.forEach((connection) => connection.close())
   const engine = Object.assign(new EventEmitter(), { close })
   engine.on('connection', (connection: Connection) => connections.add(connection))
-  return io.bind(engine as never)
+  return io.bind(engine)
 }
 
 /** The server's end of a connection. */
@@ -143,8 +143,9 @@ export class Client {
     public server: Server,
     private readonly namespace: string,
   ) {
-    const transmit = (connection: Connection, work: () => void): void =>
-      void (connection.isCut || cluster.scheduler.schedule(work, 1))
+    const transmit = (connection: Connection, work: () => void): void => {
+      if (!connection.isCut) cluster.scheduler.schedule(work, 1)
+    }
     const open = (receive: (packet: object) => void, closed: () => void): Connection => {
       const connection: Connection = new Connection(
         (data) => transmit(connection, () => receive({ type: 'message', data })),
