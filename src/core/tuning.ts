@@ -99,8 +99,8 @@ export const maxLagRounds = 30
 export const maxStatusPauses = 10
 
 /**
- * In a small cluster, the writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, five nodes would send
- * four times as many messages for a steady writer.
+ * In a small cluster, the writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, each receiver of a
+ * steady writer would send three messages for each one that it gets.
  */
 export const smallClusterPauses = 12
 

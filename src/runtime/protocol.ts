@@ -102,7 +102,7 @@ export function protocol(
   )
 }
 
-/** Like `concatMap` for arrays. That operator subscribes to each array, which takes a sixth of the time of a write. */
+/** Like `concatMap` for arrays. That operator subscribes to each array, which is a noticeable part of a write's cost. */
 function expandEach<T, U>(project: (value: T) => readonly U[]): OperatorFunction<T, U> {
   return (source$) =>
     new Observable<U>((subscriber) =>

@@ -82,7 +82,7 @@ export function wakeUps(
 /** One day. Node's timers overflow after 24 days. */
 const maxDelayMs = 86_400_000
 
-/** This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators cost as much as the message. */
+/** This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for each. */
 function atDeadlines(
   deadlineMs$: Observable<number>,
   monotonicMs: () => number,

@@ -134,8 +134,7 @@ export class DigestBuilder {
    */
   declined(rows?: readonly DigestRow[]): DeclinedNames {
     const { context, peers, pulls, budget } = this
-    const pulled = pulls.underWay.map(({ name }) => name)
-    const names = new Set([...peers.backPressure.declinedPeers(context.now.monotonicMs), ...pulled])
+    const names = new Set([...peers.backPressure.declinedPeers(context.now.monotonicMs), ...pulls.underWay])
     const listed = [...names].filter((name) => rows === undefined || rows.some((row) => row.name === name))
     return declinedNames(context, listed, budget.declinedBytes)
   }

@@ -30,7 +30,8 @@ export class Receiver {
   receiveDeltas(message: ReplyMessage | DeltasMessage | RumorMessage, channel: Channel): boolean {
     const { type, sender, deltas } = message
     const isRumor = type === 'rumor'
-    const route = isRumor ? channel : 'pull' in message && message.pull !== undefined ? undefined : 'address'
+    const isPulled = type === 'deltas' && message.pull !== undefined
+    const route = isRumor ? channel : 'address'
     const sizeBefore = this.peers.size
     let isCut = false
     this.merger.reviveFailed(deltas)
@@ -41,7 +42,7 @@ export class Receiver {
       }
       const isAnnounced = this.hearsay.confirm(delta.name) || this.pulls.isRumor(delta.name)
       if (this.merger.mergeDelta(delta, sender.name, isRumor || isAnnounced)) isCut = true
-      this.pulls.offered(delta, sender, route)
+      this.pulls.offered(delta, sender, isPulled ? undefined : route)
     }
     return isCut || this.peers.size - sizeBefore >= manyNewPeers
   }

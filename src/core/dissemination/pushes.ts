@@ -95,6 +95,7 @@ export class Pushes {
     const delta = deltas.find(({ name }) => name === own.name)
     if (target?.generation !== sender.generation || delta?.generation !== this.#generation) return
     const isCut = delta.toVersion < delta.senderMaxVersion
+    // The peer lacked writes that it was sent, so a push was lost.
     if (delta.fromVersion < target.sentVersion && !isCut) target.doubledLeft = doubledAfterLoss
     target.sentVersion = Math.max(target.sentVersion, delta.toVersion)
     target.creditBytes = isCut ? 0 : delta.entries.reduce((bytes, entry) => bytes - entry.bytes, windowBytes)

@@ -1,0 +1,90 @@
+import { Window } from '../flow-control/window.js'
+import type { Sender } from '../protocol/message.js'
+import type { Channel, Context } from '../step.js'
+import { doubledAfterLoss, initialWindowBytes, minPullTimeoutMs, minWindowBytes, promptPulls } from '../tuning.js'
+
+/** The pulls to one node since its last answer. */
+interface Unanswered {
+  /** The number of the first one, and when it was sent. */
+  readonly first: number
+  readonly sentMs: number
+  count: number
+  /** The sum of their timeouts. */
+  waitedMs: number
+}
+
+/** A node from which this node pulls: how much to ask of it at a time, and when to ask again. */
+export class PullSource {
+  /** The connection that the node has opened. It needs no new one, and works behind a firewall. */
+  channel: Channel | undefined
+  /** When the answer to the last pull is overdue. */
+  dueMs = -Infinity
+  readonly #window: Window
+  #roundTripMs: number
+  #unanswered: Unanswered | undefined
+  #doubledLeft = 0
+
+  constructor(
+    private readonly context: Context,
+    public sender: Sender,
+  ) {
+    const { settings, roundTrips } = context
+    this.#window = new Window(settings.probeTimeoutMs, settings.maxMessageBytes)
+    this.#roundTripMs = roundTrips.medianMs
+  }
+
+  /** Whether the node has left pulls unanswered for as long as an exchange may take. */
+  get isSilent(): boolean {
+    const { count = 0, waitedMs = 0 } = this.#unanswered ?? {}
+    const { settings, roundTrips } = this.context
+    return count > 1 && waitedMs >= Math.max(settings.exchangeTimeoutMs, roundTrips.timeoutMs)
+  }
+
+  /** How many pulls in a row are overdue. */
+  misses(nowMs: number): number {
+    return (this.#unanswered?.count ?? 0) - Number(nowMs < this.dueMs)
+  }
+
+  /** Whether a pull was sent after the last answer. */
+  isAwaited(pull: number): boolean {
+    return pull >= (this.#unanswered?.first ?? Infinity)
+  }
+
+  /**
+   * Notes a pull, and returns its window. Each repetition has a smaller one, because the first answer may only be slow. So it can
+   * follow soon.
+   */
+  asked(pull: number): number {
+    const { now, settings, roundTrips } = this.context
+    const unanswered = (this.#unanswered ??= { first: pull, sentMs: now.monotonicMs, count: 0, waitedMs: 0 })
+    unanswered.count += 1
+    const usualMs = Math.min(minPullTimeoutMs + 1.5 * this.#roundTripMs, settings.exchangeTimeoutMs)
+    const backoffMs = Math.min(usualMs * 2 ** (unanswered.count - promptPulls), 2 * roundTrips.timeoutMs)
+    const timeoutMs = Math.max(usualMs, backoffMs)
+    unanswered.waitedMs += timeoutMs
+    this.dueMs = now.monotonicMs + timeoutMs
+    const { bytes } = this.#window
+    if (unanswered.count === 1) return bytes
+    return Math.max(minWindowBytes, Math.floor(Math.min(bytes, initialWindowBytes) / 2 ** (unanswered.count - 1)))
+  }
+
+  /** How many times to send the next pull. */
+  takeCopies(): number {
+    return this.#doubledLeft-- > 0 ? 2 : 1
+  }
+
+  /** An awaited pull was answered. `isCut`: the answer has filled the window. */
+  answered(pull: number, isCut: boolean): void {
+    const { first, sentMs } = this.#unanswered as Unanswered
+    this.#unanswered = undefined
+    this.dueMs = -Infinity
+    if (pull !== first) {
+      this.#doubledLeft = doubledAfterLoss
+      return
+    }
+    this.#roundTripMs = this.context.now.monotonicMs - sentMs
+    this.#window.measured(this.#roundTripMs, isCut)
+    // Sending full windows twice would halve the throughput.
+    if (isCut) this.#doubledLeft = 0
+  }
+}
