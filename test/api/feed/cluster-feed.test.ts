@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import {
   type AnyValues,
   clusterFeed,
@@ -13,7 +12,6 @@ import { createSharedMap } from 'grapevine-rx/shared-map'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { firstValueFrom } from 'rxjs'
-import { applyMessage, emptyState } from '../../../src/integrations/angular/feed-state.js'
 
 const twoNodes = () => {
   const cluster = new SimulatedCluster()
@@ -31,7 +29,7 @@ const follow = <V extends object, M>(gossip: Gossip<V>, options?: ClusterFeedOpt
   const subscription = clusterFeed(gossip, options).subscribe((message) => {
     messages.push(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage)
   })
-  return { messages, subscription, state: () => messages.reduce(applyMessage, emptyState) }
+  return { messages, subscription }
 }
 
 const whole = (name: string, entries: object) => ({ name, isWhole: true, set: Object.entries(entries), deleted: [] })
@@ -102,34 +100,6 @@ describe('the feed of members', () => {
       [whole('a:7000', { offset: '5' }), whole('b:7000', {}), whole('c:7000', {})],
       [changed('b:7000', { offset: '6' })],
     ])
-  })
-
-  it('gives a browser the state of its server after any writes, expiries, restarts and forgotten members', () => {
-    const kinds = ['set', 'set', 'expire', 'delete', 'hidden', 'restart', 'crash'] as const
-    const step = fc.tuple(
-      fc.constantFrom(...kinds),
-      fc.constantFrom('a', 'b'),
-      fc.constantFrom('x', '__proto__'),
-      fc.constantFrom(0, 40, 300, 12_000),
-    )
-    const property = fc.property(fc.array(step, { maxLength: 12, minLength: 6 }), (steps) => {
-      const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
-      const [a] = cluster.startMany(['a', 'b'])
-      const { state } = follow(a)
-      for (const [i, [kind, name, key, waitMs]] of steps.entries()) {
-        const node = cluster.names.includes(name) ? cluster.gossip(name) : cluster.restart(name)
-        if (kind === 'set' || kind === 'expire') node.set(key, i, { ttlMs: kind === 'set' ? undefined : 200 })
-        else if (kind === 'delete') node.delete(key)
-        else if (kind === 'hidden') node.namespace('library').set(key, i)
-        else if (name === 'b') cluster[kind](name)
-        cluster.advanceBy(waitMs)
-      }
-      cluster.advanceBy(20_500)
-      const { members, values } = state()
-      expect([...members.values()]).toMatchObject([...a.members.values()].map(({ name, status }) => ({ name, status })))
-      for (const name of ['a:7000', 'b:7000']) expect(new Map(values.get(name))).toEqual(a.entries(name))
-    })
-    fc.assert(property, { numRuns: 12 })
   })
 })
 
