@@ -37,6 +37,9 @@ class World {
   readonly clients: Client[] = []
   readonly results: Promise<unknown>[] = []
 
+  /** Socket ids differ between the worlds. A label has the number of the client, and how many ids it has had. */
+  readonly #labels = new Map<string, string>()
+
   constructor(readonly site: Site) {}
 
   add(server: Server): void {
@@ -47,13 +50,9 @@ class World {
       answer(i)
     })
     client.socket.on('disconnect', (reason) => reason === 'io server disconnect' && client.heard.push(reason))
+    const ids = new Set<string>()
+    client.socket.on('connect', () => this.#labels.set(client.socket.id!, `${i}.${ids.add(client.socket.id!).size}`))
     this.clients.push(client)
-  }
-
-  /** Socket ids differ between the worlds, so this replaces them with the numbers of their clients. */
-  #numberOf(id: string): string | number {
-    const i = this.clients.findIndex(({ socket }) => socket.id === id)
-    return i === -1 ? (id.length === 20 ? 'a former client' : id) : i
   }
 
   run(server: Server, operation: Operation, value: number): void {
@@ -82,7 +81,7 @@ class World {
           .then((all: number[]) => all.sort()),
       )
     } else if (operation.kind === 'fetch') {
-      const ids = selected.fetchSockets().then((all) => all.map(({ id }) => this.#numberOf(id)).sort())
+      const ids = selected.fetchSockets().then((all) => all.map(({ id }) => this.#labels.get(id)).sort())
       this.results.push(ids)
     } else selected.emit('x', operation.kind === 'emit binary' ? { bytes: Buffer.from([value]) } : value)
   }
@@ -94,7 +93,8 @@ class World {
 
   async observe() {
     const results = await this.site.settle(Promise.all(this.results.splice(0)))
-    const roomsOf = (client: Client) => [...client.onServer().rooms].map((name) => this.#numberOf(name)).sort()
+    const roomsOf = (client: Client) =>
+      [...client.onServer().rooms].map((name) => this.#labels.get(name) ?? name).sort()
     return {
       results: results.map(String).sort(),
       heard: this.clients.map(({ heard }) => JSON.stringify(heard.splice(0))),
@@ -164,6 +164,7 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
         expected.run(single, operation, value)
         actual.run(server, operation, value)
       }
+      await site.settle(server.fetchSockets()) // follows the operations to all servers, also from a server that is still starting
       await site.advance(30)
       const context = JSON.stringify({ step: i, server: server.name, change, operations })
       expect({ context, ...(await actual.observe()) }).toEqual({ context, ...(await expected.observe()) })
