@@ -78,8 +78,8 @@ export class Draining {
     this.#begin()
     // The subscribers of the status may begin a handover, so the wait begins after them.
     return this.status.draining$.pipe(
-      takeUntil(this.status.stopped$),
       switchMap(() => this.#wait$(timeoutMs, true)),
+      takeUntil(this.status.stopped$),
     )
   }
 

@@ -16,7 +16,6 @@ import type { Address } from '../core/lib/address.js'
 import type { Diagnostic as Reported } from '../core/events.js'
 import type { Codec } from '../core/protocol/codec.js'
 import type { GossipNode } from '../core/node.js'
-import { rolesKey } from '../core/state/member-entries.js'
 import type { Effect } from '../core/step.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { listenOnFirstFree } from '../lib/ports.js'
@@ -179,8 +178,7 @@ export class Lifecycle<V extends object> {
       .effects$()
       .pipe(tap((effect) => this.#carryOut(running, effect)))
       .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
-    const { roles } = config
-    if (roles.length > 0) running.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+    running.publishRoles()
     if (this.draining.hasBegun) running.command({ kind: 'drain' })
     this.status.reach({ kind: running.node.hasJoined ? 'joined' : 'joining' })
     this.streams.changeSelf()
@@ -207,9 +205,8 @@ export class Lifecycle<V extends object> {
 
   async #startOnce(): Promise<void> {
     await this.#listen()
-    const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(
-      filter(() => this.#running?.node.isNameContested !== true),
-    )
+    const isUncontested = (): boolean => this.#running?.node.isNameContested !== true
+    const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(filter(isUncontested))
     await firstValueFrom(merge(this.status.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
@@ -235,9 +232,9 @@ export class Lifecycle<V extends object> {
   }
 
   #followSeeds(running: Running, place: Place): void {
-    const { config, environment } = this
+    const { config } = this
     const report = (diagnostic: Reported): void => this.report(diagnostic)
-    seedLists({ ...environment, ...place, config, joined$: this.status.joined$, report })
+    seedLists({ ...this.environment, ...place, config, joined$: this.status.joined$, report })
       .pipe(skip(config.seeds$ === undefined ? 1 : 0), takeUntil(this.status.stopped$)) // the node was created with the fixed seeds
       .subscribe({ next: (seeds) => running.replaceSeeds(seeds), error: (cause: unknown) => this.#abort(cause) })
   }

@@ -7,6 +7,7 @@ import type { Diagnostic } from '../core/events.js'
 import type { PeerName } from '../core/protocol/message.js'
 import { makeGeneration } from '../core/generation.js'
 import { GossipNode } from '../core/node.js'
+import { rolesKey } from '../core/state/member-entries.js'
 import type { Command, Effect, Input } from '../core/step.js'
 import { type LocalInput, protocol, type Stepper } from '../runtime/protocol.js'
 import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
@@ -81,6 +82,12 @@ export class Running implements Stepper {
     this.#commands.next(command)
     const isQueued = this.#steps === steps
     if (isQueued && 'key' in command) this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
+  }
+
+  /** Call it before any other write, so that peers learn the roles together with the node. */
+  publishRoles(): void {
+    const { roles } = this.config
+    if (roles.length > 0) this.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
   }
 
   report(diagnostic: Diagnostic): void {

@@ -85,7 +85,7 @@ export interface SeedSources extends Place {
  * Until it has joined, the node gets every address of every name: it must not found a cluster while one of them is untried. Afterwards it
  * gets the names, and each attempt takes one of their addresses at random.
  */
-export const seedLists = (sources: SeedSources): Observable<readonly SeedAddress[]> => {
+export function seedLists(sources: SeedSources): Observable<readonly SeedAddress[]> {
   const { config, joined$, advertised } = sources
   return (config.seeds$ === undefined ? of(config.seeds) : validLists(config.seeds$, sources)).pipe(
     switchMap((seeds) => {
@@ -101,8 +101,8 @@ export const seedLists = (sources: SeedSources): Observable<readonly SeedAddress
 }
 
 /** Looks the names up again and again. A name keeps its last addresses while its lookups fail; the transport reports that when it dials. */
-const lookUp = (hosts: readonly string[], { transport, scheduler }: SeedSources): Observable<Resolved> =>
-  combineLatest(
+function lookUp(hosts: readonly string[], { transport, scheduler }: SeedSources): Observable<Resolved> {
+  return combineLatest(
     [...new Set(hosts)]
       .filter((host) => isIP(host) === 0)
       .map((host) =>
@@ -114,13 +114,14 @@ const lookUp = (hosts: readonly string[], { transport, scheduler }: SeedSources)
         ),
       ),
   ).pipe(map((entries) => new Map(entries.flat())))
+}
 
 /** The application's lists. An invalid list and a failed stream are reported, and leave the seeds as they are. */
-const validLists = (
+function validLists(
   lists$: Observable<unknown>,
   { config, advertised, report }: SeedSources,
-): Observable<readonly SeedAddress[]> => {
-  const fail = (message: string): Observable<never> => {
+): Observable<readonly SeedAddress[]> {
+  function fail(message: string): Observable<never> {
     report({ kind: 'seeds', message })
     return EMPTY
   }
@@ -135,7 +136,7 @@ const validLists = (
       try {
         subscription.unsubscribe()
       } catch (cause) {
-        fail(`the teardown of the stream of "seeds" threw: ${messageOf(cause)}`)
+        report({ kind: 'seeds', message: `the teardown of the stream of "seeds" threw: ${messageOf(cause)}` })
       }
     }
   })
