@@ -52,9 +52,10 @@ const commands = {
   },
   async writeSteadily(count: number, perSecond: number, keys: number): Promise<void> {
     const startMs = nowMs()
-    for (let i = 0; i < count; await setTimeout(Math.max(10, 1000 / perSecond))) {
+    for (let i = 0; i < count;) {
       const due = Math.min(count, 1 + ((nowMs() - startMs) * perSecond) / 1000)
       for (; i + 1 <= due; i++) set(i % keys, i)
+      await setTimeout(Math.max(10, 1000 / perSecond))
     }
   },
   /** Returns the latencies since the last call. */

@@ -14,6 +14,8 @@ interface Target {
   readonly generation: Generation
   /** The peer was sent the writes up to this version. */
   sentVersion: number
+  /** The version that the peer had at its last pull; -1 before the first. */
+  pulledVersion: number
   /** What is left of the window of its last pull. */
   creditBytes: number
   /** How many further pushes are sent twice, because one was lost. */
@@ -95,8 +97,10 @@ export class Pushes {
     const delta = deltas.find(({ name }) => name === own.name)
     if (target?.generation !== sender.generation || delta?.generation !== this.#generation) return
     const isCut = delta.toVersion < delta.senderMaxVersion
-    // The peer lacked writes that it was sent, so a push was lost.
-    if (delta.fromVersion < target.sentVersion && !isCut) target.doubledLeft = doubledAfterLoss
+    // A peer that lacks writes which it was sent has lost a push, unless it only repeats a pull whose answer is slow.
+    const isRepeated = delta.fromVersion <= target.pulledVersion
+    target.pulledVersion = delta.fromVersion
+    if (delta.fromVersion < target.sentVersion && !isCut && !isRepeated) target.doubledLeft = doubledAfterLoss
     target.sentVersion = Math.max(target.sentVersion, delta.toVersion)
     target.creditBytes = isCut ? 0 : delta.entries.reduce((bytes, entry) => bytes - entry.bytes, windowBytes)
     target.congestion.pulled(delta.entries.length, isCut, now.monotonicMs)
@@ -119,6 +123,7 @@ export class Pushes {
     const create = ({ generation }: Replica): Target => ({
       generation,
       sentVersion: this.#version,
+      pulledVersion: -1,
       creditBytes: initialWindowBytes,
       doubledLeft: 0,
       announcements: new Backoff(settings.rumorDelayMs, settings.roundIntervalMs),

@@ -58,6 +58,14 @@ test.each([
   expect(write(size === 30 ? 200 : 1000, 11)).toBeLessThan(1.5 * floodingMs)
 })
 
+test('a writer does not send its pushes twice because a slow answer has made a peer repeat its pull', () => {
+  const { cluster, write } = start(2, { latencyMs: 1 })
+  cluster.network.setLinks({ latencyMs: 10 })
+  const before = cluster.network.traffic.bytes
+  write(1000, 5)
+  expect((cluster.network.traffic.bytes - before) / 1000).toBeLessThan(2 * 120)
+})
+
 test('a write gets around a broken link within 50 ms', () => {
   const { cluster, write } = start(3, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
