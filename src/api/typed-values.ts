@@ -15,7 +15,7 @@ export type Reading = { readonly value: unknown } | { readonly refused: Diagnost
 /** The update and the diagnostic that result from an update of the core. */
 export interface TypedUpdate<V extends object> {
   readonly update?: Update<V>
-  readonly refused?: Diagnostic
+  readonly refused?: Diagnostic | undefined
 }
 
 /** Translates between the application's typed values and the JSON that travels, within the limits of the schema and the options. */
@@ -92,16 +92,17 @@ export class TypedValues<V extends object> {
   update(core: CoreUpdate): TypedUpdate<V> {
     const { peer, key, kind, value, previous: before } = core
     const previous = before === undefined ? undefined : this.valueOf(peer, key, before)
-    const gone = { ...core, value: undefined, previous, expiresAt: undefined }
+    const reading = kind === 'set' ? this.read(peer, key, value as Json) : undefined
+    if (reading !== undefined && 'value' in reading) {
+      const isUnchanged = reading.value === value && previous === before
+      return { update: (isUnchanged ? core : { ...core, value: reading.value, previous }) as unknown as Update<V> }
+    }
+    const refused = reading?.refused
     // the application never saw an invalid value, so it does not see its removal
-    if (kind !== 'set') return previous === undefined ? {} : { update: gone as unknown as Update<V> }
-    const reading = this.read(peer, key, value as Json)
-    if ('value' in reading) return { update: { ...core, value: reading.value, previous } as unknown as Update<V> }
+    if (previous === undefined) return { refused }
     // an invalid value that replaces a valid one appears as a deletion
-    const { refused } = reading
-    return previous === undefined
-      ? { refused }
-      : { refused, update: { ...gone, kind: 'deleted' } as unknown as Update<V> }
+    const gone = { ...core, kind: kind === 'set' ? 'deleted' : kind, value: undefined, previous, expiresAt: undefined }
+    return { refused, update: gone as unknown as Update<V> }
   }
 
   /** Every step can run code of the application: its codec, or a getter of the value. */
