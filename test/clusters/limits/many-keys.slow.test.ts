@@ -36,6 +36,7 @@ describe('keys that come and go', () => {
     const problems: string[] = []
     b.diagnostics$.subscribe(({ message }) => problems.push(message))
     visitorsOf(cluster, a, 20, () => ending === 'expire')(60)
+    cluster.advanceBy(50) // on peers, values expire later by the latency
     expect(b.entries(a.name)).toEqual(a.entries(a.name))
     expect(b.entries(a.name).size).toBeGreaterThan(90)
     expect(problems).toEqual([])
