@@ -75,7 +75,6 @@ describe('keys that come and go', () => {
       }
       cluster.advanceBy(6000)
       expect([differences(cluster), returned]).toEqual([[], []])
-      // the tombstones of one minute would take 30 MB
       expect(Math.max(...megabytes) - Math.min(...megabytes)).toBeLessThan(8)
       if (process.env.CHURN_MINUTES) console.log(`MB after each minute: ${megabytes.map(Math.round).join(' ')}`)
     },
