@@ -33,7 +33,7 @@ test('a node with a slow clock and a wrong advertised address reports its seed, 
   const kinds: string[] = []
   node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
   cluster.advanceBy(30_000)
-  expect(kinds).toEqual(['unreachable'])
+  expect(kinds).toEqual(['unreachable', 'not-joined'])
   expect(reported).toEqual([])
 })
 

@@ -1,7 +1,5 @@
-import { execFile, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { resolve } from 'node:path'
-import { promisify } from 'node:util'
 import { lineOf, message } from './messages.js'
 import { cleanUp, closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'
 
@@ -152,16 +150,5 @@ describe('an unreachable peer', () => {
     const received = next(back.transport.received$)
     node.transport.send(unused, message(2))
     expect((await received).content).toMatchObject({ right: message(2) })
-  })
-})
-
-describe('without a descriptor left', () => {
-  test('nothing is sent, and the peer is not blamed', async () => {
-    const script = resolve(__dirname, 'fixtures/out-of-descriptors.ts')
-    const command = `ulimit -n 128 && exec "${process.execPath}" --import tsx "${script}"`
-    const cwd = resolve(__dirname, '../../..')
-    const { stdout } = await promisify(execFile)('/bin/sh', ['-c', command], { cwd, timeout: 50_000 })
-    expect(JSON.parse(stdout)).toMatchObject({ kind: 'not-sent', outbound: true })
-    expect(stdout).toContain('EMFILE')
   })
 })

@@ -1,6 +1,3 @@
-import { execFile } from 'node:child_process'
-import { resolve } from 'node:path'
-import { promisify } from 'node:util'
 import { BindError, ConfigError } from '../../../src/lib/errors.js'
 import { bindError } from '../../../src/lib/ports.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
@@ -131,25 +128,5 @@ describe('closing the TCP transport', () => {
     const told = next(transport.problems$)
     transport.send({ host: '127.0.0.1', port: 9000 }, message(1))
     expect(await told).toMatchObject({ kind: 'unreachable', detail: 'sent before listening' })
-  })
-})
-
-describe('a process', () => {
-  /** What a script prints, which has to end by itself. */
-  const printedBy = async (script: string): Promise<string> => {
-    const root = resolve(__dirname, '../../..')
-    const parameters = ['--import', 'tsx', resolve(__dirname, 'fixtures', script)]
-    const { stdout } = await promisify(execFile)(process.execPath, parameters, { cwd: root, timeout: 50_000 })
-    return stdout
-  }
-
-  test('exits once its transports are closed', async () => {
-    expect(await printedBy('exits.ts')).toBe('closed\n')
-  })
-
-  test('that is a worker of node:cluster shares its port with no other', async () => {
-    const told = (await printedBy('cluster-workers.ts')).trim().split('\n')
-    const refused = expect.stringMatching(/^second: .*the port is in use/) as string
-    expect(told).toEqual(['first: listens', 'first: listens', refused, refused])
   })
 })

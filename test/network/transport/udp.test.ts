@@ -1,8 +1,5 @@
-import { execFile } from 'node:child_process'
 import { type RemoteInfo } from 'node:dgram'
 import { once } from 'node:events'
-import { resolve } from 'node:path'
-import { promisify } from 'node:util'
 import { left } from 'fp-ts/lib/Either.js'
 import { BindError, ConfigError } from '../../../src/lib/errors.js'
 import { bindSocket } from '../../../src/network/transport/udp/bind.js'
@@ -278,13 +275,4 @@ test('udpTransport throws a ConfigError for an invalid option', () => {
     '"lookupTimeoutMs" of udpTransport must be a whole number',
   )
   udpTransport({ receiveBufferBytes: 0, lookupCacheMs: 0, refusalWaitMs: 0, flushMs: 0 })
-})
-
-test('a process exits once its transports are closed', async () => {
-  const { stdout } = await promisify(execFile)(
-    process.execPath,
-    ['--import', 'tsx', resolve(__dirname, 'fixtures/udp-exits.ts')],
-    { cwd: resolve(__dirname, '../../..'), timeout: 50_000 },
-  )
-  expect(stdout).toBe('closed\n')
 })

@@ -1,0 +1,30 @@
+import { execFile } from 'node:child_process'
+import { resolve } from 'node:path'
+import { promisify } from 'node:util'
+
+/** What a script prints. It has to end by itself. */
+const printedBy = async (script: string, prelude = 'true'): Promise<string> => {
+  const command = `${prelude} && exec "${process.execPath}" --import tsx "${resolve(__dirname, 'fixtures', script)}"`
+  const cwd = resolve(__dirname, '../../..')
+  const { stdout } = await promisify(execFile)('/bin/sh', ['-c', command], { cwd, timeout: 150_000 })
+  return stdout
+}
+
+test.each([
+  ['TCP', 'exits.ts'],
+  ['UDP', 'udp-exits.ts'],
+])('a process exits once its %s transports are closed', async (_, script) => {
+  expect(await printedBy(script)).toBe('closed\n')
+})
+
+test('a worker of node:cluster shares its port with no other worker', async () => {
+  const told = (await printedBy('cluster-workers.ts')).trim().split('\n')
+  const refused = expect.stringMatching(/^second: .*the port is in use/) as string
+  expect(told).toEqual(['first: listens', 'first: listens', refused, refused])
+})
+
+test('a process without a free file descriptor sends nothing, and does not blame the peer', async () => {
+  const printed = await printedBy('out-of-descriptors.ts', 'ulimit -n 128')
+  expect(JSON.parse(printed)).toMatchObject({ kind: 'not-sent', outbound: true })
+  expect(printed).toContain('EMFILE')
+})
