@@ -1,49 +1,50 @@
-// Follows the README of examples/nest-and-angular with the built package: tsc, the Angular CLI, three servers, and Chromium.
+// Follows the README of examples/nest-and-angular with the built package: tsc, the Angular CLI, four processes, and Chromium.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { rmSync } from 'node:fs'
-import { connect } from 'node:net'
-import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { URL } from 'node:url'
+import { exampleFolder as cwd, installExample } from '../test/drill/example.ts'
 import { startBrowser } from '../test/support/browser.ts'
 
-const cwd = join(import.meta.dirname, '../examples/nest-and-angular')
-rmSync(join(cwd, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // npm would keep an outdated copy
-execFileSync('npm', ['run', 'prestart'], { cwd, stdio: 'inherit' })
+installExample()
+execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })
 
 const browser = await startBrowser()
-const example = spawn(process.execPath, ['start.mjs'], { cwd, stdio: ['ignore', 'pipe', 'inherit'], timeout: 120_000 })
+const example = spawn(process.execPath, ['start.mjs'], { cwd, stdio: ['ignore', 'pipe', 'inherit'], timeout: 180_000 })
 const closed = once(example, 'close')
 try {
   const servers = new Map()
   for await (const line of createInterface({ input: example.stdout })) {
-    const [, name, pid, url] = /^(\w+) \(process (\d+)\) serves (\S+)/.exec(line) ?? []
-    if (name !== undefined && servers.set(name, { pid: Number(pid), url }).size === 3) break
+    const [, name, pid, url] = /^(\S+) \(process (\d+)\) serves (\S+)/.exec(line) ?? []
+    if (name !== undefined && servers.set(name, { pid: Number(pid), url }).size === 4) break
   }
   example.stdout.resume()
-  assert.equal(servers.size, 3, 'a server did not start')
+  assert.equal(servers.size, 4, 'a process did not start')
   const [ada, bob] = [await browser.newPage(), await browser.newPage()]
-  await ada.goto(servers.get('ada').url)
-  await bob.goto(servers.get('bob').url)
-  await bob.getByRole('button').click()
-  await ada.getByText('bob: 1').waitFor()
-  await ada.getByText('cem: 0').waitFor()
+  await ada.goto(`${servers.get('web-1').url}/?user=ada`)
+  await bob.goto(`${servers.get('web-2').url}/?user=bob`)
+  const online = (page, user) => page.getByRole('list', { name: 'online' }).getByText(user)
+  await Promise.all([online(ada, 'bob').waitFor(), online(bob, 'ada').waitFor()])
+  assert.equal((await ada.request.get(`${servers.get('web-1').url}/feed`)).status(), 401)
 
-  process.kill(servers.get('cem').pid, 'SIGKILL')
-  await ada.getByText('cem failed').waitFor()
-  const why = 'grapevine-rx why cem -c orders -s 127.0.0.1:9001'.split(' ')
-  assert.match(execFileSync('npx', why, { cwd, encoding: 'utf8' }), /cem has failed.*silent/s)
-  // Browsers keep spare connections open. The server must close them, or it never exits.
-  const spare = connect(Number(new URL(servers.get('bob').url).port), '127.0.0.1').resume()
-  await once(spare, 'connect')
-  await bob.request.get(servers.get('bob').url) // the server has accepted the spare connection when it answers this
-  spare.setTimeout(15_000, () => spare.destroy(new Error('the server keeps a connection open after SIGTERM')))
-  process.kill(servers.get('bob').pid, 'SIGTERM')
-  await once(spare, 'close')
-  await ada.getByText('bob left').waitFor()
-  await bob.getByText('Reconnecting').waitFor()
+  await ada.getByRole('checkbox').check()
+  await bob.getByRole('checkbox', { checked: true }).waitFor()
+  await ada.getByText('A worker has counted 2 online').waitFor()
+  const say = async (text, shown) => {
+    await bob.getByLabel('message').fill(text)
+    await bob.getByRole('button', { name: 'Send' }).click()
+    await ada.getByRole('log').getByText(`bob: ${shown}`).waitFor()
+  }
+  await say('hello :)', 'hello 🙂')
+
+  process.kill(servers.get('worker-1').pid, 'SIGKILL')
+  const why = 'grapevine-rx why worker-1 -c chat -s 127.0.0.1:9001'.split(' ')
+  while (!/worker-1 has failed/.test(execFileSync('npx', why, { cwd, encoding: 'utf8' })));
+  await say('still here', 'still here')
+
+  process.kill(servers.get('web-2').pid, 'SIGTERM')
+  await online(ada, 'bob').waitFor({ state: 'detached' })
+  await bob.getByText('Connecting').waitFor()
 } finally {
   example.kill()
   await Promise.all([closed, browser.close()])

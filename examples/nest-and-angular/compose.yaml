@@ -1,25 +1,28 @@
-x-server: &server
+x-process: &process
   build: { context: ../.., dockerfile: examples/nest-and-angular/Dockerfile }
   init: true
+  stop_grace_period: 15s
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:3000/ready').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 5s
 
 x-environment: &environment
   LISTEN_HOST: 0.0.0.0
-  GOSSIP_SEEDS: ada:9000,bob:9000,cem:9000
+  GOSSIP_SEEDS: web-1:9000,web-2:9000,worker-1:9000,worker-2:9000
   GOSSIP_KEY: ${GOSSIP_KEY:-}
 
 services:
-  ada:
-    <<: *server
-    environment: { <<: *environment, NODE_NAME: ada }
+  web-1:
+    <<: *process
+    environment: { <<: *environment, NODE_NAME: web-1, ROLE: web }
     ports: ['127.0.0.1:3001:3000']
-  bob:
-    <<: *server
-    environment: { <<: *environment, NODE_NAME: bob }
+  web-2:
+    <<: *process
+    environment: { <<: *environment, NODE_NAME: web-2, ROLE: web }
     ports: ['127.0.0.1:3002:3000']
-  cem:
-    <<: *server
-    environment: { <<: *environment, NODE_NAME: cem }
-    ports: ['127.0.0.1:3003:3000']
+  worker-1:
+    <<: *process
+    environment: { <<: *environment, NODE_NAME: worker-1, ROLE: worker }
+  worker-2:
+    <<: *process
+    environment: { <<: *environment, NODE_NAME: worker-2, ROLE: worker }

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { parseFlags } from '../../bench/main.js'
 import { setupOf, withSimulationFlags } from '../../src/cli/commands/simulate.js'
+import { parseFlags as parseDrillFlags } from '../drill/drill.js'
 import { campaignMain } from '../storms/campaign/index.js'
 import { pages, read } from './support.js'
 
@@ -8,6 +9,7 @@ import { pages, read } from './support.js'
 const parsers: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
   simulate: (args) => setupOf(withSimulationFlags(new Command().exitOverride()).parse(args, { from: 'user' }).opts()),
   bench: (args) => parseFlags(args, new Command().exitOverride()),
+  drill: (args) => parseDrillFlags(args, new Command().exitOverride()),
   campaign: (args) => {
     const said: string[] = []
     const status = campaignMain([...args, '--help'], { line: (text) => said.push(text), progress: () => undefined })

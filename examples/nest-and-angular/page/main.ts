@@ -1,5 +1,6 @@
 import { bootstrapApplication } from '@angular/platform-browser'
 import { provideGossip } from 'grapevine-rx/angular'
-import { Orders } from './orders'
+import { Chat } from './chat'
+import { authorization } from './user'
 
-void bootstrapApplication(Orders, { providers: [provideGossip({ url: '/cluster' })] })
+void bootstrapApplication(Chat, { providers: [provideGossip({ url: '/feed', headers: () => ({ authorization }) })] })

@@ -1,22 +1,30 @@
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
-import { GossipModule } from 'grapevine-rx/nestjs'
-import { AppController } from './app.controller.js'
+import { GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
+import { z } from 'zod'
+import { HealthController } from './health.controller.js'
+import { WebModule } from './web/web.module.js'
+import { WorkerModule } from './worker/worker.module.js'
 
-const { NODE_NAME, LISTEN_HOST, GOSSIP_PORT = '9000', GOSSIP_SEEDS, GOSSIP_KEY } = process.env
+const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, GOSSIP_KEY } = process.env
 
 @Module({
   imports: [
-    TerminusModule,
     GossipModule.forRoot({
-      cluster: 'orders',
+      cluster: 'chat',
       name: NODE_NAME,
+      roles: [ROLE],
       host: LISTEN_HOST,
-      port: Number(GOSSIP_PORT),
-      seeds: GOSSIP_SEEDS?.split(','),
+      port: GOSSIP_PORT,
+      seeds: GOSSIP_SEEDS,
       encryptionKeys: GOSSIP_KEY ? [GOSSIP_KEY] : undefined,
+      shutdown: { delayMs: 2000 }, // longer than your load balancer needs to notice that /ready fails
     }),
+    SharedMapModule.forRoot('flags', { schema: z.boolean() }),
+    SharedMapModule.forRoot('statistics'),
+    TerminusModule.forRoot({ logger: false }),
+    ROLE === 'worker' ? WorkerModule : WebModule,
   ],
-  controllers: [AppController],
+  controllers: [HealthController],
 })
 export class AppModule {}

@@ -1,13 +1,16 @@
 import { NestFactory } from '@nestjs/core'
 import type { NestExpressApplication } from '@nestjs/platform-express'
+import { gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { GossipIoAdapter } from 'grapevine-rx/nestjs/socket.io'
 import { join } from 'node:path'
 import { AppModule } from './app.module.js'
 
-const app = await NestFactory.create<NestExpressApplication>(AppModule, {
-  logger: ['warn', 'error'],
-  forceCloseConnections: true, // otherwise a page that reconnects over its open connection blocks the shutdown
-})
+const app = await NestFactory.create<NestExpressApplication>(AppModule, { logger: ['warn', 'error'] })
 app.useStaticAssets(join(import.meta.dirname, '../page/browser'))
-app.enableShutdownHooks() // the node leaves the cluster on SIGTERM
+app.useWebSocketAdapter(new GossipIoAdapter(app))
+app.connectMicroservice(gossipTransport())
+app.enableShutdownHooks()
+app.getHttpServer().keepAliveTimeout = 65_000 // as behind any load balancer: longer than it keeps idle connections
+await app.startAllMicroservices()
 await app.listen(process.env.PORT ?? 3000, process.env.LISTEN_HOST ?? '127.0.0.1')
 console.log(`${process.env.NODE_NAME} (process ${process.pid}) serves ${await app.getUrl()}`)

@@ -66,7 +66,7 @@ export class GossipLifecycle
     await Promise.all([this.gossip.drain(), delay(this.#times.delayMs)])
     const startMs = performance.now()
     await this.gossip.drain({ timeoutMs: this.#times.timeoutMs })
-    this.#waitedMs = performance.now() - startMs
+    this.#waitedMs = Math.round(performance.now() - startMs)
   }
 
   beforeApplicationShutdown(): void {

@@ -50,8 +50,8 @@ const nest11 = [
   ...['microservices', 'websockets', 'platform-socket.io'].map((name) => `@nestjs/${name}@11.2.12`),
   '@nestjs/platform-fastify@11.2.8',
   '@nestjs/terminus@11.1.1',
+  'fast-write-atomic@0.4.0',
   'nssocket@0.6.0',
-  'write-file-atomic@7.0.1',
   'socket.io-client@4.8.4',
 ]
 
@@ -70,7 +70,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'write-file-atomic', 'socket.io*'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'fast-write-atomic', 'socket.io*'],
     })
   }, 240_000)
 
@@ -111,8 +111,11 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('scheduledJob')).toEqual({ imports: ['web'], nodes: ['a', 'b'], gapsMs: [1000] })
   })
 
-  it('refuses an invalid shutdown option by its name', async () => {
-    expect(await observe('invalidOption')).toMatch(/^ConfigError: option "shutdown.delayMs"/)
+  it('does not start with an invalid shutdown option or cron expression, and names it', async () => {
+    expect(await observe('invalidOptions')).toEqual([
+      expect.stringMatching(/^ConfigError: option "shutdown.delayMs"/),
+      expect.stringMatching(/^ConfigError: .*every day/),
+    ])
   })
 
   it('carries calls of ClientProxy with streamed answers, cancellation, pipes, guards, interceptors and exceptions', async () => {

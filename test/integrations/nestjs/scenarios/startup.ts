@@ -6,7 +6,9 @@ import type { JobRun } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
 import {
   GossipHealthIndicator,
+  GossipModule,
   GossipService,
+  GossipTestingModule,
   InjectSharedMap,
   JobsService,
   ScheduledJob,
@@ -18,6 +20,7 @@ import {
 } from 'grapevine-rx/nestjs'
 import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 
 export const slowProvider = async () => {
   const seed = await startSeed()
@@ -184,10 +187,18 @@ export const scheduledJob = async () => {
   return { imports, nodes: [...new Set(runs.map(({ node }) => node))].sort(), gapsMs: [...new Set(gapsMs)] }
 }
 
-export const invalidOption = async () => {
-  const seed = await startSeed()
-  const module = moduleOf({ imports: [nodeBeside(seed, 'app', { shutdown: { delayMs: -1 } })] })
-  const failure = await NestFactory.createApplicationContext(module, quiet).catch(String)
-  await seed.leave()
-  return failure
+export const invalidOptions = async () => {
+  @Injectable()
+  class Report {
+    @ScheduledJob('report', 'every day')
+    send(): void {
+      throw new Error('never called')
+    }
+  }
+
+  const modules = [
+    moduleOf({ imports: [GossipModule.forRoot({ cluster: 'nest', shutdown: { delayMs: -1 } })] }),
+    moduleOf({ imports: [GossipTestingModule.forRoot(new SimulatedCluster())], providers: [Report] }),
+  ]
+  return Promise.all(modules.map((module) => NestFactory.createApplicationContext(module, quiet).catch(String)))
 }

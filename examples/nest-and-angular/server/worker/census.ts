@@ -1,0 +1,25 @@
+import { Injectable } from '@nestjs/common'
+import type { JobRun } from 'grapevine-rx/jobs'
+import { InjectSharedMap, PresenceService, ScheduledJob } from 'grapevine-rx/nestjs'
+import type { SharedMap } from 'grapevine-rx/shared-map'
+import { setTimeout } from 'node:timers/promises'
+import { rooms, type Statistics } from '../contract.js'
+
+@Injectable()
+export class Census {
+  constructor(
+    private readonly presence: PresenceService,
+    @InjectSharedMap('statistics') private readonly statistics: SharedMap<Statistics>,
+  ) {}
+
+  /** Each run happens on one of the workers. */
+  @ScheduledJob('census', process.env.CENSUS_CRON ?? '*/10 * * * * *', { role: 'worker' })
+  async count({ scheduledAt }: JobRun) {
+    const at = scheduledAt.toISOString()
+    console.log(`census ${at} begins`)
+    await setTimeout(300) // stands for slow work, such as sending a report
+    const online = new Set(rooms.flatMap((room) => [...this.presence.list(room).keys()])).size
+    this.statistics.set('census', { at, online })
+    console.log(`census ${at} ends: ${online} online`)
+  }
+}

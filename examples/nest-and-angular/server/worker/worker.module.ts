@@ -1,0 +1,6 @@
+import { Module } from '@nestjs/common'
+import { Census } from './census.js'
+import { ReviewController } from './review.controller.js'
+
+@Module({ controllers: [ReviewController], providers: [Census] })
+export class WorkerModule {}

@@ -1,0 +1,15 @@
+import { execFileSync } from 'node:child_process'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** The scripts of the repository run in its root. */
+export const exampleFolder = join(process.cwd(), 'examples/nest-and-angular')
+
+/** Installs the built package in the example, as its users would. */
+export const installExample = (): void => {
+  rmSync(join(exampleFolder, 'node_modules/grapevine-rx'), { recursive: true, force: true }) // npm would keep an outdated copy
+  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], {
+    cwd: exampleFolder,
+    stdio: 'inherit',
+  })
+}
