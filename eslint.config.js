@@ -98,6 +98,11 @@ export default defineConfig(
     },
   },
   {
+    name: 'NestJS declares its plain options as a class',
+    files: ['test/integrations/nestjs/**/*.ts', 'bench/messages/nestjs-peer.ts'],
+    rules: { '@typescript-eslint/no-unsafe-class-instance-assignment': 'off' },
+  },
+  {
     name: 'one source of randomness',
     files: ['src/**/*.ts'],
     ignores: ['src/lib/random.ts'],

@@ -37,7 +37,11 @@ const newKey = (): string => randomBytes(32).toString('base64')
 
 /** Asks until the answer is yes. Resolves to `false` after the timeout. */
 export const within = async (timeoutMs: number, holds: () => boolean | Promise<boolean>): Promise<boolean> => {
-  for (const endMs = Date.now() + timeoutMs; Date.now() < endMs; await delay(100)) if (await holds()) return true
+  const endMs = Date.now() + timeoutMs
+  while (Date.now() < endMs) {
+    if (await holds()) return true
+    await delay(100)
+  }
   return false
 }
 

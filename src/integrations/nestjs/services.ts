@@ -5,11 +5,11 @@ import type { Messages, MessageSchema, TypedMessages } from '../../messages/inde
 import type { Presence } from '../../presence/index.js'
 
 /** A class, because Nest finds the token of a parameter by its type. */
-const tokenFor = <T>(name: string): abstract new () => T => {
+const tokenFor = (name: string): abstract new () => never => {
   const token = function () {
     throw new Error(`import GossipModule to inject ${name}, and do not list it in "providers"`)
   }
-  return Object.defineProperty(token, 'name', { value: name }) as unknown as abstract new () => T
+  return Object.defineProperty(token, 'name', { value: name }) as unknown as abstract new () => never
 }
 
 /**
@@ -19,7 +19,7 @@ const tokenFor = <T>(name: string): abstract new () => T => {
  */
 export type GossipService<V extends object = AnyValues> = Gossip<V>
 /** The injection token of the node. */
-export const GossipService = tokenFor<Gossip>('GossipService')
+export const GossipService: abstract new () => Gossip = tokenFor('GossipService')
 
 /**
  * The messages of the node: the object that `createMessages` returns. The type argument is the schema in the option `messages`.
@@ -30,7 +30,7 @@ export type MessagesService<S extends MessageSchema | undefined = undefined> = S
   ? TypedMessages<S>
   : Messages
 /** The injection token of the messages. */
-export const MessagesService = tokenFor<Messages>('MessagesService')
+export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 
 /**
  * Who is online in which room: the object that `createPresence` returns. The type argument is that of the metadata.
@@ -39,7 +39,7 @@ export const MessagesService = tokenFor<Messages>('MessagesService')
  */
 export type PresenceService<M = Json> = Presence<M>
 /** The injection token of the presence. */
-export const PresenceService = tokenFor<Presence>('PresenceService')
+export const PresenceService: abstract new () => Presence = tokenFor('PresenceService')
 
 /**
  * Jobs that run on one node: the object that `createJobs` returns. `@ScheduledJob` is a shorter way to call its `schedule`.
@@ -48,4 +48,4 @@ export const PresenceService = tokenFor<Presence>('PresenceService')
  */
 export type JobsService = Jobs
 /** The injection token of the jobs. */
-export const JobsService = tokenFor<Jobs>('JobsService')
+export const JobsService: abstract new () => Jobs = tokenFor('JobsService')

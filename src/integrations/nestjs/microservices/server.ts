@@ -8,6 +8,7 @@ import {
 import { catchError, isObservable, map, Observable, of, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../../index.js'
 import { stackOf } from '../../../lib/show.js'
+import type { Received } from '../../../messages/index.js'
 import { GossipService, MessagesService } from '../services.js'
 import { Startup } from '../startup.js'
 import { callTopic, eventTopic, type Reply } from './wire.js'
@@ -47,12 +48,18 @@ export class GossipContext extends BaseRpcContext<[pattern: string, peer: PeerNa
   }
 }
 
+/** Tracing tools set these members of `Server`. Early versions of NestJS 11 lack them. */
+interface TracingHooks {
+  readonly onProcessingStartHook?: (transportId: symbol, context: GossipContext, run: () => Promise<void>) => void
+  readonly onProcessingEndHook?: (transportId: symbol, context: GossipContext) => void
+}
+
 /** What Nest's own transports answer when an exception filter throws. */
 const internalError = { status: 'error', message: 'Internal server error' }
 
 const toReply = (response: unknown): Reply => ({ response })
 /** Nest's client takes a falsy error for none. */
-const toFailure = (err: unknown): Observable<Reply> => of({ err: Boolean(err) ? err : internalError })
+const failure$ = (err: unknown): Observable<Reply> => of({ err: err ? err : internalError })
 
 class GossipServer extends Server implements CustomTransportStrategy {
   /** With an id, the transport leaves out the handlers that name another one. */
@@ -109,18 +116,19 @@ class GossipServer extends Server implements CustomTransportStrategy {
   }
 
   #takeEvents(route: string, handler: MessageHandler): Subscription {
-    return this.messages.of$(eventTopic(route)).subscribe(({ peer, value }) => {
-      // A handler with an interceptor runs only when its result has a subscriber.
-      this.#run(handler, value, new GossipContext([route, peer])).subscribe()
-    })
+    // A handler with an interceptor runs only when its result has a subscriber. `close` must not unsubscribe from that result.
+    const start = ({ peer, value }: Received<unknown>): void =>
+      void this.#run(handler, value, new GossipContext([route, peer])).subscribe()
+    return this.messages.of$(eventTopic(route)).subscribe(start)
   }
 
   /** Never errors. The handler counts as running until its promise has settled and its Observable has ended. */
   #run(handler: MessageHandler, data: unknown, context: GossipContext): Observable<Reply> {
+    const hooks = this as unknown as TracingHooks
     return new Observable((subscriber) => {
       const end = (): void => {
         this.#running -= 1
-        this.onProcessingEndHook?.(this.transportId, context)
+        hooks.onProcessingEndHook?.(this.transportId, context)
       }
       const run = async (): Promise<void> => {
         this.#running += 1
@@ -128,15 +136,16 @@ class GossipServer extends Server implements CustomTransportStrategy {
           const result: unknown = await handler(data, context)
           if (subscriber.closed) return
           const values$ = isObservable(result) ? result : of(result)
-          values$.pipe(map(toReply), catchError(toFailure)).subscribe(subscriber)
+          values$.pipe(map(toReply), catchError(failure$)).subscribe(subscriber)
         } catch (cause) {
           this.logger.error(stackOf(cause))
-          toFailure(internalError).subscribe(subscriber)
+          failure$(internalError).subscribe(subscriber)
         } finally {
           subscriber.add(end)
         }
       }
-      void this.onProcessingStartHook(this.transportId, context, run)
+      if (hooks.onProcessingStartHook === undefined) void run()
+      else hooks.onProcessingStartHook(this.transportId, context, run)
     })
   }
 }

@@ -14,7 +14,7 @@ import { NestFactory } from '@nestjs/core'
 import { Ctx, EventPattern, MessagePattern, Payload, RpcException, Transport } from '@nestjs/microservices'
 import type { Gossip } from 'grapevine-rx'
 import { GossipService, MessagesService } from 'grapevine-rx/nestjs'
-import { GossipClient, GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { GossipClient, type GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { concat, filter, finalize, firstValueFrom, interval, map, type Observable, of, take, throwError } from 'rxjs'
 
 const wrapping = {
