@@ -205,6 +205,10 @@ async function main() {
   )
   for (const name of Object.keys(manifest.peerDependencies)) if (name !== 'rxjs') link(name)
   for (const name of ['@types/node', '@angular/compiler']) link(name)
+  const withoutFramework = dual.filter(({ name }) => !name.includes('/nestjs'))
+  await step('type-check the declarations themselves', () =>
+    compile({ 'user.mts': withoutFramework }, { module: 'NodeNext', types: ['node'] }),
+  )
   await step('type-check ESM and CommonJS programs for Node', () =>
     compile(
       { 'user.mts': entryPoints, 'user.cts': dual },

@@ -10,7 +10,7 @@ import { Moments } from './moments.js'
 import { NodeTime } from './node-time.js'
 import { SimulatedConnections } from './simulated-connections.js'
 import { SimulatedMessaging } from './simulated-messaging.js'
-import { type Carrier, type Parcel, SimulatedTransport } from './simulated-transport.js'
+import { type Parcel, SimulatedTransport } from './simulated-transport.js'
 
 /** What a simulated network counts. */
 export interface Traffic {
@@ -60,7 +60,7 @@ export type Tap = (message: Message, from: Address, to: Address, encoded: Encode
  * Links connect hosts, and any name is a valid host. A transport that listens on `0.0.0.0` or `::` receives the
  * messages for its port on every host.
  */
-export class SimulatedNetwork implements Carrier {
+export class SimulatedNetwork {
   /** Counters since the network was created. */
   readonly traffic: Traffic = emptyTraffic()
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */

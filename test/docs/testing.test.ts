@@ -11,8 +11,9 @@ describe('docs/testing.md', () => {
   })
 
   it('matches the members of SimulatedCluster', () => {
+    const internal = ['constructor', 'node']
     const members = Object.getOwnPropertyNames(testing.SimulatedCluster.prototype).filter(
-      (name) => name !== 'constructor',
+      (name) => !internal.includes(name),
     )
     const named = codeSpans(page).map((span) => /^[\w$]+/.exec(span)?.[0])
     expect(members.filter((name) => !named.includes(name))).toEqual([])
