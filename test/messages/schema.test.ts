@@ -46,3 +46,13 @@ test('a schema types the messages, and both sides check them', async () => {
   expect(await lastValueFrom(b.request('a', 'price', 'apple'))).toBe(5)
   await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({ code: 'REFUSED' })
 })
+
+test('a request succeeds if its schema has no answer and its handler returns nothing', async () => {
+  const schema = { charge: { question: t.number, answer: t.void } }
+  const a = await createMessages(await start('a'), { schema })
+  const b = await createMessages(await start('b'), { schema })
+  const charged: number[] = []
+  a.answer('charge', (amount) => void charged.push(amount))
+  await expect(lastValueFrom(b.request('a', 'charge', 5))).resolves.toBeUndefined()
+  expect(charged).toEqual([5])
+})

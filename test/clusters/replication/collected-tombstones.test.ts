@@ -1,3 +1,4 @@
+import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { Lab } from '../../core/support/lab.js'
 import { addressOf, deleted, delta, liveMap, replicaOf, set } from '../../core/support/make.js'
 import { observed } from '../support.js'
@@ -183,4 +184,16 @@ test('a value that was deleted during a partition never returns', () => {
     expect(back).toEqual([])
     expect(violations).toEqual([])
   }
+})
+
+test.each(['are deleted', 'expire'])('a node can write new keys far beyond its limit if the old ones %s', (ending) => {
+  const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 50 } } })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  for (let visit = 0; visit < 400; visit++) {
+    a.set(`visit-${visit}`, true, ending === 'expire' ? { ttlMs: 1025 } : undefined)
+    if (ending === 'are deleted') a.delete(`visit-${visit - 20}`)
+    cluster.advanceBy(50)
+  }
+  expect(a.entries(a.name).size).toBe(20)
+  expect(b.entries(a.name)).toEqual(a.entries(a.name))
 })

@@ -1,5 +1,7 @@
 import { of } from 'rxjs'
 import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
+import { pipeline } from 'node:stream'
 import { BindError, ConfigError, ValueError } from 'grapevine-rx'
 import { Gossiper, type GossiperOptions, type PeerState } from 'grapevine-rx/gossiper'
 import { reservePorts } from '../../support/ports.js'
@@ -197,6 +199,33 @@ describe('a Gossiper with "legacy"', () => {
 
   test('starts with keys that include "plain"', async () => {
     await expect(start(await create({ legacy: true, encryptionKeys: [key, 'plain'] }))).resolves.toBeUndefined()
+  })
+
+  test('gives "admit" the address from which a peer connects', async () => {
+    const addresses: string[] = []
+    const admit = ({ address }: { address: string }): boolean => addresses.push(address) > 0
+    const seed = await create({ legacy: true, encryptionKeys: ['plain'], admit })
+    await start(seed)
+    const proxy = createServer((socket) => {
+      const onward = connect({ host: '127.0.0.1', port: seed.port, localAddress: '127.0.0.2' })
+      pipeline(socket, onward, socket, () => undefined)
+    })
+    await once(proxy.listen(0, '127.0.0.1'), 'listening')
+    const other = await create({ seeds: [`127.0.0.1:${(proxy.address() as AddressInfo).port}`] })
+    await Promise.all([once(seed, 'new_peer'), start(other)]).finally(() => proxy.close())
+    expect(addresses[0]).toBe('127.0.0.2')
+  })
+
+  test.each([0, 1, 2, 3, 4])('leaves no timer if it is stopped %i ticks after its start', async (ticks) => {
+    const gossiper = await create({ legacy: true })
+    const [set, clear] = [jest.spyOn(globalThis, 'setInterval'), jest.spyOn(globalThis, 'clearInterval')]
+    const started = Promise.allSettled([start(gossiper)])
+    for (let i = 0; i < ticks; i++) await new Promise((resolve) => process.nextTick(resolve))
+    await Promise.all([stop(gossiper), started])
+    const cleared: unknown[] = clear.mock.calls.flat()
+    const left = set.mock.results.filter(({ value }) => !cleared.includes(value))
+    jest.restoreAllMocks()
+    expect(left).toHaveLength(0)
   })
 })
 
