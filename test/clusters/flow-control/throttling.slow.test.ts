@@ -9,8 +9,8 @@ const slow = { bytesPerSecond: 50_000 }
 const keys = 1000
 
 /** Nodes named by one letter, whose links get this rule after they have met. */
-const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0) => {
-  const cluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, inputCostMs })
+const start = (names: string, link: Partial<LinkRule> = {}, inputCostMs = 0, seed = 3) => {
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2 }, inputCostMs })
   const nodes = cluster.startMany(Array.from(names))
   cluster.advanceBy(5000)
   cluster.network.setLinks(link)
@@ -94,13 +94,23 @@ describe('on links of 50 kB/s', () => {
     expect([...troubles]).toEqual([])
   })
 
-  test('writers fill the links, share fairly, cause no suspicion, and recover within 2 s', () => {
+  const rates = { a: 500, b: 2000, c: 50 }
+
+  // A link carries about 395 writes a second. Single runs reach 320 to 395, depending on the peers from which the nodes pull.
+  test('a busy writer gets at least 350 writes a second to a quiet peer, in the mean of four runs', () => {
+    const arrived = [1, 2, 3, 4].map((seed) => {
+      const { write } = start('abc', slow, 0, seed)
+      write(6, rates)
+      return write(10, rates)('a>c')
+    })
+    expect(arrived.reduce((sum, rate) => sum + rate) / arrived.length).toBeGreaterThan(350)
+  })
+
+  test('writers share fairly, cause no suspicion, and recover within 2 s', () => {
     const { cluster, write, pressure, troubles } = start('abc', slow)
-    const rates = { a: 500, b: 2000, c: 50 }
     write(6, rates)
     cluster.network.traffic.slowestMs = 0
     const congested = write(10, rates)
-    expect(congested('a>c')).toBeGreaterThan(330)
     expect(congested('b>c') / congested('a>c')).toBeCloseTo(1, 0)
     expect(congested('c>a')).toBeCloseTo(50, -1)
     expect(pressure('b').limitPerSecond).toBeCloseTo(congested('b>c'), -2)
