@@ -41,14 +41,16 @@ export class Members<M> {
 
   /** Lists a member with these values. They replace those of its earlier generation. */
   add(peer: PeerName, values: Iterable<readonly [string, Json]>): void {
-    this.#unlist(peer)
+    // A new generation uses the same refs again, perhaps in other topics. So all old entries leave before a new one joins.
+    this.remove(peer)
     this.#live.set(peer, { entries: new Map(), hasReportedInvalidEntry: false })
     for (const [key, json] of values) this.#write(peer, key, json)
     this.topics.emit()
   }
 
   remove(peer: PeerName): void {
-    this.#unlist(peer)
+    for (const { entry } of this.#live.get(peer)?.entries.values() ?? []) this.topics.remove(entry)
+    this.#live.delete(peer)
     this.topics.emit()
   }
 
@@ -56,11 +58,6 @@ export class Members<M> {
   update(peer: PeerName, key: string, json: Json | undefined): void {
     this.#write(peer, key, json)
     this.topics.emit()
-  }
-
-  #unlist(peer: PeerName): void {
-    for (const { entry } of this.#live.get(peer)?.entries.values() ?? []) this.topics.remove(entry)
-    this.#live.delete(peer)
   }
 
   #write(peer: PeerName, key: string, json: Json | undefined): void {

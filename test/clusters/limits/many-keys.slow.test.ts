@@ -75,7 +75,9 @@ describe('keys that come and go', () => {
       }
       cluster.advanceBy(6000)
       expect([differences(cluster), returned]).toEqual([[], []])
-      expect(Math.max(...megabytes) - Math.min(...megabytes)).toBeLessThan(8)
+      // Only a rise counts: Jest may free the memory of an earlier test file at any time.
+      const rises = megabytes.map((used, minute) => used - Math.min(...megabytes.slice(0, minute + 1)))
+      expect(Math.max(...rises)).toBeLessThan(8)
       if (process.env.CHURN_MINUTES) console.log(`MB after each minute: ${megabytes.map(Math.round).join(' ')}`)
     },
     minutes * 60_000,
