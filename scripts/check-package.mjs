@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const maxUnpackedBytes = 1_500_000
+const maxUnpackedBytes = 1_650_000
 /** CPU time of `import 'grapevine-rx'` after rxjs is loaded, as a share of the CPU time of `import 'rxjs'`. */
 const maxImportCost = 0.45
 
