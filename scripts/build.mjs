@@ -64,18 +64,7 @@ await build({
     comments: { annotation: true, jsdoc: false, legal: true },
     // One chunk for all that is not in the folder of an entry point. The entry point `grapevine-rx` is then a short list of
     // exports: when an ES module imports CommonJS, Node searches the text of that file for the names of its exports.
-    codeSplitting: {
-      groups: [
-        { name: 'library', test: isShared },
-        // The declarations of messages and channels are separate, because only they need the types of Node.
-        {
-          name: 'types.d',
-          test: (id) => id.endsWith('.d.ts') && !/src.(messages|network.channels)/.test(id),
-          minShareCount: 2,
-        },
-        { name: 'messages.d', test: /\.d\.ts$/, minShareCount: 2 },
-      ],
-    },
+    codeSplitting: { groups: [{ name: 'library', test: isShared }] },
   },
 })
 

@@ -42,14 +42,15 @@ test.each([
   ['GrapevineMembersUnstable', 'grapevine_membership_events_total{kind="recovered",', '9+0', '0+1'],
   ['GrapevineProcessBlocked', 'grapevine_event_loop_pause_seconds_total{', '9+0.1', '0+2'],
   ['GrapevineWritesWaiting', 'grapevine_write_waiting_keys{', '0+0', '5+0'],
+  ['GrapevineReplicaBehind', 'grapevine_replication_lag_seconds{', '1+0', '0+60'],
   ['GrapevineErrors', 'grapevine_problems_total{severity="error",', '9+0', '0+1'],
 ])('%s fires for one unhealthy node, and not for healthy ones', (alert, series, healthy, unhealthy) => {
   const scenario = (nodes: readonly string[], firing: readonly string[]) => ({
     interval: '1m',
-    input_series: nodes.map((values, i) => ({
-      series: `${series}job="shop",instance="${i}"}`,
-      values: `${values}x15`,
-    })),
+    input_series: nodes.flatMap((values, i) => [
+      { series: `${series}job="shop",instance="${i}"}`, values: `${values}x15` },
+      { series: `grapevine_draining{job="shop",instance="${i}"}`, values: '0+0x15' },
+    ]),
     promql_expr_test: [
       {
         expr: 'count by (alertname) (ALERTS{alertstate="firing"})',
