@@ -14,8 +14,8 @@ export class MeasurementHistory {
   readonly all = signal<readonly Measurements[]>([])
 
   constructor() {
-    const subscription = serverSentEvents<Measurements>('measurements', { silenceMs }).subscribe(
-      (latest) => this.all.update((past) => [...past, latest].slice(-mostMeasurements)),
+    const subscription = serverSentEvents<Measurements>('measurements', { silenceMs }).subscribe((latest) =>
+      this.all.update((past) => [...past, latest].slice(-mostMeasurements)),
     )
     inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
   }

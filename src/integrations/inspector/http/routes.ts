@@ -67,7 +67,8 @@ const routes: readonly Route[] = [
     method: 'GET',
     path: /^\/events$/,
     needs: 'read',
-    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, clusterFeed(gossip, { endsAt: 'stopped' }).pipe(takeUntil(closing$))),
+    answer: ({ gossip, closing$ }, { response }) =>
+      sendEvents(response, clusterFeed(gossip, { endsAt: 'stopped' }).pipe(takeUntil(closing$))),
   },
   {
     method: 'GET',
