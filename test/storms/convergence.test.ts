@@ -37,3 +37,7 @@ test('a storm notices a node that stops although no fault has ended it', () => {
   cluster.crash('n1')
   expect(injector.selfStopped().map(({ own }) => own.name)).toEqual(['n1'])
 })
+
+test('a node keeps its name if a later process with that name answers a probe and then stops', () => {
+  expect(runStorm(drawStorm(3_000_219)).violations).toEqual([])
+})

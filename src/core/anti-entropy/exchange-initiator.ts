@@ -1,5 +1,4 @@
 import { type Address, formatAddress } from '../lib/address.js'
-import type { Identity } from '../membership/identity.js'
 import type { Joining } from '../membership/joining.js'
 import { heartbeatArrived } from '../membership/lifecycle.js'
 import type { PeerTable } from '../membership/peer-table.js'
@@ -28,7 +27,6 @@ export class ExchangeInitiator {
     private readonly context: Context,
     private readonly peers: PeerTable,
     private readonly digests: DigestBuilder,
-    private readonly identity: Identity,
     private readonly seeds: Seeds,
     private readonly joining: Joining,
     firstExchange?: number,
@@ -72,10 +70,9 @@ export class ExchangeInitiator {
     const pending = this.pending.settle(exchange)
     if (pending === undefined) return undefined
     const { to, peer, isProbe, isLate, sinceMs } = pending
-    const { own, now, roundTrips, lossRate } = this.context
+    const { now, roundTrips, lossRate } = this.context
     roundTrips.measured(now.monotonicMs - sinceMs)
     this.seeds.answered(to, sender, isJoining)
-    if (sender.name === own.name) this.identity.answered(sender)
     const replica = peer === undefined ? undefined : this.peers.get(peer)
     if (replica?.status === 'alive' && !isProbe && !isLate) lossRate.answered()
     if (replica?.name === sender.name && replica.generation === sender.generation) {

@@ -70,7 +70,7 @@ export class Exchange {
     const versions = new VersionsFingerprint(context, peers)
     this.pulls = new Pulls(context, peers, this.#budget, () => this.initiator.pending.takeNumber())
     this.#digestBuilder = new DigestBuilder(context, peers, this.#budget, versions, this.pulls)
-    this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, identity, seeds, joining, firstExchange)
+    this.initiator = new ExchangeInitiator(context, peers, this.#digestBuilder, seeds, joining, firstExchange)
     this.#catchUp = new CatchUp(context, this.initiator, () => this.digest())
     this.#hearsay = new Hearsay(context, peers)
     this.#receiver = new Receiver(context, peers, merger, identity, this.#hearsay, this.pulls)

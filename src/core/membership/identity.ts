@@ -10,7 +10,7 @@ import { sharedAddressMessage } from '../events.js'
 const maxRaisesPerMinute = 3
 /** For this many heartbeats the node watches a later process at another address. Then it yields to that process, or replaces it. */
 const watchedBeats = 12
-/** A process that never answers counts as alive if its heartbeat rises during this many watches. */
+/** A process that never refuses this node counts as alive if its heartbeat rises during this many watches. */
 const maxWatches = 5
 
 interface Watch {
@@ -20,8 +20,6 @@ interface Watch {
   lastRiseMs: number
   /** `undefined` while the process is known from digest rows only. */
   address: Address | undefined
-  /** When the process last answered a probe of this node. */
-  answeredMs: number
   /** The number of earlier watches in which its heartbeat rose. */
   readonly risen: number
 }
@@ -33,8 +31,9 @@ interface Watch {
  * live process with the same name. The node replaces an earlier process by raising its generation. It yields to a live
  * one.
  *
- * A probe distinguishes the two. A rising heartbeat is no proof, because the last heartbeats of an ended process may arrive
- * late.
+ * A probe distinguishes the two: a process that holds the name refuses it. An ordinary answer is no reason to yield, because it comes
+ * from a process without an established claim, which may stop at this node's refusal. A rising heartbeat is no proof either, because
+ * the last heartbeats of an ended process may arrive late.
  */
 export class Identity {
   #raisesMs: number[] = []
@@ -70,7 +69,7 @@ export class Identity {
   /** This node was paused for `byMs`. That time does not count against the watched process. */
   shift(byMs: number, nowMs: number): void {
     if (this.#watch === undefined) return
-    for (const when of ['sinceMs', 'lastRiseMs', 'answeredMs'] as const) {
+    for (const when of ['sinceMs', 'lastRiseMs'] as const) {
       this.#watch[when] = Math.min(nowMs, this.#watch[when] + byMs)
     }
   }
@@ -78,11 +77,6 @@ export class Identity {
   /** A process of this node's name refuses this one. */
   refusedBy(rival: Sender): void {
     if (this.claim.yieldsTo(rival)) this.#yield(rival.address)
-  }
-
-  /** A process of this node's name answered a probe. */
-  answered({ generation }: Sender): void {
-    if (this.#watch?.generation === generation) this.#watch.answeredMs = this.context.now.monotonicMs
   }
 
   /**
@@ -96,11 +90,10 @@ export class Identity {
     if (watch === undefined || now.monotonicMs - watch.sinceMs < watchMs) return watch?.address
     this.#watch = undefined
     if (watch.generation <= own.generation) return undefined
-    const halfMs = watch.sinceMs + watchMs / 2
-    const rose = watch.lastRiseMs > halfMs
-    if (watch.answeredMs > halfMs || (rose && watch.risen + 1 >= maxWatches)) this.#yield(watch.address)
-    else if (rose) this.#watch = { ...watch, sinceMs: now.monotonicMs, risen: watch.risen + 1 }
-    else this.#raiseAbove(watch.generation)
+    const rose = watch.lastRiseMs > watch.sinceMs + watchMs / 2
+    if (!rose) this.#raiseAbove(watch.generation)
+    else if (watch.risen + 1 >= maxWatches) this.#yield(watch.address)
+    else this.#watch = { ...watch, sinceMs: now.monotonicMs, risen: watch.risen + 1 }
     return undefined
   }
 
@@ -124,8 +117,7 @@ export class Identity {
     const nowMs = this.context.now.monotonicMs
     if (this.#watch !== undefined && this.#watch.generation > generation) return
     if (this.#watch?.generation !== generation) {
-      const unasked = { address: undefined, answeredMs: -Infinity, risen: 0 }
-      this.#watch = { generation, heartbeat, sinceMs: nowMs, lastRiseMs: nowMs, ...unasked }
+      this.#watch = { generation, heartbeat, sinceMs: nowMs, lastRiseMs: nowMs, address: undefined, risen: 0 }
     } else if (heartbeat > this.#watch.heartbeat && status === 'alive') {
       this.#watch.heartbeat = heartbeat
       this.#watch.lastRiseMs = nowMs

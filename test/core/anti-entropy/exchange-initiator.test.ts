@@ -22,8 +22,8 @@ const asking = ({ isProbe = true } = {}) => {
     new VersionsFingerprint(context, peers),
     new Pulls(context, peers, budget, () => 0),
   )
-  const { identity, seeds, joining } = joiningOf(parts)
-  const questions = new ExchangeInitiator(context, peers, digests, identity, seeds, joining)
+  const { seeds, joining } = joiningOf(parts)
+  const questions = new ExchangeInitiator(context, peers, digests, seeds, joining)
   parts.nowMs = 5000
   if (isProbe) questions.probe(b)
   else questions.start(b.address, digests.makeOf([]), 'b')

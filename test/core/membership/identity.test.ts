@@ -146,26 +146,14 @@ describe('a node that learns of a later process with its name at another address
     expect(identity.tick()).toEqual(addressOf('other'))
   })
 
-  it('stops if the process keeps answering', () => {
-    const { own, hear, watch, identity, parts, first } = make()
-    const sender = { name: 'me', address: addressOf('other'), generation: laterRun.generation }
+  it('stops if the process refuses it', () => {
+    const { own, hear, identity, parts, first } = make()
+    identity.claim.establish()
     hear.delta(elsewhere)
-    watch(13, () => {
-      identity.answered(sender)
-    })
+    identity.refusedBy({ name: 'me', address: addressOf('other'), generation: laterRun.generation })
     expect([identity.yielded, own.generation]).toEqual([true, first])
     expect(parts.diagnostics.map(({ kind }) => kind)).toEqual(['name-conflict'])
     expect(parts.effects.filter(({ kind }) => kind === 'yielded')).toHaveLength(1)
-  })
-
-  it('raises its generation if the process stops answering', () => {
-    const { own, hear, watch, identity } = make()
-    const sender = { name: 'me', address: addressOf('other'), generation: laterRun.generation }
-    hear.delta(elsewhere)
-    watch(13, (second) => {
-      if (second < 6) identity.answered(sender)
-    })
-    expect(own.generation).toBeGreaterThan(laterRun.generation)
   })
 
   it('waits while the other heartbeat rises, and then raises its generation', () => {

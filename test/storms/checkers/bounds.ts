@@ -1,5 +1,6 @@
 import type { Settings } from '../../../src/core/settings.js'
 import type { Entry } from '../../../src/core/state/entry.js'
+import { drainingKey } from '../../../src/core/state/member-entries.js'
 import { type Checker, peersOf } from './step.js'
 
 /** The memory limits hold, and the byte counts are correct. */
@@ -7,8 +8,9 @@ export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateByt
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return (step) => {
     const { peers, own, writes } = step.node
-    if (writes.keyCount > maxKeysPerPeer)
-      return `${own.name} publishes ${writes.keyCount} keys, more than ${maxKeysPerPeer}`
+    // A full node must still be able to drain.
+    const keyCount = writes.keyCount - Number(writes.has(drainingKey))
+    if (keyCount > maxKeysPerPeer) return `${own.name} publishes ${keyCount} keys, more than ${maxKeysPerPeer}`
     if (own.entries.tombstoneCount > maxKeysPerPeer)
       return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`
     if (peers.size > maxPeers) return `${own.name} holds ${peers.size} peers, more than ${maxPeers}`
