@@ -62,16 +62,15 @@ describe.each(attacks)('an attacker on the network who %s', (_, attack) => {
 test.each([
   ['stops nodes without keys: the control', undefined, false],
   ['fails with a key', [generateKey()], true],
-])('an attacker who claims a later generation of every peer and answers for it %s', (_, keys, isUnharmed) => {
+])('an attacker who claims a later generation of every peer and refuses the real one %s', (_, keys, isUnharmed) => {
   const scene = new Scene(keys)
   const claimed = names.map((host) => {
     const { name, generation } = scene.sender(host)
     return { name, address: attacker, generation: generation + 60_000 * 1024 }
   })
   const cluster = 'simulation'
-  scene.answerAs((exchange) =>
-    claimed.map((sender) => ({ type: 'reply', cluster, sender, exchange, rows: [], deltas: [] })),
-  )
+  const refusal = { type: 'refusal', cluster, reason: 'name', expected: 'attacker', received: 'node' } as const
+  scene.answerAs((exchange) => claimed.map((sender) => ({ ...refusal, sender, exchange })))
   for (const sender of claimed) scene.forge('a', { ...sender, heartbeat: 1 }, sender)
   for (let i = 0; i < 30 && scene.cluster.names.length === 3; i++) {
     for (const sender of claimed) {
