@@ -114,6 +114,8 @@ export class FaultInjector {
     const host = seeds.find((seed) => !running.includes(seed)) ?? 'n0'
     this.#owners.set(host, 'newcomer')
     this.start(host, 0)
+    // A refusal that the replaced process has just sent still stops its rival. That loss of a name belongs to the storm.
+    if (running.includes(host)) this.cluster.advanceBy(10)
   }
 
   #elsewhere({ kind, node: from, to, clockOffsetMs }: Extract<Fault, { to: string; node: string }>): boolean {
