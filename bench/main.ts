@@ -18,72 +18,72 @@ interface Benchmark {
 export const benchmarks: Readonly<Record<string, Benchmark>> = {
   cluster: {
     description: 'start, writes, idle cost and crashes, beside grapevine 1.0.6',
-    page: 'docs/benchmarks.md',
+    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./cluster/main.js'),
   },
   idle: {
     description: 'CPU and memory of an idle process, beside Serf if installed (Linux)',
-    page: 'docs/benchmarks.md',
+    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./idle/main.js'),
   },
   writer: {
     description: 'a node that writes thousands of values per second',
-    page: 'docs/benchmarks.md',
+    page: 'docs/reference/benchmarks.md',
     needsBuild: true,
     load: () => import('./writer/main.js'),
   },
   state: {
     description: 'bursts, latency, CPU and catching up, beside a Redis mirror (needs redis-server)',
-    page: 'docs/benchmarks.md',
+    page: 'docs/reference/benchmarks.md',
     load: () => import('./state/main.js'),
   },
   presence: {
     description: '300,000 entries on three processes, with joins, leaves and a kill',
-    page: 'docs/presence.md',
+    page: 'docs/guides/presence.md',
     load: () => import('./presence/main.js'),
   },
   security: {
     description: 'the cost of encryption (Linux)',
-    page: 'docs/security.md',
+    page: 'docs/guides/security.md',
     needsBuild: true,
     load: () => import('./security/main.js'),
   },
   messages: {
     description: 'requests, streams and interruptions, beside NATS (needs nats-server)',
-    page: 'docs/messages.md',
+    page: 'docs/guides/messages.md',
     load: () => import('./messages/main.js'),
   },
   'socket-io': {
     description: 'the Socket.IO adapter, beside Redis (needs redis-server)',
-    page: 'docs/socket.io.md',
+    page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io.js'),
   },
   nestjs: {
     description: "the microservice transport, beside Nest's NATS and TCP transports (needs nats-server)",
-    page: 'docs/nestjs.md',
+    page: 'docs/guides/nestjs.md',
     load: () => import('./messages/nestjs.js'),
   },
   'socket-io-rooms': {
     description:
       'routing by room among eight Socket.IO servers, beside the Redis sharded adapter (needs redis-server 7)',
-    page: 'docs/socket.io.md',
+    page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io-rooms.js'),
   },
   detection: {
     description: 'detection times, false failures and partitions (simulated)',
-    page: 'docs/at-scale.md',
+    page: 'docs/reference/at-scale.md',
     load: () => import('./detection/main.js'),
   },
   ownership: {
     description: 'how long nodes disagree about the owners of keys (simulated)',
-    page: 'docs/ownership.md',
+    page: 'docs/guides/ownership.md',
     load: () => import('./ownership/main.js'),
   },
   charts: {
     description: 'times and traffic by cluster size and packet loss (simulated)',
-    page: 'docs/at-scale.md',
+    page: 'docs/reference/at-scale.md',
     load: () => import('./charts/main.js'),
   },
 }

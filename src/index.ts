@@ -1,8 +1,8 @@
 /**
  * A gossip cluster as RxJS streams. Begin with `createGossip`.
  *
- * @see docs/getting-started.md
- * @see docs/api.md
+ * @see docs/guides/getting-started.md
+ * @see docs/reference/api.md
  * @module
  */
 export { createGossip } from './api/create-gossip.js'

@@ -7,7 +7,7 @@ import { axes, type Axis, type Box, colors, curve, legend, linearAxis, logAxis, 
 import { drawing, type Svg } from './svg.js'
 
 /** Relative to `docs/`. */
-const figure = 'curves/scale.svg'
+const figure = 'images/scale.svg'
 const title = 'Median times by cluster size and packet loss'
 const setup = { ...defaultSetup, idleMs: 30_000, writes: 9, newcomers: 3, crashes: 3 }
 
@@ -30,7 +30,7 @@ export const run: Run = async ({ quick, runs, write }) => {
   const svg = plot(bySize, byLoss)
   if (write) writeFileSync(`docs/${figure}`, svg)
   return paragraphs(
-    `![${title}](${figure})`,
+    `![${title}](../${figure})`,
     `Each row has ${setup.writes * runs} writes, ${setup.newcomers * runs} new nodes and up to ${setup.crashes * runs} crashes. ` +
       `The latency is ${setup.link.latencyMs} ms, with ${setup.link.jitterMs} ms of jitter. Times are medians, with the longest in brackets. ` +
       `Traffic is per node. Idle traffic covers the first ${setup.idleMs / 1000} s after all nodes know each other.`,

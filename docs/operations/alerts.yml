@@ -1,5 +1,5 @@
 # Alerts of Prometheus for a gossip cluster. All nodes of a cluster are expected under one `job`.
-# docs/operations.md says what to do about each.
+# docs/guides/operations.md says what to do about each.
 groups:
   - name: grapevine
     rules:

@@ -1,4 +1,4 @@
-// The lock of docs/scheduled-jobs.md. It needs: CREATE TABLE job_runs (id text PRIMARY KEY, started_at timestamptz DEFAULT now())
+// The lock of docs/guides/scheduled-jobs.md. It needs: CREATE TABLE job_runs (id text PRIMARY KEY, started_at timestamptz DEFAULT now())
 import type { JobLock } from 'grapevine-rx/jobs'
 import pg from 'pg'
 

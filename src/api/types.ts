@@ -151,7 +151,7 @@ export interface Gossip<V extends object = AnyValues> {
    * It stays pending while the seeds refuse the node, or do not answer a node that is none of them. `diagnostics$` then reports
    * `not-joined` with the reason. Rejects if the node stops before, with the reason.
    *
-   * @see docs/deploys.md
+   * @see docs/guides/deploys.md
    */
   joined(): Promise<void>
   /**

@@ -15,7 +15,7 @@ const key: AddCommand = (program, { stdout }) =>
     .summary('print a new encryption key')
     .description(
       'Prints a new key for the option "encryptionKeys" of createGossip: 32 random bytes in base64. Give the same key ' +
-        'to all nodes of a cluster, as a secret of your platform. docs/security.md shows how to rotate keys.',
+        'to all nodes of a cluster, as a secret of your platform. docs/guides/security.md shows how to rotate keys.',
     )
     .addHelpText('after', '\nExample:\n  GOSSIP_KEY=$(npx grapevine-rx key)')
     .action(() => void stdout.write(`${generateKey()}\n`))

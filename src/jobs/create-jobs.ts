@@ -17,7 +17,7 @@ export class JobError extends GossipError {
  * it stops. A draining node begins no run, and `leave` waits for those that it has begun.
  *
  * @throws `ConfigError` for an invalid option, or if this node has jobs already.
- * @see docs/scheduled-jobs.md
+ * @see docs/guides/scheduled-jobs.md
  * @example
  * const jobs = createJobs(gossip)
  * jobs.schedule('report', '0 3 * * *', sendReport, { timezone: 'Europe/Berlin', role: 'worker' })

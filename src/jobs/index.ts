@@ -1,7 +1,7 @@
 /**
  * Scheduled and one-time jobs that run on one node of the cluster, through deploys and crashes.
  *
- * @see docs/scheduled-jobs.md
+ * @see docs/guides/scheduled-jobs.md
  * @module
  */
 export { createJobs, JobError } from './create-jobs.js'

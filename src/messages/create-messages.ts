@@ -55,7 +55,7 @@ const inUse = new WeakSet<object>()
  * Rejects with a `ConfigError` for an invalid option, a `LifecycleError` if the node has stopped or has messages already, or the error
  * of `gossip.start()`.
  *
- * @see docs/messages.md
+ * @see docs/guides/messages.md
  * @example
  * const messages = await createMessages(gossip)
  * messages.of$<Chat>('chat').subscribe(({ peer, value }) => console.log(peer, value.text))

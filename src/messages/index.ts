@@ -1,7 +1,7 @@
 /**
  * Messages between the nodes of a cluster: broadcasts, messages to one peer, requests, and Observables across processes.
  *
- * @see docs/messages.md
+ * @see docs/guides/messages.md
  * @module
  */
 export { createMessages, type MessagesOptions } from './create-messages.js'

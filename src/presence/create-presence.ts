@@ -30,7 +30,7 @@ const inUse = new WeakSet<AnyGossip>()
  * @param options `schema` is an io-ts codec or a Standard Schema validator for the metadata. `track` refuses metadata that does not
  *   fit. A peer's entry that does not fit is hidden, and reported on `diagnostics$`. Without a schema, metadata is any JSON.
  * @throws `ConfigError` if the schema is invalid, `LifecycleError` if the node has a presence already.
- * @see docs/presence.md
+ * @see docs/guides/presence.md
  * @example
  * const presence = createPresence(gossip, { schema: z.object({ typing: z.boolean() }) })
  * const tracked = presence.track('room:1', 'ada', { typing: false })

@@ -2,7 +2,7 @@
  * The protocol as functions of streams, for applications that draw, test or recompose it. Also the types that a custom transport or
  * environment needs.
  *
- * @see docs/api.md#the-protocol-as-functions-of-streams
+ * @see docs/reference/api.md#the-protocol-as-functions-of-streams
  * @module
  */
 export { createStateMachine, type StateMachineOptions } from './create-state-machine.js'

@@ -1,7 +1,7 @@
 /**
  * A map that all nodes share, for flags and configuration. Its values outlive the process that wrote them.
  *
- * @see docs/shared-map.md
+ * @see docs/guides/shared-map.md
  * @module
  */
 export { createSharedMap, ReplicationError } from './create-shared-map.js'

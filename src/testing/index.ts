@@ -1,7 +1,7 @@
 /**
  * Runs whole clusters in one process and in virtual time, for tests.
  *
- * @see docs/testing.md
+ * @see docs/guides/testing.md
  * @module
  */
 

@@ -50,5 +50,5 @@ test('a server with event streams, timers and a sink lets its last request use t
 test('the shutdown code in the documentation equals the tested code', () => {
   const [, recipe] = /\/\/ recipe:.*\n([\s\S]*?)\/\/ end of the recipe/.exec(read(fixture)) ?? []
   expect(recipe).toContain('SIGTERM')
-  expect(read('docs/deploys.md')).toContain(recipe)
+  expect(read('docs/guides/deploys.md')).toContain(recipe)
 })

@@ -7,7 +7,7 @@ import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
 import { udpDefaults } from '../../src/network/transport/udp/options.js'
 import { codeSpans, read, rowsUnder } from './support.js'
 
-const api = read('docs/api.md')
+const api = read('docs/reference/api.md')
 const options = rowsUnder(api, /^option$/)
 
 /** The tags of a union written one a line, as they stand in the sources. */
@@ -16,7 +16,7 @@ const tagsOf = (source: string, after: string): string[] => {
   return [...union.matchAll(/\| '([\w-]+)'/g)].map(([, tag = '']) => tag)
 }
 
-describe('the options in docs/api.md', () => {
+describe('the options in docs/reference/api.md', () => {
   const documented = new Map(options.map((row) => [row[0] ?? '', row]))
   const names = [...optionPaths.keys()]
   const { limits, tuning, ...topLevel } = defaults
@@ -47,7 +47,7 @@ describe('the options in docs/api.md', () => {
 describe.each<[string, object]>([
   ['nssocketTransport', nssocketDefaults],
   ['udpTransport', udpDefaults],
-])('the options of %s in docs/api.md', (transport, transportDefaults) => {
+])('the options of %s in docs/reference/api.md', (transport, transportDefaults) => {
   const rows = rowsUnder(api, new RegExp(`^option of ${transport}$`))
   const documented = new Map(rows.map(([name = '', value]) => [name, value]))
 
@@ -58,7 +58,7 @@ describe.each<[string, object]>([
   })
 })
 
-describe('docs/api.md lists', () => {
+describe('docs/reference/api.md lists', () => {
   const spans = new Set(codeSpans(api))
 
   it('diagnostics: every kind', () => {

@@ -38,9 +38,9 @@ describe.each(pages)('%s', (page) => {
   })
 })
 
-describe('docs/architecture.md', () => {
+describe('docs/internals/architecture.md', () => {
   it('has every folder of the core', () => {
-    const named = rowsUnder(read('docs/architecture.md'), /^folder/).map(([folder]) => folder)
+    const named = rowsUnder(read('docs/internals/architecture.md'), /^folder/).map(([folder]) => folder)
     expect(named).toEqual(expect.arrayContaining(foldersIn('src/core')))
   })
 })

@@ -11,8 +11,8 @@ const { metrics, close } = nodeMetrics(createGossip({ cluster: 'operations' }))
 afterAll(close)
 const known = metrics.map(prometheusName)
 
-it('docs/operations.md explains each metric and no other', () => {
-  expect([...metricsIn(read('operations.md'))].sort()).toEqual([...known].sort())
+it('docs/guides/operations.md explains each metric and no other', () => {
+  expect([...metricsIn(read('guides/operations.md'))].sort()).toEqual([...known].sort())
 })
 
 it.each(['operations/alerts.yml', 'operations/grafana.json'])('%s uses metrics that exist', (file) => {
@@ -21,8 +21,8 @@ it.each(['operations/alerts.yml', 'operations/grafana.json'])('%s uses metrics t
   expect(known).toEqual(expect.arrayContaining(used))
 })
 
-it('docs/operations.md explains each alert', () => {
+it('docs/guides/operations.md explains each alert', () => {
   const alerts = [...read('operations/alerts.yml').matchAll(/alert: (\w+)/g)].map(([, name]) => name)
   expect(alerts.length).toBeGreaterThan(5)
-  expect([...read('operations.md').matchAll(/^\| `(Grapevine\w+)`/gm)].map(([, name]) => name)).toEqual(alerts)
+  expect([...read('guides/operations.md').matchAll(/^\| `(Grapevine\w+)`/gm)].map(([, name]) => name)).toEqual(alerts)
 })

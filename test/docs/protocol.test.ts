@@ -9,7 +9,7 @@ import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
-const page = read('docs/protocol.md')
+const page = read('docs/reference/protocol.md')
 const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
 
 interface Vectors {
@@ -21,7 +21,7 @@ const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<stri
 /** The names in `[name, "host:port", ...]`, as docs and sources write a tuple. */
 const namesIn = (tuple: string): string[] => [...tuple.matchAll(/\w+/g)].map(([name]) => name)
 
-describe('the wire format in docs/protocol.md', () => {
+describe('the wire format in docs/reference/protocol.md', () => {
   it('has the properties of every type of message, as the vectors have them', () => {
     const common = rowsUnder(wire, /^property$/).map(([name = '']) => name)
     const own = rowsUnder(wire, /^t$/).map(([type = '', property = '']) => `${type}.${property}`)
@@ -90,13 +90,13 @@ describe('the wire format in docs/protocol.md', () => {
   })
 
   it('shows a frame that a decoder reads', () => {
-    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/how-a-write-travels.md'))?.[1] ?? ''
+    const line = /```text\n(\["grapevine".*)\n```/.exec(read('docs/internals/how-a-write-travels.md'))?.[1] ?? ''
     const message = pipe(fromLine(line), chain(jsonCodec().decode))
     expect(message).toMatchObject({ _tag: 'Right', right: { type: 'rumor', deltas: [{ name: 'ada', toVersion: 7 }] } })
   })
 })
 
-describe('numbers in docs/protocol.md', () => {
+describe('numbers in docs/reference/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
     ['src/core/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
     ['src/core/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],

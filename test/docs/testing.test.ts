@@ -2,9 +2,9 @@ import { runInNewContext } from 'node:vm'
 import * as testing from '../../src/testing/index.js'
 import { codeSpans, read } from './support.js'
 
-const page = read('docs/testing.md')
+const page = read('docs/guides/testing.md')
 
-describe('docs/testing.md', () => {
+describe('docs/guides/testing.md', () => {
   it('names everything that grapevine-rx/testing exports', () => {
     const named = codeSpans(page).map((span) => /^[\w$]+/.exec(span)?.[0])
     expect(Object.keys(testing).filter((name) => !named.includes(name))).toEqual([])
@@ -20,7 +20,7 @@ describe('docs/testing.md', () => {
   })
 })
 
-describe('the examples in docs/testing.md', () => {
+describe('the examples in docs/guides/testing.md', () => {
   const blocks = [...page.matchAll(/<!-- run:.*?-->\s+```ts\n([\s\S]*?)```/g)].map(([, code = '']) => code)
   const { SimulatedCluster, withCluster } = testing
 

@@ -1,4 +1,4 @@
-// npm run drill: see docs/drill.md.
+// npm run drill: see docs/internals/drill.md.
 import { drill, parseFlags } from './drill.js'
 
 // The processes of the drill end in a listener of `exit`, which a signal alone would skip.

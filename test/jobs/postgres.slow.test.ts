@@ -1,4 +1,4 @@
-// The recipe of docs/scheduled-jobs.md against a real PostgreSQL. The cluster is simulated, so that the test can split it.
+// The recipe of docs/guides/scheduled-jobs.md against a real PostgreSQL. The cluster is simulated, so that the test can split it.
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
@@ -35,7 +35,7 @@ beforeAll(async () => {
     child.on('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)))
   })
   await admin.connect()
-  await admin.query(/CREATE TABLE job_runs .*\)/.exec(read('docs/scheduled-jobs.md'))![0])
+  await admin.query(/CREATE TABLE job_runs .*\)/.exec(read('docs/guides/scheduled-jobs.md'))![0])
 })
 
 afterAll(async () => {
@@ -66,7 +66,7 @@ const scheduling = (name: string, durationMs: number) => {
 
 test('the guide shows the tested recipe', () => {
   const recipe = read('examples/jobs/postgres-lock.ts')
-  expect(read('docs/scheduled-jobs.md')).toContain(recipe.slice(recipe.indexOf('export const')))
+  expect(read('docs/guides/scheduled-jobs.md')).toContain(recipe.slice(recipe.indexOf('export const')))
 })
 
 test('during a partition each run happens on one side only, and runs do not overlap', async () => {

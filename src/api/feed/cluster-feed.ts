@@ -49,7 +49,7 @@ const collectMs = 100
  * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events.
  *
  * @throws `ConfigError` if `presence` has no `allow`.
- * @see docs/browsers.md
+ * @see docs/guides/browsers.md
  * @example
  * const feed$ = clusterFeed(gossip, {
  *   maps: { flags: { from: flags, keys: ['beta'] } },

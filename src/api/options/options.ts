@@ -53,7 +53,7 @@ export interface AllOptions<S extends Schema = Schema> {
    *
    * @defaultValue The node founds a cluster only if it is one of its own seeds, and has found no member at the others.
    * @example bootstrap: { aloneAfterMs: 10_000 }
-   * @see docs/deploys.md
+   * @see docs/guides/deploys.md
    */
   readonly bootstrap?: Bootstrap | undefined
   /**
@@ -77,7 +77,7 @@ export interface AllOptions<S extends Schema = Schema> {
    *
    * @defaultValue No encryption.
    * @example encryptionKeys: [process.env.GOSSIP_KEY]
-   * @see docs/security.md
+   * @see docs/guides/security.md
    */
   readonly encryptionKeys?: KeyTexts | Observable<KeyTexts> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
   /**

@@ -2,7 +2,7 @@
  * Presence, shared maps and the members of a cluster as Angular signals: `grapevine-rx/angular`. Works with Angular 20 to 22, with
  * and without zone.js. Contains no Node code.
  *
- * @see docs/browsers.md
+ * @see docs/guides/browsers.md
  * @module
  */
 

@@ -29,7 +29,7 @@ export interface GossiperEvents extends ClusterEvents {
 const minTtlMs = 10
 
 /**
- * The `Gossiper` of npm `grapevine` 1.x on this library. docs/migration.md lists the differences, and the stream that
+ * The `Gossiper` of npm `grapevine` 1.x on this library. docs/guides/migration.md lists the differences, and the stream that
  * replaces each event.
  *
  * @example

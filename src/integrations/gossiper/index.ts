@@ -1,7 +1,7 @@
 /**
  * The API of npm `grapevine` 1.x on this library.
  *
- * @see docs/migration.md
+ * @see docs/guides/migration.md
  * @module
  */
 export { Gossiper, type GossiperEvents } from './gossiper.js'

@@ -1,7 +1,7 @@
 /**
  * Watches one node over HTTP: `grapevine-rx/inspector`. Needs the package `prom-client`.
  *
- * @see docs/operations.md
+ * @see docs/guides/operations.md
  * @module
  */
 export { inspect, type Inspector } from './inspect.js'

@@ -1,7 +1,7 @@
 /**
  * The cluster as a NestJS module: `grapevine-rx/nestjs`. Works with NestJS 11 and 12.
  *
- * @see docs/nestjs.md
+ * @see docs/guides/nestjs.md
  * @module
  */
 

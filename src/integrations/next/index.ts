@@ -1,7 +1,7 @@
 /**
  * Lets several instances of a Next.js application revalidate their caches together.
  *
- * @see docs/next.md
+ * @see docs/guides/next.md
  * @module
  */
 import { readFile } from 'node:fs/promises'

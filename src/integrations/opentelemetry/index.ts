@@ -1,7 +1,7 @@
 /**
  * The metrics of a node through OpenTelemetry: `grapevine-rx/opentelemetry`. They are those of `grapevine-rx/inspector`.
  *
- * @see docs/operations.md
+ * @see docs/guides/operations.md
  * @module
  */
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'

@@ -1,7 +1,7 @@
 /**
  * An adapter for Socket.IO servers in one cluster, without Redis or another server in the middle.
  *
- * @see docs/socket.io.md
+ * @see docs/guides/socket.io.md
  * @module
  */
 import type { Adapter } from 'socket.io-adapter'

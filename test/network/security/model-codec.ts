@@ -14,7 +14,7 @@ const maxOvertaking = 32
 const refused = { kind: 'possible-replay', detail: '' } as const
 let runs = 0
 
-/** The replay rules of docs/protocol.md without any cryptography: a model of `SealingCodec` that shares no code with it. */
+/** The replay rules of docs/reference/protocol.md without any cryptography: a model of `SealingCodec` that shares no code with it. */
 export const modelCodec = (json: TextCodec, wallMs: () => number): Codec => {
   const run = runs++
   const arrived = new Map<string, number[]>()

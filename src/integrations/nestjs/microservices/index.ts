@@ -1,7 +1,7 @@
 /**
  * A transport for NestJS microservices without a broker: `grapevine-rx/nestjs/microservices`.
  *
- * @see docs/nestjs.md
+ * @see docs/guides/nestjs.md
  * @module
  */
 export { GossipClient } from './client.js'

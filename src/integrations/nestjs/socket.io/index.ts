@@ -1,7 +1,7 @@
 /**
  * A WebSocket adapter with which the gateways of all processes act as one: `grapevine-rx/nestjs/socket.io`.
  *
- * @see docs/nestjs.md
+ * @see docs/guides/nestjs.md
  * @module
  */
 import type { INestApplicationContext } from '@nestjs/common'

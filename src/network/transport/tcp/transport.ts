@@ -16,7 +16,7 @@ import { type Protocol, sharedByTransport, TcpPort } from './tcp-port.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */
 export interface TlsOption {
-  /** The certificate of this node; an Observable renews it while the node runs. See `docs/security.md`. */
+  /** The certificate of this node; an Observable renews it while the node runs. See `docs/guides/security.md`. */
   readonly tls?: TlsCredentials | Observable<TlsCredentials> | undefined
 }
 
