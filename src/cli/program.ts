@@ -26,7 +26,8 @@ const commandGroups = {
   'Prepare a cluster:': [key, simulate],
 }
 
-const createProgram = (environment: CommandEnvironment): Command => {
+/** The commands with their flags and actions. */
+export const createProgram = (environment: CommandEnvironment): Command => {
   const { stdout, stderr, version } = environment
   const program = new Command('grapevine-rx')
     .description('Gossip between Node processes, as RxJS streams.')

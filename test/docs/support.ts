@@ -5,6 +5,8 @@ export const root = join(__dirname, '..', '..')
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 
+export const exists = (path: string): boolean => existsSync(join(root, path))
+
 /** Everything that is written for people. */
 export const pages: readonly string[] = [
   'README.md',
@@ -14,9 +16,10 @@ export const pages: readonly string[] = [
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
+  ...readdirSync(join(root, 'examples'))
+    .map((name) => `examples/${name}/README.md`)
+    .filter((path) => exists(path)),
 ]
-
-export const exists = (path: string): boolean => existsSync(join(root, path))
 
 /** The folders in a folder, as paths from the root. */
 export const foldersIn = (path: string): readonly string[] =>
@@ -31,8 +34,37 @@ export const target = (page: string, link: string): { path: string; anchor: stri
   return { path: path === '' ? page : join(dirname(page), path), anchor }
 }
 
+const fenced = /^( *)```(.*)\n([^]*?)^ *```$/gm
+
 /** The text without fenced code. */
-export const prose = (markdown: string): string => markdown.replace(/^```[\s\S]*?^```$/gm, '')
+export const prose = (markdown: string): string => markdown.replace(fenced, '')
+
+/** A block of fenced code. */
+export interface Block {
+  readonly page: string
+  /** The line of the opening fence. */
+  readonly line: number
+  readonly language: string
+  readonly code: string
+}
+
+/** The blocks of a page, in their order. */
+export const blocksOf = (page: string): readonly Block[] => {
+  const markdown = read(page)
+  return [...markdown.matchAll(fenced)].map(({ 1: indent = '', 2: language = '', 3: code = '', index }) => ({
+    page,
+    line: markdown.slice(0, index).split('\n').length,
+    language,
+    code: code.replace(new RegExp(`^${indent}`, 'gm'), ''),
+  }))
+}
+
+/** The code of the first block of a page that contains this text. */
+export const blockWith = (page: string, text: string): string => {
+  const block = blocksOf(page).find(({ code }) => code.includes(text))
+  if (block === undefined) throw new Error(`${page} has no block with "${text}"`)
+  return block.code
+}
 
 /** The anchors of a page's headings, as GitHub makes them. */
 export const anchors = (markdown: string): ReadonlySet<string> =>

@@ -228,6 +228,6 @@ test('createPresence refuses an object of codecs as schema, and a second presenc
 })
 
 test('the handler in the guide is that of the example', () => {
-  const block = /```ts\n(const schema[^]*?)```/.exec(read('docs/guides/presence.md'))?.[1]
+  const block = /\n\n(const schema[^]*?)```/.exec(read('docs/guides/presence.md'))?.[1]
   expect(read('examples/presence.ts')).toContain(block)
 })

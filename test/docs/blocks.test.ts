@@ -1,0 +1,80 @@
+// Checks each block of code by its language, and each command in a code span. No command runs here.
+import { execFileSync } from 'node:child_process'
+import { Command } from 'commander'
+import { parseAllDocuments } from 'yaml'
+import { parseFlags } from '../../bench/main.js'
+import { setupOf } from '../../src/cli/commands/simulate.js'
+import { createProgram } from '../../src/cli/program.js'
+import { parseFlags as parseDrillFlags } from '../drill/drill.js'
+import { campaignMain } from '../storms/campaign/index.js'
+import { type Block, blocksOf, codeSpans, pages, read } from './support.js'
+
+/** Throws if the real command line refuses these arguments. */
+const parseCommandLine = (args: readonly string[]): void => {
+  const silent = { write: () => undefined }
+  const program = createProgram({ version: '', stdout: silent, stderr: silent, signal: AbortSignal.abort() })
+  for (const command of program.commands) {
+    command.action(() => void (command.name() === 'simulate' && setupOf(command.opts())))
+  }
+  program.parse(args, { from: 'user' })
+}
+
+/** The scripts of package.json that take flags. Each function throws if its script refuses them. */
+const scripts: Readonly<Record<string, (args: readonly string[]) => unknown>> = {
+  simulate: (args) => parseCommandLine(['simulate', ...args]),
+  bench: (args) => parseFlags(args, new Command().exitOverride()),
+  drill: (args) => parseDrillFlags(args, new Command().exitOverride()),
+  campaign: (args) => {
+    const said: string[] = []
+    const status = campaignMain([...args, '--help'], { line: (text) => said.push(text), progress: () => undefined })
+    if (status !== 0) throw new Error(said.join('\n'))
+  },
+}
+
+/** Finds this project's commands in a text of the shell. A command ends at a comment, a pipe or the like. */
+const commandsIn = (shell: string): string[] =>
+  shell.replaceAll('\\\n', ' ').match(/(?:npx grapevine-rx|npm run \w+ --)(?: +(?:'[^']*'|"[^"]*"|[^\s#|&;)>]+))+/g) ??
+  []
+
+const parseCommand = (command: string): void => {
+  const words = (command.match(/(?:'[^']*'|"[^"]*"|\S)+/g) ?? []).map((word) => word.replace(/^(['"])(.*)\1$/, '$2'))
+  if (words.includes('--help')) return
+  if (words[0] === 'npx') return parseCommandLine(words.slice(2))
+  const parse = scripts[words[2]!]
+  if (parse === undefined) throw new Error(`add the parser of "npm run ${words[2]}" to this test`)
+  parse(words.slice(4))
+}
+
+const compiledElsewhere = (): void => undefined // by compile.slow.test.ts
+const notCode = (): void => undefined
+
+/** Each function throws if a block of its language is wrong. */
+const checks: Readonly<Record<string, (block: Block) => void>> = {
+  ts: compiledElsewhere,
+  js: compiledElsewhere,
+  sh: ({ code }) => {
+    execFileSync('sh', ['-n'], { input: code })
+    commandsIn(code).forEach(parseCommand)
+  },
+  yaml: ({ code }) => expect(parseAllDocuments(code).flatMap(({ errors }) => errors)).toEqual([]),
+  json: ({ code }) => void JSON.parse(code),
+  jsonl: ({ code }) => code.match(/.+/g)?.forEach((line) => void JSON.parse(line)),
+  dockerfile: ({ page, code }) => {
+    const [program, file] = JSON.parse(/^CMD (.*)$/m.exec(code)?.[1] ?? '[]') as string[]
+    expect(program).toBe('node') // a shell or npm in between may not pass SIGTERM on
+    expect(code).toContain(`COPY ${file} `)
+    expect(read(page)).toContain(`// ${file}\n`)
+  },
+  text: notCode,
+  mermaid: notCode,
+}
+
+test.each(pages.flatMap(blocksOf))('the block at $page:$line is valid $language', (block) => {
+  expect(Object.keys(checks)).toContain(block.language)
+  checks[block.language]!(block)
+})
+
+const inSpans = pages.flatMap((page) => codeSpans(read(page)).flatMap(commandsIn))
+
+// Without flags, a span only names a command.
+test.each([...new Set(inSpans)].filter((command) => / -\S/.test(command)))('the flags are valid in: %s', parseCommand)

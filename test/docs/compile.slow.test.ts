@@ -1,0 +1,88 @@
+// Compiles all blocks of TypeScript and JavaScript in the pages as one program, with the project's strict options.
+//
+// Each block is a module. It may use what earlier blocks of its page import or declare, as a reader would. Whatever else it takes
+// for granted, such as `gossip` or the reader's own functions, is declared in context.ts.
+import { join } from 'node:path'
+import ts from 'typescript'
+import { type Block, blocksOf, pages, read, root } from './support.js'
+
+const givens = read('test/docs/context.ts').match(/(?<=^export (?:declare (?:const|function)|interface) )\w+/gm) ?? []
+const isCode = ({ language }: Block): boolean => language === 'ts' || language === 'js'
+const fileOf = ({ page, line, language }: Block): string => join(root, `${page}.${line}.${language}`)
+
+/** The names that a module imports or declares at its top level. */
+const namesIn = (code: string): string[] => {
+  const namesOf = (node: ts.Node): string[] => {
+    if (ts.isIdentifier(node)) return [node.text]
+    if (ts.isVariableStatement(node)) return node.declarationList.declarations.flatMap(namesOf)
+    if (ts.isImportDeclaration(node)) return node.importClause ? namesOf(node.importClause) : []
+    if (ts.isImportClause(node)) return [node.name, node.namedBindings].flatMap((part) => (part ? namesOf(part) : []))
+    if ('elements' in node) return (node.elements as readonly ts.Node[]).flatMap(namesOf)
+    return 'name' in node && node.name !== undefined ? namesOf(node.name as ts.Node) : []
+  }
+  return ts.createSourceFile('block.ts', code, ts.ScriptTarget.Latest).statements.flatMap(namesOf)
+}
+
+/** Turns the blocks of a page into modules, by file name. The additions come last, so that the lines keep their numbers. */
+const modulesOf = (blocks: readonly Block[]): [file: string, source: string][] => {
+  const imports = new Map(
+    givens.map((name) => [name, `import { ${name} } from '${join(root, 'test/docs/context.js')}'`]),
+  )
+  return blocks.map((block) => {
+    const own = namesIn(block.code)
+    const used = [...imports].filter(([name]) => !own.includes(name) && block.code.includes(name))
+    const exported = `export { ${own.map((name) => `${name} as _${name}`).join()} }`
+    for (const name of own) {
+      imports.set(name, `import { _${name} as ${name} } from '${fileOf(block).replace(/ts$/, 'js')}'`)
+    }
+    return [fileOf(block), [block.code, ...used.map(([, line]) => line), exported].join('\n')]
+  })
+}
+
+const compile = (modules: ReadonlyMap<string, string>): ts.Program => {
+  const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), (path) => ts.sys.readFile(path))
+  const options: ts.CompilerOptions = {
+    ...ts.parseJsonConfigFileContent(config, ts.sys, root).options,
+    allowJs: true,
+    checkJs: true,
+    // The added imports and exports do not tell types from values.
+    verbatimModuleSyntax: false,
+    isolatedModules: false,
+  }
+  const host = ts.createCompilerHost(options)
+  host.fileExists = (path) => modules.has(path) || ts.sys.fileExists(path)
+  host.readFile = (path) => modules.get(path) ?? ts.sys.readFile(path)
+  return ts.createProgram([...modules.keys(), join(root, 'test/docs/uninstalled.d.ts')], options, host)
+}
+
+const errorsIn = (program: ts.Program, block: Block): string[] => {
+  const file = program.getSourceFile(fileOf(block))!
+  return [...program.getSyntacticDiagnostics(file), ...program.getSemanticDiagnostics(file)].map((error) => {
+    const line = block.line + 1 + file.getLineAndCharacterOfPosition(error.start ?? 0).line
+    return `${block.page}:${line}: ${ts.flattenDiagnosticMessageText(error.messageText, '\n')}`
+  })
+}
+
+const blocksByPage = pages.map((page) => blocksOf(page).filter(isCode))
+const wrong: Block = {
+  page: 'docs/wrong.md',
+  line: 1,
+  language: 'ts',
+  code: "gossip.sett('load', 1)\ncreateGossip({ cluster: 'orders' })",
+}
+let program: ts.Program
+
+beforeAll(() => {
+  program = compile(new Map([...blocksByPage, [wrong]].flatMap(modulesOf)))
+}, 180_000)
+
+test('each block of TypeScript or JavaScript compiles', () => {
+  expect(blocksByPage.flat().flatMap((block) => errorsIn(program, block))).toEqual([])
+})
+
+test('a block with a wrong method or without an import does not compile', () => {
+  expect(errorsIn(program, wrong)).toEqual([
+    expect.stringMatching(/^docs\/wrong.md:2: Property 'sett' does not exist/),
+    "docs/wrong.md:3: Cannot find name 'createGossip'.",
+  ])
+})
