@@ -121,13 +121,13 @@ module.exports = {
     },
     {
       name: 'no-dev-dependency',
-      comment: 'A user of the package does not have it. The build bundles pure-rand.',
+      comment: 'A user of the package does not have it. The build bundles nssocket.',
       severity: 'error',
       from: { path: '^src/' },
       to: {
         dependencyTypes: ['npm-dev'],
         dependencyTypesNot: ['npm', 'npm-peer'],
-        pathNot: 'node_modules/(@types|pure-rand)/',
+        pathNot: 'node_modules/(@types|nssocket)/',
       },
     },
     {

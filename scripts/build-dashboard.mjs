@@ -7,7 +7,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 
@@ -33,23 +33,29 @@ const linkAngular = async () => {
   }
 }
 
+/** The compressed files by name, and the paths of the files that went into them. */
+export const dashboard = { files: {}, sources: [] }
+
 const compiled = mkdtempSync(join(tmpdir(), 'grapevine-rx-dashboard-'))
 try {
   const ngc = join(dirname(fileURLToPath(import.meta.resolve('@angular/compiler-cli'))), 'src/bin/ngc.js')
   const project = join(root, 'dashboard/tsconfig.json')
   execFileSync(process.execPath, [ngc, '--project', project, '--outDir', compiled], { stdio: 'inherit' })
-  const { outputFiles } = await build({
+  const { outputFiles, metafile } = await build({
     entryPoints: [join(compiled, 'dashboard/main.js')],
     nodePaths: [join(root, 'node_modules')],
     bundle: true,
     minify: true,
     write: false,
+    metafile: true,
     format: 'esm',
     target: 'es2022',
     define: { ngDevMode: 'false', ngJitMode: 'false' },
     plugins: [await linkAngular()],
     logLevel: 'warning',
   })
+  const [{ inputs }] = Object.values(metafile.outputs)
+  dashboard.sources = Object.keys(inputs).map((file) => resolve(file))
   const files = {
     'index.html': readFileSync(join(root, 'dashboard/index.html')),
     'style.css': readFileSync(join(root, 'dashboard/style.css')),
@@ -60,6 +66,7 @@ try {
   for (const [name, contents] of Object.entries(files)) {
     const compressed = gzipSync(contents, { level: 9 })
     bytes += compressed.length
+    dashboard.files[name] = compressed
     writeFileSync(join(outDir, `${name}.gz`), compressed)
   }
   console.log(`dashboard: ${(bytes / 1000).toFixed(0)} kB compressed`)

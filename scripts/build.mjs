@@ -7,9 +7,12 @@ import { readFileSync, rmSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'tsdown'
+import { dashboard } from './build-dashboard.mjs'
+import { writeNotices } from './build-notices.mjs'
+import { embedDashboard, guardPeerDependencies, patchNssocket, peerDependencyPrefix } from './build-plugins.mjs'
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..')
-const { exports, bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+const { exports, bin, peerDependenciesMeta } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 
 /** `./dist/cjs/testing/index.cjs` is built from src/testing/index.ts. */
 const nameOf = (file) => file.replace(/^\.\/dist\/(cjs|browser)\//, '').replace(/\.c?js$/, '')
@@ -21,23 +24,20 @@ const library = entryPointsIn('cjs')
 const browser = entryPointsIn('browser')
 const commands = Object.values(bin).map(nameOf)
 
-/**
- * These libraries are large, and ours uses a few functions of each: bundling those saves most of the time that an import takes.
- * The declarations still import their types.
- */
-const bundled = /^(fp-ts|io-ts|pure-rand)(\/|$)/
+/** All other libraries are ordinary dependencies. These need `patchNssocket`. */
+const bundled = ['nssocket', 'eventemitter2', 'lazy']
 
 /** Sources outside the folders of the entry points, and the libraries bundled with them. */
 const isShared = (id) =>
   !id.endsWith('.d.ts') &&
+  !id.startsWith(peerDependencyPrefix) &&
   id !== join(root, 'src/index.ts') &&
   ![...library, ...commands].some((name) => name !== 'index' && id.startsWith(join(root, 'src', dirname(name), sep)))
 
 const outDir = join(root, 'dist')
-// The dashboard stays until it is replaced: a running inspector reads its files from here.
 for (const folder of ['cjs', 'browser']) rmSync(join(outDir, folder), { recursive: true, force: true })
 
-await build({
+const bundles = await build({
   cwd: root,
   config: false,
   tsconfig: 'tsconfig.build.json',
@@ -51,15 +51,12 @@ await build({
   target: 'node20.19',
   logLevel: 'warn',
   checks: { legacyCjs: false, pluginTimings: false },
-  // Only ES modules can be reduced to the functions in use: `module` of io-ts, and the folder `es6` of fp-ts.
-  inputOptions: { preserveEntrySignatures: 'strict', resolve: { mainFields: ['module', 'main'] } },
-  alias: { 'fp-ts/lib': 'fp-ts/es6' },
-  deps: {
-    alwaysBundle: (id, importer = '') => bundled.test(id) && !/\.d\.[cm]?ts$/.test(importer),
-    onlyBundle: [bundled],
-  },
+  inputOptions: { preserveEntrySignatures: 'strict' },
+  deps: { onlyBundle: bundled },
+  plugins: [embedDashboard(dashboard.files), guardPeerDependencies(Object.keys(peerDependenciesMeta)), patchNssocket()],
   // Editors show the documentation from the declarations.
   outputOptions: {
+    strict: true,
     chunkFileNames: 'shared/[name].cjs',
     comments: { annotation: true, jsdoc: false, legal: true },
     // One chunk for all that is not in the folder of an entry point. The entry point `grapevine-rx` is then a short list of
@@ -83,7 +80,9 @@ await build({
   hash: false,
   platform: 'browser',
   target: 'es2022',
+  deps: { onlyBundle: [] },
   logLevel: 'warn',
 })
 
-await import('./build-dashboard.mjs')
+const sources = bundles.flatMap(({ chunks }) => chunks).flatMap(({ moduleIds = [] }) => moduleIds)
+writeNotices([...sources, ...dashboard.sources])

@@ -8,7 +8,10 @@ export abstract class GossipError extends Error {
   }
 }
 
-/** An option is missing, is out of range, or contradicts another. Thrown by `createGossip`, `start` and transport factories. */
+/**
+ * An option is missing, is out of range, or contradicts another. Thrown by `createGossip`, `start` and transport factories, and by
+ * the import of an entry point that needs a package which is missing or too old.
+ */
 export class ConfigError extends GossipError {
   readonly code = 'CONFIG'
 }

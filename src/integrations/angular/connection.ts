@@ -11,6 +11,7 @@ import {
   PLATFORM_ID,
   runInInjectionContext,
   signal,
+  VERSION,
 } from '@angular/core'
 import { Subject } from 'rxjs'
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../api/feed/message.js'
@@ -40,10 +41,17 @@ export interface GossipFeedOptions {
 /**
  * Connects the application to a feed. All signals share one connection, which opens when something first injects one of them.
  *
+ * @throws `Error` with a version of Angular before 20.
  * @example bootstrapApplication(App, { providers: [provideGossip({ url: '/feed' })] })
  */
-export const provideGossip = (options: GossipFeedOptions): EnvironmentProviders =>
-  makeEnvironmentProviders([{ provide: CONNECTION, useFactory: () => new Connection(options) }])
+export const provideGossip = (options: GossipFeedOptions): EnvironmentProviders => {
+  if (Number(VERSION.major) < 20) {
+    throw new Error(
+      `grapevine-rx/angular needs Angular 20 or later, not ${VERSION.full}. Run: ng update @angular/core @angular/cli`,
+    )
+  }
+  return makeEnvironmentProviders([{ provide: CONNECTION, useFactory: () => new Connection(options) }])
+}
 
 export const CONNECTION = new InjectionToken<Connection>('the feed of provideGossip')
 

@@ -1,12 +1,5 @@
-import { readFile } from 'node:fs/promises'
 import type { ServerResponse } from 'node:http'
-import { RequestError } from './commands.js'
-
-/**
- * `scripts/build-dashboard.mjs` puts the compressed files here. This module and the bundle that contains it, in dist/cjs/integrations/inspector, are
- * equally deep in the package, so the path is right for both.
- */
-const folder = new URL('../../../../dist/dashboard/', import.meta.url)
+import { dashboardFile } from './dashboard-files.js'
 
 const types: Readonly<Record<string, string>> = {
   'index.html': 'text/html; charset=utf-8',
@@ -28,9 +21,7 @@ const policy = [
 
 /** Sends a file of the dashboard. All browsers accept gzip. */
 export const sendDashboard = async (response: ServerResponse, name: string): Promise<void> => {
-  const file = await readFile(new URL(`${name}.gz`, folder)).catch(() => {
-    throw new RequestError(404, 'the dashboard has not been built: npm run build')
-  })
+  const file = await dashboardFile(name)
   response
     .writeHead(200, {
       'content-type': types[name],

@@ -1,0 +1,65 @@
+/*
+ * `package.json` accepts every version of an optional peer dependency, because npm refuses to install beside a version outside the
+ * range, even if the application never imports that entry point. So the entry points check as they load: `scripts/build-plugins.mjs`
+ * routes each import of such a package through this module.
+ */
+import { ConfigError } from '../lib/errors.js'
+import { messageOf } from '../lib/show.js'
+
+interface PeerDependency {
+  readonly entryPoint: string
+  readonly version: string
+  /** An export that older versions lack. A bundle has no `package.json` from which to read the version. */
+  readonly marker?: string
+  /** The arguments of `npm install`. */
+  readonly install: string
+}
+
+const nestjs = { entryPoint: 'nestjs', version: '11 or later', install: '@nestjs/common@latest @nestjs/core@latest' }
+
+const peerDependencies = {
+  // The other packages of NestJS require the same major version of this one.
+  '@nestjs/common': { ...nestjs, marker: 'IntrinsicException' },
+  '@nestjs/core': nestjs,
+  '@nestjs/microservices': {
+    entryPoint: 'nestjs/microservices',
+    version: 'in the major version of @nestjs/core',
+    install: '@nestjs/microservices',
+  },
+  '@nestjs/platform-socket.io': {
+    entryPoint: 'nestjs/socket.io',
+    version: 'in the major version of @nestjs/core',
+    install: '@nestjs/platform-socket.io @nestjs/websockets',
+  },
+  'prom-client': {
+    entryPoint: 'inspector',
+    version: '15 or later',
+    marker: 'openMetricsContentType',
+    install: 'prom-client@latest',
+  },
+  'socket.io-adapter': {
+    entryPoint: 'socket.io',
+    version: '2.5.3 or later',
+    marker: 'ClusterAdapter',
+    install: 'socket.io@latest socket.io-adapter@latest',
+  },
+} satisfies Record<string, PeerDependency>
+
+type Name = keyof typeof peerDependencies
+
+/** Returns the exports of a package. Throws a `ConfigError` that says what to install if they are those of an older version. */
+export const checkVersion = (name: Name, exports: object): object => {
+  const { marker }: PeerDependency = peerDependencies[name]
+  if (marker === undefined || marker in exports) return exports
+  throw unusable(name, 'the installed version is older')
+}
+
+/** The error for a package that does not load. It says what to install. */
+export const loadError = (name: Name, cause: unknown): ConfigError =>
+  unusable(name, `it does not load (${messageOf(cause).replace(/\n.*/s, '')})`, { cause })
+
+const unusable = (name: Name, problem: string, options?: ErrorOptions): ConfigError => {
+  const { entryPoint, version, install } = peerDependencies[name]
+  const message = `grapevine-rx/${entryPoint} needs ${name} ${version}, but ${problem}. Run: npm install ${install}`
+  return new ConfigError(message, options)
+}
