@@ -3,6 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { Command, Option } from 'commander'
 import { integerIn } from '../src/cli/command.js'
+import { besideRedis } from './lib/beside-redis.js'
 import type { Run, RunOptions } from './lib/report.js'
 
 interface Benchmark {
@@ -86,6 +87,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/reference/at-scale.md',
     load: () => import('./charts/main.js'),
   },
+  streams: {
+    description: 'the picture of the README (simulated)',
+    page: 'README.md',
+    load: () => import('./streams/main.js'),
+  },
 }
 
 interface Flags extends RunOptions {
@@ -121,7 +127,9 @@ const writeResult = (path: string, name: string, result: string, { runs }: RunOp
   const command = `npm run bench -- --${name}${runs === 1 ? '' : ` --runs ${runs}`}`
   const machine = `Node ${process.version}, ${availableParallelism()} cores`
   const source = `Measured with \`${command}\` in the repository on ${new Date().toISOString().slice(0, 10)} (${machine}).`
-  writeFileSync(path, withResult(readFileSync(path, 'utf8'), name, `${result}\n\n${source}`))
+  const read = (page: string): string => readFileSync(page, 'utf8')
+  writeFileSync(path, withResult(read(path), name, `${result}\n\n${source}`))
+  writeFileSync('README.md', withResult(read('README.md'), 'beside-redis', besideRedis(read)))
 }
 
 /** Prints the results to the standard output, and the progress to the standard error. */

@@ -107,11 +107,11 @@ describe('docs/reference/api.md lists', () => {
   })
 })
 
-describe('the streams in the README', () => {
+describe('the streams in docs/reference/api.md', () => {
   it('are complete', () => {
     const source = read('src/api/types.ts')
     const streams = [...source.matchAll(/^ {2}(?:readonly )?(\w+\$)/gm)].map(([, name = '']) => name)
-    const documented = rowsUnder(read('README.md'), /^stream$/).map(([name = '']) => name.replace(/\(.*/, ''))
+    const documented = rowsUnder(api, /^stream$/).map(([name = '']) => name.replace(/\(.*/, ''))
     expect([...new Set(streams)].sort()).toEqual([...documented].sort())
   })
 })

@@ -38,6 +38,12 @@ describe.each(pages)('%s', (page) => {
   })
 })
 
+test('the index docs/README.md links to every page in docs', () => {
+  const index = 'docs/README.md'
+  const linked = [index, ...links(read(index)).map((link) => target(index, link)?.path)]
+  expect(pages.filter((page) => page.startsWith('docs/') && !linked.includes(page))).toEqual([])
+})
+
 describe('docs/internals/architecture.md', () => {
   it('has every folder of the core', () => {
     const named = rowsUnder(read('docs/internals/architecture.md'), /^folder/).map(([folder]) => folder)

@@ -1,6 +1,8 @@
 import { runInNewContext } from 'node:vm'
+import * as rxjs from 'rxjs'
+import { TestScheduler } from 'rxjs/testing'
 import * as testing from '../../src/testing/index.js'
-import { codeSpans, read } from './support.js'
+import { blockWith, codeSpans, read } from './support.js'
 
 const page = read('docs/guides/testing.md')
 
@@ -20,14 +22,14 @@ describe('docs/guides/testing.md', () => {
   })
 })
 
-describe('the examples in docs/guides/testing.md', () => {
-  const blocks = [...page.matchAll(/<!-- run:.*?-->\s+```ts\n([\s\S]*?)```/g)].map(([, code = '']) => code)
-  const { SimulatedCluster, withCluster } = testing
-
-  it.each(blocks)('%s', (code) => {
-    // plain JavaScript, so that they run as they stand
-    expect(() => void runInNewContext(code, { SimulatedCluster, withCluster })).not.toThrow()
-  })
-
-  it('exist', () => expect(blocks.length).toBeGreaterThan(1))
+// Without their imports and type arguments, these blocks are plain JavaScript.
+test.each([
+  ['README.md', 'withCluster('],
+  ['docs/guides/testing.md', 'runUntil('],
+  ['docs/guides/testing.md', 'inputCostMs'],
+  ['docs/guides/testing.md', 'withCluster('],
+  ['docs/guides/testing.md', 'testScheduler.run('],
+])('the test in %s with "%s" passes', (path, text) => {
+  const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
+  expect(() => void runInNewContext(code, { ...rxjs, ...testing, TestScheduler, expect })).not.toThrow()
 })

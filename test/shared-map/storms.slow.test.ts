@@ -189,6 +189,17 @@ describe('forgetting deletions', () => {
     expect(cluster.reported('map-outdated')).toEqual([])
   })
 
+  it('does not begin while a map has fewer than 1,000 of them', () => {
+    const cluster = new MapCluster()
+    const [a] = cluster.joinAll('a', 'b')
+    for (let batch = 0; batch < 3; batch++) {
+      for (let i = 0; i < 333; i++) a.delete(`${batch} ${i}`)
+      cluster.advanceBy(610_000)
+    }
+    cluster.advanceBy(1_220_000)
+    expect(cluster.publishedCopies()).toBe(999)
+  })
+
   it.each([2, 3, 4])('brings no deleted value back after a partition of %i marks, and keeps recent writes', (marks) => {
     const cluster = new MapCluster()
     const [a, b] = cluster.joinAll('a', 'b')

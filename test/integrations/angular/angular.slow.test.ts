@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Browser, Route } from 'playwright-core'
-import type { Observable } from 'rxjs'
+import { EMPTY, type Observable } from 'rxjs'
 import { clusterFeed, createGossip } from '../../../src/index.js'
 import { createPresence } from '../../../src/presence/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
@@ -176,3 +176,38 @@ it.each([
   },
   240_000,
 )
+
+it('a page sends its cookies to a feed of another origin only with withCredentials, and keeps the latest 100 events', async () => {
+  const contents = `
+    import '@angular/compiler'
+    import { provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
+    import { createApplication } from '@angular/platform-browser'
+    import { injectCluster, provideGossip } from './src/integrations/angular/index.js'
+    globalThis.eventsOf = async (options) => {
+      const { injector } = await createApplication({ providers: [provideZonelessChangeDetection(), provideGossip(options)] })
+      const cluster = runInInjectionContext(injector, injectCluster)
+      await new Promise((resolve) => cluster.events$.subscribe(resolve))
+      return cluster.events()
+    }`
+  const stdin = { contents, resolveDir: join(__dirname, '../../..') }
+  const [script] = buildSync({ bundle: true, write: false, stdin }).outputFiles
+  const site = await serve({ html: '', script: '' }, () => EMPTY)
+  const feed = createServer(({ headers: { origin = '', cookie = 'none' } }, response) => {
+    const events = Array.from({ length: 101 }, (_, i) => `${i}: ${cookie}`)
+    response.writeHead(200, { 'access-control-allow-origin': origin, 'access-control-allow-credentials': 'true' })
+    response.write(`data: ${JSON.stringify({ kind: 'all', events })}\n\n`)
+  })
+  await once(feed.listen(0, '127.0.0.1'), 'listening')
+  const urlOf = (server: Server): string => `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+
+  const page = await browser.newPage()
+  await page.goto(urlOf(site))
+  await page.evaluate(`document.cookie = 'user=ada'`)
+  await page.addScriptTag({ content: script!.text })
+  const eventsOf = (options: object) => page.evaluate(`eventsOf(${JSON.stringify({ url: urlOf(feed), ...options })})`)
+  const latest = (cookie: string): string[] => Array.from({ length: 100 }, (_, i) => `${i + 1}: ${cookie}`)
+  expect(await eventsOf({})).toEqual(latest('none'))
+  expect(await eventsOf({ withCredentials: true })).toEqual(latest('user=ada'))
+  await page.close()
+  for (const server of [site, feed]) server.close().closeAllConnections()
+})

@@ -164,6 +164,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     },
   )
 
+  it('starts although no cluster accepts its node, logs why, and at shutdown goes on serving for delayMs', async () => {
+    expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
+  })
+
   it('a simulated application is healthy only while its node has joined, and survives a handler that throws', () => {
     const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
     const lines = ['joining is down', 'other:7000 joined', 'joined is up', 'other:7000 failed', 'stopped is down']

@@ -50,6 +50,12 @@ describe('a new instance', () => {
     expect(warnings).toEqual([])
   })
 
+  it('expires the tags of the 10 s before its build, because the clock of the build may be ahead', async () => {
+    await revalidate(a, ['price'], undefined)
+    expect((await start('near', builtAt + 9000)).atStart).toEqual(['price'])
+    expect((await start('far', builtAt + 11_000)).atStart).toEqual([])
+  })
+
   it('expires everything if it does not know the time of its build', async () => {
     expect((await start('new', undefined)).atStart).toEqual([everything])
   })
@@ -114,6 +120,16 @@ test('both instances get the other revalidation of a tag after a partition, with
   cluster.advanceBy(5000)
   expect([a.calls, b.calls]).toEqual([[[['price'], { expire: 0 }]], [[['price'], {}]]])
   expect(warnings).toEqual(Array(2).fill('some instances get a revalidation late'))
+})
+
+test('a revalidation ends when the other instances have it, and after a second at the latest', async () => {
+  const b = await start('b', builtAt)
+  await revalidate(a, ['price'], undefined)
+  expect(b.calls).toEqual([[['price']]])
+  cluster.pause('b')
+  const startMs = cluster.scheduler.now()
+  await revalidate(a, ['stock'], undefined)
+  expect((cluster.scheduler.now() - startMs) / 1000).toBeCloseTo(1, 1)
 })
 
 test('a revalidation that the node refuses expires everything on the other instances', async () => {

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
+import { connect } from 'node:tls'
 import { BehaviorSubject, NEVER } from 'rxjs'
 import {
   createGossip,
@@ -78,6 +79,33 @@ describe('is refused, and both sides say why:', () => {
     expect((await there).message).toMatch(why)
     expect(first.peers.size).toBe(0)
   })
+})
+
+test('a node with certificates completes a handshake of TLS 1.3, and none of TLS 1.2', async () => {
+  const { address } = await listening({ tls: a } as object)
+  const handshake = async (maxVersion: 'TLSv1.2' | 'TLSv1.3'): Promise<string | null> => {
+    const socket = connect({
+      ...address,
+      cert: String(b!.cert),
+      key: String(b!.key),
+      rejectUnauthorized: false,
+      maxVersion,
+    })
+    cleanUp(() => socket.destroy())
+    await once(socket, 'secureConnect')
+    return socket.getProtocol()
+  }
+  expect(await handshake('TLSv1.3')).toBe('TLSv1.3')
+  await expect(handshake('TLSv1.2')).rejects.toThrow()
+})
+
+test('a node without certificates cannot join a node with certificates', async () => {
+  const first = node('a', a)
+  await first.start()
+  const refused = next(first.diagnostics$)
+  await node('b', undefined, first).start()
+  expect((await refused).message).toMatch(/TLS|certificate/)
+  expect(first.peers.size).toBe(0)
 })
 
 test('a seed with an expired certificate is refused, and both sides say why', async () => {

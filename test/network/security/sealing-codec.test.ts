@@ -1,3 +1,4 @@
+import { createDecipheriv } from 'node:crypto'
 import fc from 'fast-check'
 import { type Either, isLeft, isRight, left } from 'fp-ts/lib/Either.js'
 import type { Codec, Encoded, WireError } from '../../../src/core/protocol/codec.js'
@@ -242,4 +243,12 @@ describe('the message counter', () => {
 
 test('an encrypting codec has the size limit of the codec that it wraps', () => {
   expect(codecOf().maxMessageBytes).toBe(json.maxMessageBytes)
+})
+
+test('an encrypted message is AES-256-GCM under the secret of its salt, and its nonce ends the header', () => {
+  const frame = bytesOf(codecOf().encode(digest(1)))
+  const secret = key.secretOf(frame.toString('hex', 5, 21), 'gossip')
+  const decipher = createDecipheriv('aes-256-gcm', secret, frame.subarray(21, 33)).setAuthTag(frame.subarray(-16))
+  const text = Buffer.concat([decipher.update(frame.subarray(33, -16)), decipher.final()]).toString()
+  expect(json.decode(text)).toMatchObject({ right: { type: 'digest', exchange: 1 } })
 })

@@ -43,6 +43,18 @@ describe.each<[string, Proxy, () => Transport]>([
     expect(found).toEqual(keys === undefined ? secrets : [])
   })
 
+  test('finds the id of a key that the nodes hold while they still send plain text, but never the key', async () => {
+    const newKey = generateKey()
+    const options = { encryptionKeys: ['plain', newKey], limits: { maxMessageBytes: 60_000 } }
+    const first = await startNode(options, transport())
+    first.set(key, value)
+    const wire = await tap(() => first.address)
+    const second = await startNode({ ...options, seeds: [wire.address] }, transport())
+    await next(second.values$(key), ({ size }) => size > 0)
+    const forms = [readKey(newKey)!.id, newKey, Buffer.from(newKey, 'base64').toString('hex')]
+    expect(forms.map((form) => wire.heard().includes(form))).toEqual([true, false, false])
+  })
+
   test('finds no value on the open connections after the nodes have switched to a key', async () => {
     const newKey = generateKey()
     const keys = new BehaviorSubject(['plain'])

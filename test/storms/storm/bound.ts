@@ -1,6 +1,6 @@
 import type { Settings } from '../../../src/core/settings.js'
 
-/** The promise of the README: with default options, a cluster converges within this time after its last fault. */
+/** The promise of docs/guides/guarantees.md: with default options, a cluster converges within this time after its last fault. */
 export const defaultBoundMs = 60_000
 
 /** Whether a node's grace time is so short that it must also forget the stopped peers in order to converge. */

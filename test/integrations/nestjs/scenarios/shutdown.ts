@@ -1,10 +1,10 @@
-import { gate, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
+import { gate, logged, moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
 import { Controller, Get, Inject, type MessageEvent, Sse } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
-import { once } from 'node:events'
+import { type EventEmitter, once } from 'node:events'
 import { connect } from 'node:net'
 import type { Gossip } from 'grapevine-rx'
 import { GossipHealthIndicator, GossipService, MessagesService } from 'grapevine-rx/nestjs'
@@ -111,4 +111,20 @@ export const shutdown = async (platform: Platform) => {
   witness.close()
   await Promise.all([stays.app.close(), seed.leave()])
   return result
+}
+
+/** The seed belongs to another cluster, so the node never joins. */
+export const refusedAndDelayed = async () => {
+  const seed = await startSeed()
+  const node = nodeBeside(seed, 'stranger', { cluster: 'other', shutdown: { delayMs: 700 } })
+  const app = await NestFactory.create(moduleOf({ imports: [node] }), quiet)
+  await app.listen(0, '127.0.0.1')
+  await until(() => logged.some((line) => line.startsWith('refused-by-peer: ')))
+  logged.length = 0
+  const health = app.get(GossipHealthIndicator).isHealthy().gossip.status
+
+  const startMs = performance.now()
+  const servedMs = once(app.getHttpServer() as EventEmitter, 'close').then(() => performance.now() - startMs)
+  await Promise.all([app.close(), seed.leave()])
+  return { health, hasServedForDelay: (await servedMs) > 690 }
 }

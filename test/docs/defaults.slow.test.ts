@@ -1,0 +1,89 @@
+// The times and the messages that the guides give for default options.
+import { createJobs } from 'grapevine-rx/jobs'
+import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
+import { NEVER } from 'rxjs'
+import { generateKey } from '../../src/network/security/key.js'
+import { outcomeOf, startThree } from '../messages/simulated.js'
+import { read, rowsUnder } from './support.js'
+
+const startCluster = (size: number): SimulatedCluster => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+  cluster.startMany(Array.from({ length: size }, (_, i) => `n${i}`))
+  cluster.advanceBy(30_000)
+  return cluster
+}
+
+describe.each([3, 30])('among %i nodes', (size) => {
+  const timeUntilAllReport = (fault: (cluster: SimulatedCluster) => void): number | undefined => {
+    const cluster = startCluster(size)
+    const others = cluster.names.filter((name) => name !== 'n1').map((name) => cluster.gossip(name))
+    fault(cluster)
+    return cluster.runUntil(() => others.every(({ peers }) => peers.get('n1:7000')?.status === 'failed'), 30_000, 10)
+  }
+
+  test('all report a crashed process within 1.5 s', () => {
+    expect(timeUntilAllReport((cluster) => cluster.crash('n1'))).toBeLessThan(1500)
+  })
+
+  test('all report a vanished machine within 6.5 s', () => {
+    expect(timeUntilAllReport((cluster) => cluster.network.partition(['n1']))).toBeLessThan(6500)
+  })
+})
+
+test('leave waits 8 s for work that never ends, and reports it', () => {
+  const cluster = startCluster(2)
+  const gossip = cluster.gossip('n1')
+  const kinds: string[] = []
+  gossip.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+  gossip.delayLeave('uploads', () => true)
+  void gossip.leave()
+  expect(cluster.runUntil(() => gossip.status.kind === 'stopped', 20_000, 100)).toBe(8000)
+  expect(kinds).toEqual(['leave-timeout'])
+})
+
+test('a request times out after 10 s, and waits 3 s for a peer that gossip does not list', async () => {
+  const { cluster, a, b } = await startThree()
+  b.answer('wait', () => NEVER)
+  const failureOf = (peer: string) => {
+    const outcome = outcomeOf(a.request(peer, 'wait'))
+    const afterMs = cluster.runUntil(() => outcome.length > 0, 20_000, 100)
+    return [...outcome, Math.floor(afterMs! / 1000)]
+  }
+  expect([failureOf(b.name), failureOf('unknown')]).toEqual([
+    ['TIMEOUT', 10],
+    ['GONE', 3],
+  ])
+})
+
+test('a run of a job starts within 0.4 s after its time', () => {
+  const cluster = startCluster(3)
+  const delaysMs: number[] = []
+  for (const name of cluster.names) {
+    createJobs(cluster.gossip(name)).schedule('report', '*/10 * * * * *', ({ scheduledAt }) => {
+      delaysMs.push(simulationEpochMs + cluster.scheduler.now() - scheduledAt.getTime())
+    })
+  }
+  cluster.advanceBy(35_000)
+  expect(delaysMs).toHaveLength(3)
+  for (const delayMs of delaysMs) expect(Math.abs(delayMs - 200)).toBeLessThanOrEqual(200)
+})
+
+test('nodes that cannot meet report each symptom that the troubleshooting guide quotes', () => {
+  const cluster = new SimulatedCluster()
+  const nodes = {
+    seed: { cluster: 'b', seeds: ['seed:7000'] },
+    misnamed: { cluster: 'a', seeds: ['seed:7000'] },
+    encrypted: { cluster: 'b', seeds: ['seed:7000'], encryptionKeys: [generateKey()] },
+    lost: { cluster: 'b', seeds: ['nowhere:7000'] },
+  }
+  const messages: string[] = []
+  for (const [name, options] of Object.entries(nodes)) {
+    cluster.prepare(name, { options }).diagnostics$.subscribe(({ message }) => messages.push(message))
+    cluster.run(name)
+  }
+  cluster.advanceBy(20_000)
+  const symptoms = rowsUnder(read('docs/guides/troubleshooting.md'), /^symptom$/)
+  const quotes = symptoms.flatMap(([symptom = '']) => /^"(.*?)"/.exec(symptom)?.[1] ?? [])
+  expect(quotes.length).toBeGreaterThan(4)
+  for (const quote of quotes) expect(messages.join('\n')).toMatch(new RegExp(quote.replaceAll('...', '.*')))
+})
