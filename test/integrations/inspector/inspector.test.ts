@@ -112,6 +112,13 @@ it('/health/ready answers 503 until the node has joined, while /health/live answ
   expect(await answers()).toEqual([200, 200])
 })
 
+it('/health/ready answers 503 while the node drains, and /health/live still 200', async () => {
+  const { gossip, inspector } = await inspected()
+  await gossip.drain()
+  const responses = await Promise.all(['live', 'ready'].map((probe) => fetch(`${inspector.url}health/${probe}`)))
+  expect(responses.map(({ status }) => status)).toEqual([200, 503])
+})
+
 it('/events streams the members and their values until the inspector closes', async () => {
   const { gossip, inspector } = await inspected()
   gossip.set('load', 0.5)

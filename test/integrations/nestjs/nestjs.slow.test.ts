@@ -144,6 +144,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
+  it('gives an event of emit once to each process that has a handler for it', async () => {
+    expect(await observe('eventForAll')).toEqual(['one: open: intercepted milk', 'two: open: intercepted milk'])
+  })
+
   it('finishes a running call before onModuleDestroy, while new calls go to another process', async () => {
     expect(await observe('callsDuringShutdown')).toEqual({
       running: ['old: open'],

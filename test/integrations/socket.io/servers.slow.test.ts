@@ -89,11 +89,11 @@ describe('servers that come and go', () => {
     expect(site.diagnostics.map(({ kind }) => kind)).toContain('messages-lost')
   })
 
-  test('a burst beyond maxQueuedBytes causes a diagnostic', async () => {
+  test('a burst beyond maxQueuedBytes causes a diagnostic on the sender and on the receivers', async () => {
     const [a] = await start({ messages: { maxQueuedBytes: 4096 } })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))
     await site.advance(100)
-    expect(site.diagnostics.map(({ kind }) => kind)).toContain('messages-lost')
+    expect(new Set(site.diagnostics.map(({ kind }) => kind))).toEqual(new Set(['messages-lost', 'messages-missed']))
   })
 })
 

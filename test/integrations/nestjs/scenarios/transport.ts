@@ -181,8 +181,21 @@ export const hybridStart = async () => {
   await app.init()
   app.get(GossipClient).emit('ordered', 'from itself')
   await until(() => events.length === 4)
-  const result = { who: await who, events: events.sort() }
+  const result = { who: await who, events: events.splice(0).sort() }
   await Promise.all([app.close(), caller.app.close(), seed.leave()])
+  return result
+}
+
+export const eventForAll = async () => {
+  const seed = await startSeed()
+  const services = [await startService(seed, 'one'), await startService(seed, 'two')]
+  const { app, client } = await startCaller(seed, 2)
+  await outcomeOf(client.emit('ordered', 'milk'))
+  const handled = () => events.filter((event) => event.endsWith('intercepted milk'))
+  await until(() => handled().length >= 2)
+  await Promise.all([app.close(), ...services.map((service) => service.close()), seed.leave()])
+  const result = handled().sort()
+  events.length = 0
   return result
 }
 
