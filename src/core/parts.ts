@@ -3,6 +3,7 @@ import { AdvertisedAddress, Reachability } from './failure-detection/reachabilit
 import type { Instant } from './lib/clock.js'
 import { DigestCoverage } from './evidence/digest-coverage.js'
 import { LossRate } from './evidence/probe-loss.js'
+import { RecentLoss } from './evidence/recent-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Diagnostic, Failure } from './events.js'
 import { WriteThrottle } from './flow-control/write-throttle.js'
@@ -132,6 +133,7 @@ const makeContext = (
     own,
     lastFailures: new Map<PeerName, Failure>(),
     lossRate,
+    recentLoss: new RecentLoss(settings.roundIntervalMs),
     roundTrips,
     coverage,
     now,

@@ -3,6 +3,7 @@ import type { Instant } from './lib/clock.js'
 import type { WireError } from './protocol/codec.js'
 import type { DigestCoverage } from './evidence/digest-coverage.js'
 import type { LossRate } from './evidence/probe-loss.js'
+import type { RecentLoss } from './evidence/recent-loss.js'
 import type { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Diagnostic, Failure, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
 import type { Json } from './lib/json.js'
@@ -113,6 +114,7 @@ export interface Context extends Environment {
   readonly lastFailures: Map<PeerName, Failure>
   /** The share of exchanges with live peers that fail. */
   readonly lossRate: LossRate
+  readonly recentLoss: RecentLoss
   /** The estimated round-trip time. */
   readonly roundTrips: RoundTripTimes
   /** The share of the peers that recent digests covered. */

@@ -13,6 +13,9 @@ export const maxReporters = 3
 /** Two nodes that cannot connect to a peer rule out a mere pause. */
 export const unreachableQuorum = 2
 
+/** A lost or late message counts for this many rounds. At 5 % loss, a node that only makes exchanges notices one in ten rounds. */
+export const lossMemoryRounds = 60
+
 // Flow control
 
 /** The window for a node that has not been measured yet. It takes a third of a second on a link of 50 kB/s. */
@@ -78,11 +81,12 @@ export const maxPendingExchanges = 1024
 /** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */
 export const maxSources = 64
 
-/** A pull is repeated after one and a half round trips and this time. */
+/**
+ * A pull is repeated after so many round trips and `minPullTimeoutMs`. On a full link it may wait behind a window of this node's own
+ * writes, and its window may have doubled. A needless repetition would take the link from those who wait.
+ */
+export const pullRoundTrips = { usual: 1.5, afterFullWindow: 3 } as const
 export const minPullTimeoutMs = 3
-
-/** After a push to a peer or a pull from it was lost, this many further ones are sent twice. */
-export const doubledAfterLoss = 256
 
 /** After this many unanswered pulls, each further one doubles the timeout. */
 export const promptPulls = 5
@@ -91,6 +95,12 @@ export const promptPulls = 5
 export const maxLagRounds = 30
 
 // Dissemination
+
+/**
+ * How many pushes in a row go to different peers. In a cluster of n nodes about n * e^(-targets) nodes are a target of nobody:
+ * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
+ */
+export const pushesWithoutRepetition = 4
 
 /**
  * Status changes are collected for up to this multiple of `rumorDelayMs`. A suspicion and its refutation have seconds
@@ -103,6 +113,12 @@ export const maxStatusPauses = 10
  * steady writer would send three messages for each one that it gets.
  */
 export const smallClusterPauses = 12
+
+/**
+ * After a loss, rumors carry at most this many bytes of writes to one target for each `rumorDelayMs`. No window limits them, so they
+ * have to fit a link of 50 kB/s.
+ */
+export const relayedBytesPerPause = 1024
 
 /** A rumor about a peer that left repeats this many of its last writes. */
 export const repeatedLastWrites = 16

@@ -70,12 +70,14 @@ export class ExchangeInitiator {
     const pending = this.pending.settle(exchange)
     if (pending === undefined) return undefined
     const { to, peer, isProbe, isLate, sinceMs } = pending
-    const { now, roundTrips, lossRate } = this.context
+    const { now, roundTrips, lossRate, recentLoss } = this.context
     roundTrips.measured(now.monotonicMs - sinceMs)
     this.seeds.answered(to, sender, isJoining)
     const replica = peer === undefined ? undefined : this.peers.get(peer)
     if (replica?.status === 'alive' && !isProbe && !isLate) lossRate.answered()
     if (replica?.name === sender.name && replica.generation === sender.generation) {
+      if (isLate) recentLoss.delayed(now.monotonicMs)
+      else if (replica.failedProbes?.unanswered) recentLoss.lost(now.monotonicMs)
       replica.clearFailedProbes()
       if (replica.status === 'alive') replica.clearSuspicion()
     }

@@ -1,7 +1,7 @@
 import { Window } from '../flow-control/window.js'
 import type { Sender } from '../protocol/message.js'
 import type { Channel, Context } from '../step.js'
-import { doubledAfterLoss, initialWindowBytes, minPullTimeoutMs, minWindowBytes, promptPulls } from '../tuning.js'
+import { initialWindowBytes, minPullTimeoutMs, minWindowBytes, promptPulls, pullRoundTrips } from '../tuning.js'
 
 /** The pulls to one node since its last answer. */
 interface Unanswered {
@@ -22,7 +22,7 @@ export class PullSource {
   readonly #window: Window
   #roundTripMs: number
   #unanswered: Unanswered | undefined
-  #doubledLeft = 0
+  #wasWindowFull = false
 
   constructor(
     private readonly context: Context,
@@ -58,7 +58,8 @@ export class PullSource {
     const { now, settings, roundTrips } = this.context
     const unanswered = (this.#unanswered ??= { first: pull, sentMs: now.monotonicMs, count: 0, waitedMs: 0 })
     unanswered.count += 1
-    const usualMs = Math.min(minPullTimeoutMs + 1.5 * this.#roundTripMs, settings.exchangeTimeoutMs)
+    const roundTripsToWait = this.#wasWindowFull ? pullRoundTrips.afterFullWindow : pullRoundTrips.usual
+    const usualMs = Math.min(minPullTimeoutMs + roundTripsToWait * this.#roundTripMs, settings.exchangeTimeoutMs)
     const backoffMs = Math.min(usualMs * 2 ** (unanswered.count - promptPulls), 2 * roundTrips.timeoutMs)
     const timeoutMs = Math.max(usualMs, backoffMs)
     unanswered.waitedMs += timeoutMs
@@ -68,23 +69,22 @@ export class PullSource {
     return Math.max(minWindowBytes, Math.floor(Math.min(bytes, initialWindowBytes) / 2 ** (unanswered.count - 1)))
   }
 
-  /** How many times to send the next pull. */
-  takeCopies(): number {
-    return this.#doubledLeft-- > 0 ? 2 : 1
+  /** How many times to send a pull. Getting full windows twice would halve the throughput. */
+  get copies(): number {
+    const { now, recentLoss } = this.context
+    return recentLoss.hasLost(now.monotonicMs) && !this.#wasWindowFull ? 2 : 1
   }
 
   /** An awaited pull was answered. `isCut`: the answer has filled the window. */
   answered(pull: number, isCut: boolean): void {
+    const { now, roundTrips, recentLoss } = this.context
     const { first, sentMs } = this.#unanswered as Unanswered
     this.#unanswered = undefined
     this.dueMs = -Infinity
-    if (pull !== first) {
-      this.#doubledLeft = doubledAfterLoss
-      return
-    }
-    this.#roundTripMs = this.context.now.monotonicMs - sentMs
+    this.#wasWindowFull = isCut && pull === first
+    if (pull !== first) return recentLoss.lost(now.monotonicMs)
+    this.#roundTripMs = now.monotonicMs - sentMs
+    if (this.#roundTripMs > roundTrips.timeoutMs) recentLoss.delayed(now.monotonicMs)
     this.#window.measured(this.#roundTripMs, isCut)
-    // Sending full windows twice would halve the throughput.
-    if (isCut) this.#doubledLeft = 0
   }
 }

@@ -147,9 +147,8 @@ export class Pulls {
     const { cluster } = settings
     const message: PullMessage = { type: 'pull', cluster, sender: senderOf(own), pull, windowBytes, rows: list.rows }
     const { channel, sender: receiver } = source
-    for (let copies = source.takeCopies(); copies > 0; copies--) {
+    for (let copy = 0; copy < source.copies; copy++)
       emit(channel ? { kind: 'reply', channel, message } : { kind: 'send', to: receiver.address, receiver, message })
-    }
   }
 
   #sourceOf(sender: Sender): PullSource {

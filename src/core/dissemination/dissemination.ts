@@ -10,7 +10,7 @@ import { GossipTargets, fanoutOf } from './gossip-targets.js'
 import { Pushes } from './pushes.js'
 import { RumorPacking } from './rumor-packing.js'
 import { RumorQueue } from './rumor-queue.js'
-import { maxStatusPauses, ordinaryNodes, smallClusterPauses } from '../tuning.js'
+import { maxStatusPauses, ordinaryNodes, relayedBytesPerPause, smallClusterPauses } from '../tuning.js'
 import type { Settings } from '../settings.js'
 
 /**
@@ -19,6 +19,8 @@ import type { Settings } from '../settings.js'
  * 1. The writer pushes its writes to its direct targets (`Pushes`). In a small cluster these are all peers.
  * 2. A node that gets new writes announces their version to a few peers (rumor mongering, Demers et al. 1987, section 1.4).
  * 3. A node that lacks an announced version pulls it (`Pulls`), and continues with step 2.
+ *
+ * On a network that loses messages, each pull would take several attempts. There the rumors carry the recent writes as well.
  *
  * Joins, departures and status changes spread as in step 2. With fan-out f and r repetitions, a rumor costs about f * r messages per node.
  */
@@ -60,9 +62,9 @@ export class Dissemination {
     this.#add(this.#rumors, name)
   }
 
-  /** This node has got new writes of a peer. */
-  announce(name: PeerName): void {
-    this.#add(this.#targets.areAllPeers ? this.#spareRumors : this.#rumors, name)
+  /** This node has got the writes of a peer after `fromVersion`. */
+  announce(name: PeerName, fromVersion: number): void {
+    this.#add(this.#doPushesSuffice ? this.#spareRumors : this.#rumors, name, fromVersion)
   }
 
   /** This node is alive, which refutes a suspicion: its heartbeat is pushed whatever `rumorFanout` is. */
@@ -91,7 +93,8 @@ export class Dissemination {
     const nowMs = now.monotonicMs
     if (nowMs < this.nextPushMs) return
     if (nowMs >= this.pushes.nextMs) {
-      if (this.pushes.hasNewWrites && !this.#targets.areAllPeers) this.#add(this.#rumors, own.name)
+      if (this.pushes.hasNewWrites && !this.#doPushesSuffice)
+        this.#add(this.#rumors, own.name, this.pushes.pushedVersion)
       this.pushes.push(this.#targets.direct(), this.#transmitLimit)
     }
     const rumors = this.#rumors.takeDue(nowMs)
@@ -101,7 +104,7 @@ export class Dissemination {
     const packing = this.#packing()
     const isSuspected = (peer: PeerGeneration): boolean => packing.suspicionOf(peer) !== undefined
     packing.addSuspicions(this.#statusRumors, statusRumors.filter(isSuspected))
-    packing.addDeltas(this.#rumors, rumors)
+    packing.addDeltas(this.#rumors, rumors, this.#isLossy ? this.#targets.pushesPerTurn * relayedBytesPerPause : 0)
     packing.addDeltas(
       this.#statusRumors,
       statusRumors.filter((peer) => !isSuspected(peer)),
@@ -132,15 +135,24 @@ export class Dissemination {
     this.#send(packing, [...this.peers.live.pick(random, fanout).map(senderOf), ...also])
   }
 
+  get #isLossy(): boolean {
+    return this.context.recentLoss.needsRedundancy(this.context.now.monotonicMs)
+  }
+
+  /** Whether each writer reaches all nodes itself. */
+  get #doPushesSuffice(): boolean {
+    return this.#targets.areAllPeers && !this.#isLossy
+  }
+
   get #transmitLimit(): number {
     const { settings, lossRate } = this.context
     return transmitLimit(settings, this.peers.live.size + 1, lossRate.estimate.rate)
   }
 
-  #add(rumors: RumorQueue, name: PeerName): void {
+  #add(rumors: RumorQueue, name: PeerName, fromVersion?: number): void {
     const peer = this.peers.stateOf(name)
     if (this.context.settings.rumorFanout === 0 || peer === undefined) return
-    rumors.add(peer, this.context.now.monotonicMs, this.#transmitLimit)
+    rumors.add(peer, this.context.now.monotonicMs, this.#transmitLimit, fromVersion)
   }
 
   #packing(): RumorPacking {

@@ -6,12 +6,7 @@ import type { PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 import type { Settings } from '../settings.js'
 import type { Context } from '../step.js'
-
-/**
- * How many pushes in a row go to different peers. In a cluster of n nodes about n * e^(-targets) nodes are a target of nobody:
- * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
- */
-const pushesWithoutRepetition = 4
+import { pushesWithoutRepetition } from '../tuning.js'
 
 /** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
 const minFanout = 3
@@ -45,6 +40,11 @@ export class GossipTargets {
   /** Whether all live peers are targets. */
   get areAllPeers(): boolean {
     return this.peers.live.size <= this.#places
+  }
+
+  /** After how many pushes it is a target's turn again. */
+  get pushesPerTurn(): number {
+    return Math.min(pushesWithoutRepetition, Math.ceil(this.peers.live.size / fanoutOf(this.context.settings)))
   }
 
   /** The targets of the next rumor. */

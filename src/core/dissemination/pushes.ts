@@ -7,19 +7,15 @@ import type { Delta, PeerName, PullMessage } from '../protocol/message.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
-import { doubledAfterLoss, initialWindowBytes, maxLastPushes } from '../tuning.js'
+import { initialWindowBytes, maxLastPushes } from '../tuning.js'
 
 /** What this node has sent to one peer to which it pushes its writes. */
 interface Target {
   readonly generation: Generation
   /** The peer was sent the writes up to this version. */
   sentVersion: number
-  /** The version that the peer had at its last pull; -1 before the first. */
-  pulledVersion: number
   /** What is left of the window of its last pull. */
   creditBytes: number
-  /** How many further pushes are sent twice, because one was lost. */
-  doubledLeft: number
   /** Paces the announcements while the credit does not suffice. */
   readonly announcements: Backoff
   readonly congestion: Congestion
@@ -31,14 +27,13 @@ interface Target {
  * - The first write goes out as soon as the application returns to the event loop. Further ones are collected for `rumorDelayMs`.
  * - A target gets writes up to the window of its last pull. Beyond that it gets an announcement, and its pull confirms what has
  *   arrived. So little waits in the network, and a target that does not read costs no memory.
- * - Announcements follow the last push. A target that has missed a push notices the gap, and pulls. It then gets each push
- *   twice for a while, because a repair takes longer than a push.
+ * - Announcements follow the last push. A target that has missed a push notices the gap, and pulls.
+ * - After a recent loss each push is sent twice, and announcements do not back off, because a repair takes longer than a push.
  * - The application's writes wait only if all targets are congested. A slow peer does not delay the others.
  */
 export class Pushes {
   #targets = new Map<PeerName, Target>()
   #generation: Generation
-  /** The max version at the last push. */
   #version = 0
   #repeatsLeft = 0
   #notBeforeMs = -Infinity
@@ -57,10 +52,14 @@ export class Pushes {
     return this.hasNewWrites || this.#repeatsLeft > 0 ? this.#notBeforeMs : Infinity
   }
 
+  /** The max version at the last push; 0 before the first of this generation. */
+  get pushedVersion(): number {
+    return this.context.own.generation === this.#generation ? this.#version : 0
+  }
+
   /** Whether the own map has changed since the last push. */
   get hasNewWrites(): boolean {
-    const { generation, maxVersion } = this.context.own
-    return maxVersion > (generation === this.#generation ? this.#version : 0)
+    return this.context.own.maxVersion > this.pushedVersion
   }
 
   /** Pushes the new writes to these peers, or else repeats the announcement of the last ones, `repeats` times in all. */
@@ -97,10 +96,6 @@ export class Pushes {
     const delta = deltas.find(({ name }) => name === own.name)
     if (target?.generation !== sender.generation || delta?.generation !== this.#generation) return
     const isCut = delta.toVersion < delta.senderMaxVersion
-    // A peer that lacks writes which it was sent has lost a push, unless it only repeats a pull whose answer is slow.
-    const isRepeated = delta.fromVersion <= target.pulledVersion
-    target.pulledVersion = delta.fromVersion
-    if (delta.fromVersion < target.sentVersion && !isCut && !isRepeated) target.doubledLeft = doubledAfterLoss
     target.sentVersion = Math.max(target.sentVersion, delta.toVersion)
     target.creditBytes = isCut ? 0 : delta.entries.reduce((bytes, entry) => bytes - entry.bytes, windowBytes)
     target.congestion.pulled(delta.entries.length, isCut, now.monotonicMs)
@@ -123,9 +118,7 @@ export class Pushes {
     const create = ({ generation }: Replica): Target => ({
       generation,
       sentVersion: this.#version,
-      pulledVersion: -1,
       creditBytes: initialWindowBytes,
-      doubledLeft: 0,
       announcements: new Backoff(settings.rumorDelayMs, settings.roundIntervalMs),
       congestion: new Congestion(settings),
     })
@@ -135,19 +128,20 @@ export class Pushes {
   }
 
   #pushTo(peer: Replica, target: Target): void {
-    const { own, now } = this.context
+    const { own, now, recentLoss } = this.context
     const { maxVersion } = own
     const isBehind = target.sentVersion < maxVersion
     if (isBehind && target.announcements.isActive(now.monotonicMs)) return
-    const copies = target.doubledLeft-- > 0 ? 2 : 1
-    const packed = isBehind ? this.#pack(target.sentVersion, target.creditBytes / copies) : undefined
+    const isLossy = recentLoss.needsRedundancy(now.monotonicMs)
+    const packed = isBehind ? this.#pack(target.sentVersion, target.creditBytes) : undefined
     const fits = packed?.delta.toVersion === maxVersion
     if (fits) {
       target.sentVersion = maxVersion
-      target.creditBytes -= copies * packed.bytes
-    } else if (isBehind) target.announcements.failed(now.monotonicMs)
+      target.creditBytes -= packed.bytes
+    } else if (isBehind && !isLossy) target.announcements.failed(now.monotonicMs)
     const delta = fits ? packed.delta : deltaOf(own, maxVersion, maxVersion, [], now.monotonicMs)
-    for (let copy = 0; copy < copies; copy++) this.#send(peer, delta)
+    this.#send(peer, delta)
+    if (isLossy) this.#send(peer, delta)
   }
 
   #pack(fromVersion: number, maxBytes: number): ReturnType<typeof packDelta> {

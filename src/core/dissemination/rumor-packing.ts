@@ -23,13 +23,13 @@ export class RumorPacking {
     readonly budgetBytes: number,
   ) {}
 
-  /** Adds the deltas of these peers. */
-  addDeltas(rumors: RumorQueue, due: readonly PeerGeneration[]): void {
+  /** Adds the deltas of these peers. They carry recent writes until the push has `relayedBytes`. */
+  addDeltas(rumors: RumorQueue, due: readonly PeerGeneration[], relayedBytes = 0): void {
     for (const rumor of due) {
       const holding = this.peers.stateOf(rumor.name)
-      const packed = holding === undefined ? undefined : this.#pack(holding)
+      const packed = holding && this.#pack(holding, rumors, Math.min(relayedBytes, this.budgetBytes) - this.#bytes)
       if (packed !== undefined && this.#bytes + packed.bytes > this.budgetBytes) continue
-      rumors.pushed(rumor.name)
+      rumors.pushed(rumor.name, packed?.delta.toVersion)
       if (packed === undefined) continue
       this.deltas.push(packed.delta)
       this.#bytes += packed.bytes
@@ -62,18 +62,27 @@ export class RumorPacking {
     return { name, generation, heartbeat, unansweredBy, unreachableFrom }
   }
 
-  /** Packs an announcement: a delta without entries. The last writes of a peer that left go with it, so that subscribers see them first. */
-  #pack(peer: PeerState): ReturnType<typeof packDelta> {
+  /**
+   * Packs the writes of as many pushes as fit into `roomBytes`, or else an announcement: a delta without entries. The last writes of a
+   * peer that left go with it, so that subscribers see them first.
+   */
+  #pack(peer: PeerState, rumors: RumorQueue, roomBytes: number): ReturnType<typeof packDelta> {
     if (peer.resync !== undefined || !this.peers.isGossiped(peer)) return undefined
     const { own, sizes, now } = this.context
     const { maxVersion, status } = peer
-    const starts = status === 'left' ? [Math.max(0, maxVersion - repeatedLastWrites), maxVersion] : [maxVersion]
-    // nobody can pull from a node that left, so its own last push carries everything that fits
-    if (status === 'left' && peer === own) starts.unshift(0)
-    for (const fromVersion of starts) {
-      const packed = packDelta({ peer, fromVersion, isWholeMap: true }, this.budgetBytes, sizes, now.monotonicMs)
-      if (packed?.delta.toVersion === maxVersion) return packed
+    const since = (fromVersion: number, maxBytes = this.budgetBytes): ReturnType<typeof packDelta> => {
+      const packed = packDelta({ peer, fromVersion, isWholeMap: true }, maxBytes, sizes, now.monotonicMs)
+      return packed?.delta.toVersion === maxVersion ? packed : undefined
     }
-    return undefined
+    if (status === 'left') {
+      // nobody can pull from a node that left, so its own last push carries everything that fits
+      const whole = peer === own ? since(0) : undefined
+      return whole ?? since(Math.max(0, maxVersion - repeatedLastWrites)) ?? since(maxVersion)
+    }
+    for (const version of roomBytes > 0 ? rumors.recentVersions(peer) : []) {
+      const packed = since(version, roomBytes)
+      if (packed !== undefined) return packed
+    }
+    return since(maxVersion)
   }
 }

@@ -1,11 +1,13 @@
 import type { Generation } from '../generation.js'
 import type { PeerName } from '../protocol/message.js'
 import type { PeerGeneration } from '../state/fingerprint.js'
-import { pausePerDelay, pausesPerRumor } from '../tuning.js'
+import { pausePerDelay, pausesPerRumor, pushesWithoutRepetition } from '../tuning.js'
 
 interface Rumor {
   readonly generation: Generation
   pushesLeft: number
+  /** For new writes: the version before them, and then the version at each of the last pushes. */
+  readonly versions: number[]
 }
 
 /** When a queue pushes. */
@@ -42,9 +44,12 @@ export class RumorQueue {
     return this.#rumors.has(name)
   }
 
-  /** Adds a change of a peer. `pushes`: how many times to push it. */
-  add({ name, generation }: PeerGeneration, nowMs: number, pushes: number): void {
-    this.#rumors.set(name, { generation, pushesLeft: pushes })
+  /** Adds a change of a peer. `pushes`: how many times to push it. `fromVersion`: the version before it, if it is a write. */
+  add({ name, generation }: PeerGeneration, nowMs: number, pushes: number, fromVersion?: number): void {
+    const known = this.#rumors.get(name)
+    const versions = known?.generation === generation ? known.versions : []
+    if (versions.length === 0 && fromVersion !== undefined) versions.push(fromVersion)
+    this.#rumors.set(name, { generation, pushesLeft: pushes, versions })
     this.#nextPushMs = Math.min(this.#nextPushMs, Math.max(nowMs + this.timing.delayMs, this.#notBeforeMs))
   }
 
@@ -60,11 +65,18 @@ export class RumorQueue {
     return Array.from(this.#rumors, ([name, { generation }]) => ({ name, generation }))
   }
 
-  /** Counts one push of a rumor, and moves the rumor to the end of the queue. */
-  pushed(name: PeerName): void {
+  /** The versions that a peer had before the last pushes of its rumor, the oldest first. */
+  recentVersions({ name, generation }: PeerGeneration): readonly number[] {
+    const rumor = this.#rumors.get(name)
+    return rumor?.generation === generation ? rumor.versions : []
+  }
+
+  /** Counts one push of a rumor, and moves the rumor to the end of the queue. `version`: the max version that the push told. */
+  pushed(name: PeerName, version?: number): void {
     const rumor = this.#rumors.get(name)
     if (rumor === undefined) return
     this.#rumors.delete(name)
+    if (version !== undefined && rumor.versions.push(version) > pushesWithoutRepetition) rumor.versions.shift()
     rumor.pushesLeft -= 1
     if (rumor.pushesLeft > 0) this.#rumors.set(name, rumor)
     else if (this.#rumors.size === 0) this.#nextPushMs = Infinity

@@ -12,8 +12,8 @@ import { applyDelta } from './replica-updates.js'
 export interface RumorSink {
   /** A peer joined, restarted or left. */
   readonly spread: (name: PeerName) => void
-  /** This node has got new writes of a peer. */
-  readonly announce: (name: PeerName) => void
+  /** This node has got the writes of a peer after `fromVersion`. */
+  readonly announce: (name: PeerName, fromVersion: number) => void
   /** Only the status of a peer changed. */
   readonly spreadStatus: (replica: Replica) => void
 }
@@ -121,7 +121,7 @@ export class StateMerger {
       if (isNewStatus && (known.status === undefined || replica.status === 'left')) this.rumors.spread(delta.name)
       else if (isNewStatus) this.rumors.spreadStatus(replica)
       // a cut delta that no rumor has announced is old state, which the other nodes have
-      if (isFurther && !isNewStatus && (isRumor || !isCut)) this.rumors.announce(delta.name)
+      if (isFurther && !isNewStatus && (isRumor || !isCut)) this.rumors.announce(delta.name, known.version)
     }
     return applied !== undefined && isCut && (current === undefined || applied.advanced)
   }

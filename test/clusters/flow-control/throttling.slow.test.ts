@@ -96,14 +96,23 @@ describe('on links of 50 kB/s', () => {
 
   const rates = { a: 500, b: 2000, c: 50 }
 
-  // A link carries about 395 writes a second. Single runs reach 320 to 395, depending on the peers from which the nodes pull.
-  test('a busy writer gets at least 350 writes a second to a quiet peer, in the mean of four runs', () => {
-    const arrived = [1, 2, 3, 4].map((seed) => {
+  // A link carries about 395 writes a second.
+  test.each([1, 2, 4, 6])(
+    'two busy writers get 350 writes a second to each other and to a quiet peer (seed %i)',
+    (seed) => {
       const { write } = start('abc', slow, 0, seed)
       write(6, rates)
-      return write(10, rates)('a>c')
-    })
-    expect(arrived.reduce((sum, rate) => sum + rate) / arrived.length).toBeGreaterThan(350)
+      const arrived = write(10, rates)
+      expect(Math.min(...['a>b', 'b>a', 'a>c', 'b>c'].map(arrived))).toBeGreaterThan(350)
+    },
+  )
+
+  test.each([200, 350])('%i writes a second at 5 %% loss cause no suspicion', (rate) => {
+    const { cluster, write, troubles } = start('abc', { loss: 0.05 })
+    cluster.advanceBy(30_000)
+    cluster.network.setLinks(slow)
+    expect(write(12, { a: rate })('a>c')).toBeGreaterThan(180)
+    expect([troubles.has('suspicion'), troubles.has('failure')]).toEqual([false, false])
   })
 
   test('writers share fairly, cause no suspicion, and recover within 2 s', () => {

@@ -48,14 +48,49 @@ test.each([3, 5, 30, 100])(
 
 // The last column is the time that pushes took which repeated 200 ms of writes and were relayed by every node.
 test.each([
-  [3, 0.05, 15],
-  [3, 0.25, 21],
-  [10, 0.25, 45],
-  [30, 0.05, 65],
-  [30, 0.25, 75],
-])('%i nodes at a loss of %d get a steady stream within 1.5 times %i ms', (size, loss, floodingMs) => {
-  const { write } = start(size, { latencyMs: 2, jitterMs: 2, loss })
-  expect(write(size === 30 ? 200 : 1000, 11)).toBeLessThan(1.5 * floodingMs)
+  [3, 2, 0.05, 11, 15],
+  [3, 2, 0.25, 11, 21],
+  [10, 2, 0.25, 11, 45],
+  [30, 2, 0.05, 11, 65],
+  [30, 2, 0.25, 11, 75],
+  [3, 25, 0.25, 11, 48],
+  [10, 25, 0.25, 11, 89],
+  [30, 25, 0.05, 11, 133],
+  [30, 25, 0.25, 11, 141],
+  [30, 25, 0.25, 1000, 170],
+])(
+  '%i nodes, %i ms apart and at a loss of %d, get a write every %i ms within 1.5 times %i ms',
+  (size, latencyMs, loss, gapMs, floodingMs) => {
+    const { write } = start(size, { latencyMs, jitterMs: 2, loss })
+    const count = gapMs === 1000 ? 10 : size === 3 ? 1000 : 200
+    expect(write(count, gapMs)).toBeLessThan(1.5 * floodingMs)
+  },
+)
+
+test('writes travel once again a minute after the last loss', () => {
+  const { cluster, write } = start(5, { latencyMs: 1, loss: 0.25 })
+  cluster.network.setLinks({ loss: 0 })
+  cluster.advanceBy(62_000)
+  const before = cluster.network.traffic.bytes
+  write(200, 5)
+  expect((cluster.network.traffic.bytes - before) / (200 * 4)).toBeLessThan(2 * 120)
+})
+
+test('a peer that stalls or crashes does not make writes travel more than once', () => {
+  const { cluster, write } = start(5, { latencyMs: 1 })
+  for (const host of ['stalled', 'crashed']) cluster.start(host)
+  cluster.advanceBy(3000)
+  cluster.pause('stalled')
+  cluster.advanceBy(2000)
+  cluster.resume('stalled')
+  cluster.crash('crashed')
+  cluster.advanceBy(5000)
+  let entries = 0
+  cluster.network.tap((message) => {
+    if ('deltas' in message) for (const delta of message.deltas) entries += delta.entries.length
+  })
+  write(200, 5)
+  expect(entries / (200 * 5)).toBeLessThan(1.2)
 })
 
 test('a writer does not send its pushes twice because a slow answer has made a peer repeat its pull', () => {

@@ -1,6 +1,7 @@
 import type { Instant } from '../../../src/core/lib/clock.js'
 import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import { LossRate } from '../../../src/core/evidence/probe-loss.js'
+import { RecentLoss } from '../../../src/core/evidence/recent-loss.js'
 import { RoundTripTimes } from '../../../src/core/evidence/round-trip-times.js'
 import type { Diagnostic } from '../../../src/core/events.js'
 import { Identity } from '../../../src/core/membership/identity.js'
@@ -38,6 +39,7 @@ export class Parts {
       own: this.own,
       lastFailures: new Map(),
       lossRate: new LossRate(),
+      recentLoss: new RecentLoss(settings.roundIntervalMs),
       roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
       coverage: new DigestCoverage(0),
       now: at(0),
