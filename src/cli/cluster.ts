@@ -1,18 +1,6 @@
 import type { Command } from 'commander'
 import { isRight } from 'fp-ts/lib/Either.js'
-import {
-  filter,
-  firstValueFrom,
-  map,
-  merge,
-  type Observable,
-  scan,
-  startWith,
-  Subject,
-  switchMap,
-  tap,
-  timer,
-} from 'rxjs'
+import { filter, firstValueFrom, map, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
 import { createGossip, nssocketTransport, udpTransport } from '../index.js'
 import type { Diagnostic, Gossip, PeerName, Transport } from '../index.js'
 import type { Message } from '../protocol/index.js'
@@ -31,7 +19,11 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
   program
     .command(nameAndArguments)
     .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
-    .option('-s, --seed <host:port>', 'a node of the cluster; repeat it for several', collect)
+    .option(
+      '-s, --seed <host:port>',
+      'a node of the cluster; repeat it for several, or use srv:NAME for SRV records',
+      collect,
+    )
     .option('-k, --key <file>', "file with the cluster's key (default: $GOSSIP_KEY)")
     .option('--udp', 'the nodes use udpTransport()')
 
@@ -78,11 +70,12 @@ export const observe = async (
     { transport: source.transport },
   )
   const problems: Diagnostic[] = []
+  // A DNS name may stand for other nodes, which the next rounds try.
+  const areAddresses = seeds.every((seed) => /^(\[|[\d.]+:)/.test(seed))
   const allSeedsFailed$ = gossip.diagnostics$.pipe(
     filter(({ kind }) => kind in advice),
-    scan((_, problem) => problems.push(problem), 0),
-    // A DNS name may stand for other nodes, which the next rounds try.
-    filter((count) => count >= seeds.length && seeds.every((seed) => /^(\[|[\d.]+:)/.test(seed))),
+    tap((problem) => problems.push(problem)),
+    filter(({ kind }) => kind === 'seeds' || (areAddresses && problems.length >= seeds.length)),
   )
   const silence$ = source.replies$.pipe(
     startWith(undefined),
@@ -103,6 +96,7 @@ export const observe = async (
 
 /** The advice for each kind of problem. The most specific kind comes first. */
 const advice = {
+  seeds: 'check that this is a full DNS name, and that the name server knows it',
   'refused-by-peer': 'check --cluster and --key',
   'other-key': 'check --key',
   'refused-message': 'another program listens there',

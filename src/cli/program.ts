@@ -5,6 +5,8 @@ import { type AddCommand, type CommandEnvironment, UsageError } from './command.
 import { leave, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
 import { get, members, watch, why } from './commands/inspect.js'
+import { map } from './commands/map.js'
+import { owner } from './commands/owner.js'
 import { simulate } from './commands/simulate.js'
 import { top } from './commands/top.js'
 import { Interrupted } from './simulate/time-driver.js'
@@ -21,7 +23,7 @@ const key: AddCommand = (program, { stdout }) =>
     .action(() => void stdout.write(`${generateKey()}\n`))
 
 const commandGroups = {
-  'Look into a running cluster, from any machine that reaches a node:': [members, watch, get, why, top],
+  'Look into a running cluster, from any machine that reaches a node:': [members, watch, get, map, owner, why, top],
   'Change a cluster:': [set, leave, agent],
   'Prepare a cluster:': [key, simulate],
 }

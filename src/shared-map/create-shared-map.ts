@@ -17,6 +17,8 @@ import {
   ConfigError,
   GossipError,
   LifecycleError,
+  type Namespace,
+  type PeerName,
   type Schema,
   ValueError,
   type ValuesOf,
@@ -77,7 +79,7 @@ export function createSharedMap(
   { schema, file: path }: SharedMapOptions = {},
 ): SharedMap {
   checkOptions(name, schema, path)
-  const space = gossip.namespace(`shared-map:${name}`)
+  const space = namespaceOf(gossip, name)
   if (space.get(keys.summary) !== undefined) {
     throw new ConfigError(`this node has a shared map "${name}" already: create it once, and pass it around`)
   }
@@ -161,6 +163,16 @@ export function createSharedMap(
     value$: (key) => values.value$(key),
     changes$: values.changes$,
   }
+}
+
+const namespaceOf = (gossip: AnyGossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
+
+/** The live peers that have created a map of this name. */
+export const holdersOf = (gossip: AnyGossip, name: string): readonly PeerName[] => {
+  const space = namespaceOf(gossip, name)
+  return [...gossip.peers.values()]
+    .filter(({ name: peer, status }) => status === 'alive' && space.value(peer, keys.summary) !== undefined)
+    .map(({ name: peer }) => peer)
 }
 
 const checkOptions = (name: unknown, schema: unknown, file: unknown): void => {

@@ -1,51 +1,85 @@
-import { debounceTime, merge, startWith, takeUntil } from 'rxjs'
+import { debounceTime, filter, merge, type Observable, startWith, takeUntil } from 'rxjs'
 import { generationStartMs } from '../../core/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
-import type { Gossip, Peer } from '../../index.js'
+import type { AnyValues, Gossip, MembershipEvent, Peer, Update } from '../../index.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
+import {
+  type FilterFlags,
+  matching,
+  type MemberFilter,
+  memberFilter,
+  withFilters,
+  withIdentityFilters,
+} from '../filters.js'
 import { columns, keyText, lineOf, valueText } from '../text.js'
 
 type Flags = ClusterFlags & { readonly json?: boolean }
 
 export const members: AddCommand = (program, { stdout, signal }) =>
-  clusterCommand(program, 'members')
+  withFilters(clusterCommand(program, 'members'))
     .summary('print the members')
     .description(
       'Prints the members of a running cluster as the seed sees them. The command does not join the cluster: no application sees it.',
     )
     .option('--values', 'print the values of each member, too')
     .option('--json', 'print JSON')
-    .addHelpText('after', `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --json | jq -r '.[].address'`)
-    .action(async ({ values = false, ...flags }: Flags & { readonly values?: boolean }) => {
+    .addHelpText(
+      'after',
+      `\nExample:\n  grapevine-rx members -c orders -s 10.0.0.1:9000 --role worker --status alive --json | jq -r '.[].address'`,
+    )
+    .action(async ({ values = false, ...flags }: Flags & FilterFlags & { readonly values?: boolean }) => {
+      const isSelected = memberFilter(flags)
       await observe(flags, signal, (gossip) => {
-        const list = membersOf(gossip, Date.now())
+        const list = membersOf(gossip, isSelected, Date.now())
         const lines = flags.json ? [JSON.stringify(list, null, 2)] : memberTable(list, { address: true, values })
         stdout.write(`${lines.join('\n')}\n`)
       })
     })
 
 export const watch: AddCommand = (program, { stdout, stderr, signal }) =>
-  clusterCommand(program, 'watch')
+  withIdentityFilters(clusterCommand(program, 'watch [keys...]'))
     .summary('print updates and membership changes as they happen')
-    .description('Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second.')
+    .description(
+      'Prints updates and membership changes of a running cluster until Ctrl-C. It asks once a second. With keys, it prints ' +
+        'only their updates; * stands for any text.',
+    )
     .option('--json', 'print one JSON object per line')
-    .action(async (flags: Flags) => {
-      await observe(flags, signal, async ({ members, updates$, membership$ }, source) => {
-        stderr.write(`watching ${members.size} member${members.size === 1 ? '' : 's'} through ${source.name}\n`)
+    .addHelpText('after', `\nExample:\n  grapevine-rx watch load 'queue:*' --role worker -c orders -s 10.0.0.1:9000`)
+    .action(async (keys: readonly string[], flags: Flags & FilterFlags) => {
+      const isSelected = memberFilter(flags)
+      const keyTests = keys.map(matching)
+      await observe(flags, signal, async (gossip, source) => {
+        const events$ = selectedEvents(gossip, isSelected).pipe(
+          filter((event) => keys.length === 0 || ('key' in event && keyTests.some((test) => test(event.key)))),
+        )
+        const { length } = membersOf(gossip, isSelected, Date.now())
+        stderr.write(`watching ${length} member${length === 1 ? '' : 's'} through ${source.name}\n`)
         source.replies$
           .pipe(startWith(undefined), debounceTime(replyTimeoutMs), takeUntil(whenAborted(signal)))
           .subscribe(() => void stderr.write('no node answers; still trying\n'))
-        await merge(updates$, membership$)
-          .pipe(takeUntil(whenAborted(signal)))
-          .forEach((event) => {
-            // An observer has no evidence of its own for a failure: `why` asks for it.
-            const json = { ...event, phi: undefined, silentForMs: undefined, evidence: undefined }
-            stdout.write(`${flags.json ? JSON.stringify(json) : lineOf(event, new Date())}\n`)
-          })
+        await events$.pipe(takeUntil(whenAborted(signal))).forEach((event) => {
+          // An observer has no evidence of its own for a failure: `why` asks for it.
+          const json = { ...event, phi: undefined, silentForMs: undefined, evidence: undefined }
+          stdout.write(`${flags.json ? JSON.stringify(json) : lineOf(event, new Date())}\n`)
+        })
       })
     })
+
+/** The updates and membership changes of the selected members. */
+function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<AnyValues> | MembershipEvent> {
+  // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
+  const members = new Map(gossip.members)
+  return merge(gossip.updates$, gossip.membership$).pipe(
+    filter((event) => {
+      if (!('key' in event)) for (const [name, member] of gossip.members) members.set(name, member)
+      const member = members.get(event.peer)
+      if (event.kind === 'forgotten') members.delete(event.peer)
+      return member !== undefined && isSelected(member, gossip)
+    }),
+  )
+}
 
 export const get: AddCommand = (program, { stdout, signal }) =>
   clusterCommand(program, 'get <member> [key]')
@@ -88,25 +122,30 @@ export const why: AddCommand = (program, { stdout, signal }) =>
 
 export type Member = ReturnType<typeof membersOf>[number]
 
-/** The members as the commands print them. */
-export const membersOf = (gossip: Gossip, nowMs: number) =>
-  [...gossip.members.values()].map(({ name, address, status, since, generation }) => ({
-    name,
-    address: formatAddress(address),
-    status,
-    /** Until now, or until the member failed or left. */
-    uptimeMs: Math.max(0, (status === 'alive' ? nowMs : since) - generationStartMs(generation)),
-    values: Object.fromEntries(gossip.entries(name)),
-  }))
+/** The selected members as the commands print them. */
+export const membersOf = (gossip: Gossip, isSelected: MemberFilter, nowMs: number) =>
+  [...gossip.members.values()]
+    .filter((member) => isSelected(member, gossip))
+    .map(({ name, address, status, isDraining, roles, since, generation }) => ({
+      name,
+      address: formatAddress(address),
+      status,
+      isDraining,
+      roles,
+      /** Until now, or until the member failed or left. */
+      uptimeMs: Math.max(0, (status === 'alive' ? nowMs : since) - generationStartMs(generation)),
+      values: Object.fromEntries(gossip.entries(name)),
+    }))
 
 /** A heading, then one line for each member. */
 export const memberTable = (list: readonly Member[], shown: { address: boolean; values: boolean }): string[] => {
-  const rows = list.map(({ name, address, status, uptimeMs, values }) => {
+  const rows = list.map(({ name, address, status, isDraining, roles, uptimeMs, values }) => {
     const pairs = Object.entries(values).map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
-    return [name, address, status, formatDuration(uptimeMs), pairs.sort().join(' ')]
+    const state = isDraining ? 'draining' : status
+    return [name, address, state, roles.map(keyText).join(','), formatDuration(uptimeMs), pairs.sort().join(' ')]
   })
-  const isShown = [true, shown.address, true, true, shown.values]
-  const table = [['NAME', 'ADDRESS', 'STATUS', 'UPTIME', 'VALUES'], ...rows]
+  const isShown = [true, shown.address, true, list.some(({ roles }) => roles.length > 0), true, shown.values]
+  const table = [['NAME', 'ADDRESS', 'STATUS', 'ROLES', 'UPTIME', 'VALUES'], ...rows]
   return columns(table.map((row) => row.filter((_, i) => isShown[i])))
 }
 

@@ -5,6 +5,7 @@ import { formatDuration } from '../../core/lib/clock.js'
 import type { MembershipEvent } from '../../index.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs, type Source } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
+import { type FilterFlags, memberFilter, withFilters } from '../filters.js'
 import { lineOf } from '../text.js'
 import { type Member, membersOf, memberTable } from './inspect.js'
 
@@ -18,13 +19,14 @@ const [enterScreen, leaveScreen] = ['\u001b[?1049h\u001b[?25l\u001b[?7l', '\u001
 const [home, clearLine] = ['\u001b[H', '\u001b[2K']
 
 export const top: AddCommand = (program, { stdin, stdout, signal }) =>
-  clusterCommand(program, 'top')
+  withFilters(clusterCommand(program, 'top'))
     .summary('show a live view of the cluster')
     .description(
       'Shows the members of a running cluster with their values, and the latest events. Failed members come first. ' +
-        'The arrow keys scroll, q quits.',
+        'Filters apply to the members, not to the events. The arrow keys scroll, q quits.',
     )
-    .action(async (flags: ClusterFlags) => {
+    .action(async (flags: ClusterFlags & FilterFlags) => {
+      const isSelected = memberFilter(flags)
       if (stdout.isTTY !== true) {
         throw new Error('"top" needs a terminal; use "members" or "watch" for other outputs')
       }
@@ -48,7 +50,7 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
         stdout.write(enterScreen)
         try {
           await changes$.forEach(() => {
-            const lines = view.lines(membersOf(gossip, Date.now()), size())
+            const lines = view.lines(membersOf(gossip, isSelected, Date.now()), size())
             stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
           })
         } finally {

@@ -1,5 +1,6 @@
 import { MessageBudget, RowList } from '../anti-entropy/message-budget.js'
-import { type Address, formatAddress } from '../lib/address.js'
+import { type Address, formatAddress, type SeedAddress } from '../lib/address.js'
+import { pickSome } from '../lib/random.js'
 import { expireDue } from '../membership/replica-updates.js'
 import { forget, heartbeatArrived, introduceGone } from '../membership/lifecycle.js'
 import type { Delta, Message, PeerName, ReplyMessage } from '../protocol/message.js'
@@ -12,6 +13,8 @@ import { peersFrom } from './answer.js'
 const maxSilentRounds = 2
 /** How many unanswered digests the observer remembers. It ignores replies to older ones. */
 const maxAwaited = 64
+/** Service discovery may list hundreds of seeds. The replies of two rounds must fit into `maxAwaited`. */
+const maxSeedsPerRound = 30
 
 /**
  * Copies the view of one member, the source, without joining the cluster.
@@ -43,7 +46,7 @@ export class Observer {
     if (input.kind === 'round') this.#round()
     else if (input.kind === 'message') this.#receive(input.message, input.channel)
     else if (input.kind === 'undecodable') gate.refuse(input.error, input.channel)
-    else if (input.kind === 'seeds') this.parts.seeds.replace(input.seeds, context.now.monotonicMs)
+    else if (input.kind === 'seeds') this.#replaceSeeds(input.seeds)
     else if (input.kind === 'reported') context.report(input.diagnostic)
     else if (input.kind === 'unreachable') {
       const { address, detail } = input
@@ -51,11 +54,17 @@ export class Observer {
     }
   }
 
+  #replaceSeeds(seeds: readonly SeedAddress[]): void {
+    this.parts.seeds.replace(seeds, this.parts.context.now.monotonicMs)
+    if (this.#source === undefined) this.#round()
+  }
+
   #round(): void {
     const { context, peers } = this.parts
     this.#silentRounds += 1
     if (this.#source !== undefined && this.#silentRounds <= maxSilentRounds) return this.#ask(this.#source)
-    for (const { address } of this.parts.seeds.others) this.#ask(address, 'new')
+    for (const { address } of pickSome(context.random, this.parts.seeds.others, maxSeedsPerRound))
+      this.#ask(address, 'new')
     for (const { address } of peers.live.pick(context.random, 1)) this.#ask(address)
   }
 

@@ -8,6 +8,7 @@ import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom } from 'rxjs'
 import { runProgram } from '../../../src/cli/program.js'
 import { createGossip, type Gossip, udpTransport } from '../../../src/index.js'
+import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
 const running: { stop(): Promise<void> }[] = []
@@ -28,6 +29,7 @@ interface RunOptions {
   /** The width of the terminal. Without it the output is a pipe. */
   readonly columns?: number
   readonly stdin?: PassThrough
+  readonly onStdout?: () => void
   readonly onStderr?: () => void
 }
 
@@ -38,11 +40,12 @@ const fileWith = (name: string, text: string): string => {
   return join(folder, name)
 }
 
-const run = async (argv: readonly string[], { until, columns = 0, stdin, onStderr }: RunOptions = {}) => {
+const run = async (argv: readonly string[], { until, columns = 0, stdin, onStdout, onStderr }: RunOptions = {}) => {
   const written = { out: '', err: '' }
   const interruption = new AbortController()
   const write = (text: string): void => {
     written.out += text
+    onStdout?.()
     if (until?.test(written.out) === true) interruption.abort()
   }
   const status = await runProgram(argv, {
@@ -103,6 +106,110 @@ test('watch prints events until Ctrl-C', async () => {
   expect(text).toMatchObject({ status: 0, err: 'watching 2 members through ada\n' })
   const watching = run(['watch', '--json', ...flags], { onStderr: () => void bob.leave(), until: /"left"/ })
   expect(JSON.parse((await watching).out.trim().split('\n').at(-1) ?? '')).toMatchObject({ kind: 'left', peer: 'bob' })
+})
+
+/** ada has no role. web-1 serves, web-2 drains, and worker-1 has crashed. */
+const mixedCluster = async () => {
+  const ada = await startNode('ada')
+  const seeds = [`127.0.0.1:${ada.address.port}`]
+  const [web1, web2, worker] = await Promise.all([
+    startNode('web-1', { seeds, roles: ['web', 'cache'] }),
+    startNode('web-2', { seeds, roles: ['web'] }),
+    startNode('worker-1', { seeds, roles: ['worker'] }),
+  ])
+  web1.set('version', 2)
+  web2.set('version', 1)
+  await firstValueFrom(ada.values$('version').pipe(filter(({ size }) => size === 2)))
+  await firstValueFrom(ada.peers$.pipe(filter(({ size }) => size === 3)))
+  await Promise.all([firstValueFrom(ada.failures$), worker.stop(), web2.drain()])
+  await firstValueFrom(ada.peers$.pipe(filter((peers) => peers.get('web-2')?.isDraining === true)))
+  return { ada, web1, web2, flags: ['-c', 'shop', '-s', ...seeds] }
+}
+
+test('members and top show only the members that fit all filters', async () => {
+  const { flags } = await mixedCluster()
+  const namesWith = async (filters: string): Promise<string> => {
+    const { out } = await run(['members', '--json', ...filters.split(' '), ...flags])
+    return (JSON.parse(out) as { name: string }[]).map(({ name }) => name).join(' ')
+  }
+  const expected = {
+    '--name w*-1': 'web-1 worker-1',
+    '--name web.1': '',
+    '--name web': '',
+    '--role web': 'web-1 web-2',
+    '--status alive': 'ada web-1 web-2',
+    '--status draining': 'web-2',
+    '--status failed': 'worker-1',
+    '--where version=2': 'web-1',
+    '--where version="2"': '',
+    '--where version=2 --where version=1': '',
+    '--role web --name *2': 'web-2',
+  }
+  for (const [filters, names] of Object.entries(expected))
+    expect([filters, await namesWith(filters)]).toEqual([filters, names])
+  const { out } = await run(['members', '--role', 'web', ...flags])
+  expect(out).toMatch(/STATUS +ROLES .*\nweb-1 .* alive +web,cache .*\nweb-2 .* draining +web .*\n$/)
+  const screen = await run(['top', '--status', 'failed', ...flags], { columns: 80, until: /q quit/ })
+  expect(screen.out.match(/(web|worker)-\d/g)).toEqual(['worker-1'])
+})
+
+test('watch prints only the chosen keys of the chosen members', async () => {
+  const { ada, web1, flags } = await mixedCluster()
+  const write = (): void => {
+    ada.set('queue:mail', 1)
+    web1.set('load', 2)
+    web1.set('queue:mail', 3)
+  }
+  const { out, err } = await run(['watch', 'queue:*', '--role', 'web', ...flags], { onStderr: write, until: /= 3/ })
+  expect(err).toBe('watching 2 members through ada\n')
+  expect(out).toMatch(/^\S+ {2}web-1 set queue:mail = 3\n$/)
+})
+
+test('watch with a role follows a new member until it is forgotten', async () => {
+  const ada = await startNode('ada', { tuning: { failedGraceMs: 2000 } })
+  const seeds = [`127.0.0.1:${ada.address.port}`]
+  let web: Promise<Gossip> | undefined
+  const { out } = await run(['watch', '--role', 'web', '-c', 'shop', '-s', ...seeds], {
+    onStderr: () => {
+      ada.set('load', 1)
+      web ??= startNode('web', { seeds, roles: ['web'] })
+    },
+    onStdout: () => void web?.then((node) => node.leave()),
+    until: /forgotten/,
+  })
+  expect(out).toMatch(/^\S+ {2}web joined\n(\S+ {2}web \w+\n)+$/)
+})
+
+test('owner prints what the seed computes, and explains why nobody owns a key', async () => {
+  const { ada, flags } = await mixedCluster()
+  const keys = ['cart:1', 'cart:2', 'cart:3', 'cart:4', 'cart:5']
+  expect(new Set(keys.map((key) => ada.owner(key)))).toEqual(new Set(['ada', 'web-1']))
+  for (const key of keys) {
+    const [owner, ...successors] = ada.owners(key)
+    const answer: unknown = JSON.parse((await run(['owner', key, '--json', ...flags])).out)
+    expect(answer).toEqual({ key, role: null, owner, successors, source: 'ada' })
+  }
+  expect(await run(['owner', 'job', '--role', 'web', ...flags])).toEqual({ status: 0, out: 'web-1\n', err: '' })
+  await expectSentence(['owner', 'job', '--role', 'worker', ...flags], 'drains, has failed or has left')
+  await expectSentence(['owner', 'job', '--role', 'wbe', ...flags], 'the roles are cache, web, worker')
+})
+
+test('map prints the newest values of a shared map, also after their writer has crashed, and no member sees it', async () => {
+  const { ada, bob, flags } = await twoNodes()
+  const [ofAda, ofBob] = [createSharedMap(ada, 'flags'), createSharedMap(bob, 'flags')]
+  ofAda.set('beta', false)
+  ofAda.set('old', 1)
+  ofAda.set('banner', 'hello')
+  await ofAda.replicated({ peers: 1 })
+  ofBob.set('beta', true)
+  ofBob.delete('old')
+  await ofBob.replicated({ peers: 1 })
+  await Promise.all([firstValueFrom(ada.failures$), bob.stop()])
+  expect(JSON.parse((await run(['map', 'flags', ...flags])).out)).toEqual({ banner: 'hello', beta: true })
+  expect(await run(['map', 'flags', 'beta', ...flags])).toEqual({ status: 0, out: 'true\n', err: '' })
+  await expectSentence(['map', 'flags', 'old', ...flags], 'the shared map "flags" has no "old"')
+  await expectSentence(['map', 'flag', ...flags], 'no live member has a shared map "flag"')
+  expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
 })
 
 test('top fits the terminal and restores it', async () => {
@@ -213,6 +320,8 @@ describe('a command explains a problem', () => {
   const admin = ['--admin', 'http://127.0.0.1:1']
   test.each([
     ['is not "host:port"', ['members', '-c', 'shop', '-s', 'http://x:1']],
+    ['Allowed choices are alive, draining', ['members', '-c', 'shop', '-s', 'x:1', '--status', 'dead']],
+    ['expected KEY=VALUE', ['members', '-c', 'shop', '-s', 'x:1', '--where', 'load']],
     ['65535', ['agent', '-c', 'shop', '--port', '99999']],
     ['must be a whole number from 1', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
     ['the token must be one line', ['leave', '--token', fileWith('lines', 'a\nb'), ...admin]],

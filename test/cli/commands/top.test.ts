@@ -3,7 +3,15 @@ import { TopView } from '../../../src/cli/commands/top.js'
 
 const members = ['ada', 'bob', 'cem', 'dan'].map((name): Member => {
   const status = name === 'cem' ? 'failed' : 'alive'
-  return { name, address: '10.0.0.1:9000', status, uptimeMs: 5000, values: { 'a\n': 'x'.repeat(50) } }
+  return {
+    name,
+    address: '10.0.0.1:9000',
+    status,
+    isDraining: false,
+    roles: [],
+    uptimeMs: 5000,
+    values: { 'a\n': 'x'.repeat(50) },
+  }
 })
 const screenOf = (view: TopView): string[] =>
   view.lines(members, { width: 34, height: 6 }).map((line) => line.trimEnd())
