@@ -12,34 +12,55 @@ groups:
           summary: '{{ $labels.instance }} has not joined its cluster'
           description: The diagnostic not-joined in its log gives the reason.
 
+      # A node that has joined knows fewer live members than there are such nodes. Equal counts prove nothing: both sides may have the
+      # same size. The highest count of a minute hides that Prometheus scrapes the nodes at different moments of a deploy.
       - alert: GrapevineClusterSplit
-        expr: max by (job) (grapevine_members{status="alive"}) != min by (job) (grapevine_members{status="alive"})
+        expr: |
+          min by (job) (max_over_time(grapevine_members{status="alive"}[1m]) and ignoring (status) grapevine_joined == 1)
+          < count by (job) (grapevine_joined == 1)
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: 'The nodes of {{ $labels.job }} see different members'
-          description: Some nodes cannot reach each other. Look for a network problem between the instances with different counts.
+          summary: 'A node of {{ $labels.job }} sees only {{ $value }} live members'
+          description: Some nodes cannot reach each other, or have founded separate clusters. Check the network and the seeds.
 
+      # The nodes remember a failed member for an hour, even if a pod with another name has replaced it. So a process must also be
+      # missing: a target stays down, or the cluster has become smaller since the failure.
       - alert: GrapevineMemberFailed
-        expr: max by (job) (grapevine_members{status="failed"}) > 0
+        expr: |
+          max by (job) (grapevine_members{status="failed"}) > 0
+          and on (job) (
+            (up == 0 and up offset 1m == 0)
+            or (
+              max by (job) (increase(grapevine_membership_events_total{kind="failed"}[10m])) > 0
+              and max by (job) (grapevine_members{status="alive"}) < max by (job) (grapevine_members{status="alive"} offset 10m)
+            )
+          )
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} members of {{ $labels.job }} have failed'
-          description: They stopped without leaving the cluster, or cannot be reached.
+          summary: 'A member of {{ $labels.job }} has failed, and has not been replaced'
+          description: It has crashed, hangs, or cannot be reached. "grapevine-rx members --status failed" names it.
 
+      # It counts minutes with a failure, because one partition makes many members fail at once.
       - alert: GrapevineMembersUnstable
-        expr: max by (job) (increase(grapevine_membership_events_total{kind="recovered"}[15m])) > 3
+        expr: |
+          count_over_time(
+            max by (job) (
+              grapevine_membership_events_total{kind="failed"} > grapevine_membership_events_total{kind="failed"} offset 1m
+            )[15m:1m]
+          ) > 3
         labels:
           severity: warning
         annotations:
-          summary: 'Members of {{ $labels.job }} keep failing and recovering'
-          description: The network loses many messages, or processes are blocked for seconds. See grapevine_event_loop_pause_seconds_total.
+          summary: 'Members of {{ $labels.job }} have failed in {{ $value }} of the last 15 minutes'
+          description: Processes keep crashing, are blocked for seconds, or stop without leave(), or the network keeps failing.
 
+      # The second condition ends the alert when the process is gone.
       - alert: GrapevineProcessBlocked
-        expr: increase(grapevine_event_loop_pause_seconds_total[5m]) > 5
+        expr: increase(grapevine_event_loop_pause_seconds_total[5m]) > 5 and grapevine_event_loop_pause_seconds_total > 5
         labels:
           severity: warning
         annotations:
@@ -64,8 +85,14 @@ groups:
           summary: '{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for the values of a peer'
           description: It shows old values. The diagnostic replication-lag in its log names the peer.
 
+      # Many errors happen at the start, before the first scrape. increase() does not see those.
       - alert: GrapevineErrors
-        expr: increase(grapevine_problems_total{severity="error"}[10m]) > 0
+        expr: |
+          grapevine_problems_total{severity="error"} > 0
+          and (
+            increase(grapevine_problems_total{severity="error"}[10m]) > 0
+            or (grapevine_problems_total unless last_over_time(grapevine_problems_total[1h] offset 10m))
+          )
         labels:
           severity: warning
         annotations:

@@ -1,0 +1,327 @@
+// Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
+import { BehaviorSubject, throwError } from 'rxjs'
+import type { GossipOptions } from '../../../src/index.js'
+import { generateKey } from '../../../src/network/security/key.js'
+import { MonitoredCluster } from './monitored-cluster.js'
+
+const minutes = 60
+
+let shop: MonitoredCluster
+beforeEach(() => (shop = new MonitoredCluster()))
+
+/** Starts nodes with names of one letter, and lets them meet. */
+const startHealthy = (names: string, options: Partial<GossipOptions> = {}): void => {
+  for (const name of names) shop.start(name, { options })
+  shop.run(30)
+}
+
+const expectInLog = (pattern: RegExp): void => expect(shop.log).toContainEqual(expect.stringMatching(pattern))
+
+describe('no alert fires', () => {
+  test('during a rolling deploy that replaces a pod every 10 s, or after a scale-down', () => {
+    startHealthy('abcde')
+    shop.cluster.crash('e') // the nodes remember it during the whole deploy
+    shop.removeTarget('e')
+    shop.start('f')
+    const pods = ['a', 'b', 'c', 'd', 'f']
+    for (let i = 0; i < 20; i++) {
+      pods.push(`pod-${i}`)
+      shop.start(`pod-${i}`, { seeds: pods.slice(1, 2) })
+      shop.run(5)
+      const old = pods.shift()!
+      shop.cluster.leave(old)
+      shop.run(5)
+      shop.removeTarget(old)
+    }
+    shop.cluster.leave(pods[0]!)
+    shop.run(10)
+    shop.removeTarget(pods[0]!)
+    shop.run(4 * minutes)
+    shop.verify()
+  })
+
+  test('while a node drains for minutes', () => {
+    startHealthy('abc')
+    void shop.cluster.gossip('c').drain()
+    shop.run(4 * minutes)
+    shop.verify()
+  })
+
+  test('if a crashed pod is replaced within a minute, also when the cluster shrinks later', () => {
+    startHealthy('abc')
+    shop.cluster.crash('c')
+    shop.run(50)
+    shop.removeTarget('c')
+    shop.start('d')
+    shop.run(11 * minutes)
+    shop.cluster.leave('b')
+    shop.removeTarget('b')
+    shop.run(4 * minutes)
+    shop.verify()
+  })
+})
+
+describe('GrapevineNodeNotJoined', () => {
+  const failing$ = throwError(() => new Error('no registry'))
+  test.each<[string, Partial<GossipOptions>, RegExp, string[]]>([
+    ['its seed does not run', { seeds: 'gone:7000' }, /reached no member at gone/, []],
+    ['its source of seeds fails', { seeds: failing$ }, /has given no list/, []],
+    ['it has another cluster name', { cluster: 'blog' }, /refuses it/, ['Errors']],
+    ['it has another key', { encryptionKeys: [generateKey()] }, /refuses it/, ['Errors']],
+  ])('fires for a node if %s, and ends when a correct one replaces it', (_, options, reason, others) => {
+    startHealthy('ab')
+    shop.start('c', { options })
+    shop.run(4 * minutes)
+    shop.expectAlerts('NodeNotJoined', ...others)
+    expectInLog(new RegExp(`^c: not-joined: .*${reason.source}`))
+    shop.cluster.leave('c')
+    shop.removeTarget('c')
+    shop.start('d')
+    shop.run(30)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires while a firewall blocks a new node', () => {
+    startHealthy('ab')
+    shop.cluster.network.partition(['a', 'b'], ['c'])
+    shop.start('c')
+    shop.run(4 * minutes)
+    shop.expectAlerts('NodeNotJoined')
+    shop.cluster.network.heal()
+    shop.run(1 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineClusterSplit', () => {
+  test.each(['abc|d', 'ab|cd'])('fires during the partition %s', (sides) => {
+    startHealthy('abcd')
+    shop.run(10 * minutes)
+    shop.cluster.network.partition(...sides.split('|').map((side) => Array.from(side)))
+    shop.run(4 * minutes)
+    shop.expectAlerts('ClusterSplit', 'MemberFailed')
+    shop.cluster.network.heal()
+    shop.run(1 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires if nodes with different seeds have founded two clusters of the same size', () => {
+    for (const [name, seed] of ['aa', 'ba', 'cc', 'dc']) shop.start(name!, { seeds: [seed!] })
+    shop.run(4 * minutes)
+    shop.expectAlerts('ClusterSplit')
+    shop.start('e', { seeds: ['a', 'c'] })
+    shop.run(1 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineMemberFailed', () => {
+  const replace = (name: string, successor: string): void => {
+    shop.removeTarget(name)
+    shop.start(successor)
+    shop.run(45)
+    shop.expectAlerts()
+    shop.verify()
+  }
+
+  test.each([
+    ['a new name', 'd'],
+    ['the same name', 'c'],
+  ])('fires after a crash, and ends when a pod with %s replaces the crashed one', (_, successor) => {
+    startHealthy('abc')
+    shop.cluster.crash('c')
+    shop.run(4 * minutes)
+    shop.expectAlerts('MemberFailed')
+    shop.run(8 * minutes)
+    shop.expectAlerts('MemberFailed')
+    replace('c', successor)
+  })
+
+  test('fires if a pod disappears with its machine, so that Prometheus no longer scrapes it', () => {
+    startHealthy('abc')
+    shop.run(10 * minutes)
+    shop.cluster.crash('c')
+    shop.removeTarget('c')
+    shop.run(4 * minutes)
+    shop.expectAlerts('MemberFailed')
+    replace('c', 'd')
+  })
+
+  test('fires while a process hangs', () => {
+    startHealthy('abc')
+    shop.cluster.pause('c')
+    shop.run(4 * minutes)
+    shop.expectAlerts('MemberFailed')
+    shop.cluster.crash('c')
+    replace('c', 'd')
+  })
+})
+
+describe('GrapevineMembersUnstable', () => {
+  /** Lets a fault happen five times, once a minute. */
+  const repeat = (begin: (round: number) => void, seconds: number, end: (round: number) => void): void => {
+    for (let round = 0; round < 5; round++) {
+      begin(round)
+      shop.run(seconds)
+      end(round)
+      shop.run(60 - seconds)
+    }
+  }
+
+  test('fires for a pod that crashes again and again, and ends 15 minutes later', () => {
+    startHealthy('abc')
+    repeat(
+      () => shop.cluster.crash('c'),
+      20,
+      () => shop.start('c'),
+    )
+    shop.expectAlerts('MembersUnstable')
+    shop.run(15 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires for a deploy whose pods stop without leave()', () => {
+    startHealthy('abcdef')
+    const old = (round: number): string => 'bcdef'.charAt(round)
+    repeat(
+      (round) => shop.start(`new-${round}`),
+      10,
+      (round) => {
+        shop.cluster.crash(old(round))
+        shop.removeTarget(old(round))
+      },
+    )
+    shop.expectAlerts('MembersUnstable')
+    shop.verify()
+  })
+
+  test('fires for a process that is blocked again and again', () => {
+    startHealthy('abc')
+    repeat(
+      () => shop.cluster.pause('c'),
+      25,
+      () => shop.cluster.resume('c'),
+    )
+    shop.expectAlerts('MembersUnstable', 'ProcessBlocked')
+    shop.verify()
+  })
+
+  test('fires for a network that loses all packets again and again', () => {
+    startHealthy('abc')
+    const { network } = shop.cluster
+    repeat(
+      () => network.partition(['a', 'b'], ['c']),
+      25,
+      () => network.heal(),
+    )
+    shop.expectAlerts('MembersUnstable')
+    shop.verify()
+  })
+
+  test('does not fire for one partition, in which a node sees many peers fail', () => {
+    startHealthy('abcdef')
+    shop.cluster.network.partition(Array.from('abcde'), ['f'])
+    shop.run(1 * minutes)
+    expect([...shop.cluster.gossip('f').peers.values()].filter(({ status }) => status === 'failed')).toHaveLength(5)
+    shop.cluster.network.heal()
+    shop.run(2 * minutes)
+    shop.verify()
+  })
+})
+
+describe('GrapevineProcessBlocked', () => {
+  test('fires after synchronous work of 8 s, and ends 5 minutes later', () => {
+    startHealthy('ab')
+    shop.cluster.pause('b')
+    shop.run(8)
+    shop.cluster.resume('b')
+    shop.run(1 * minutes)
+    shop.expectAlerts('ProcessBlocked')
+    shop.run(5 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires for a CPU limit that stretches each burst of work to 2 s, and ends when a larger pod replaces it', () => {
+    startHealthy('ab')
+    shop.run(4 * minutes, (second) => {
+      if (second % 20 === 0) shop.cluster.pause('b')
+      if (second % 20 === 2) shop.cluster.resume('b')
+    })
+    shop.expectAlerts('ProcessBlocked')
+    shop.cluster.leave('b')
+    shop.removeTarget('b')
+    shop.start('c')
+    shop.run(30)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineWritesWaiting', () => {
+  test('fires while a node writes more than the network carries', () => {
+    startHealthy('ab')
+    shop.cluster.network.setLinks({ bytesPerSecond: 20_000 })
+    const a = shop.cluster.gossip('a')
+    shop.run(12 * minutes, (second) => {
+      for (let key = 0; key < 40; key++) a.set(`key-${key}`, `${second}`.padEnd(2000))
+    })
+    shop.expectAlerts('WritesWaiting')
+    shop.run(2 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineReplicaBehind', () => {
+  test('fires for a node whose limit is below the keys of a peer, and ends when a pod with a higher limit replaces it', () => {
+    startHealthy('a')
+    shop.start('b', { options: { limits: { maxKeysPerPeer: 10 } } })
+    for (let key = 0; key < 50; key++) shop.cluster.gossip('a').set(`key-${key}`, key)
+    shop.run(4 * minutes)
+    shop.expectAlerts('ReplicaBehind')
+    expectInLog(/^b: replication-lag: .* of a.*maxKeysPerPeer/)
+    shop.cluster.leave('b')
+    shop.removeTarget('b')
+    shop.start('c')
+    shop.run(30)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('fires while the network is too slow for the values of a peer', () => {
+    startHealthy('ab')
+    shop.cluster.network.setLinks({ bytesPerSecond: 5000 })
+    for (let key = 0; key < 1000; key++) shop.cluster.gossip('a').set(`key-${key}`, ''.padEnd(2000))
+    shop.run(4 * minutes)
+    shop.expectAlerts('ReplicaBehind')
+    expectInLog(/^b: replication-lag: .* of a.*too slowly/)
+    shop.cluster.network.setLinks({ bytesPerSecond: Infinity })
+    shop.run(1 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineErrors', () => {
+  test.each([
+    ['before its first scrape', 0],
+    ['later', 11 * minutes],
+  ])('fires if a node reports an error %s, and ends 10 minutes later', (_, seconds) => {
+    const keys = new BehaviorSubject([generateKey()])
+    shop.start('a', { options: { encryptionKeys: keys } })
+    shop.run(seconds)
+    keys.next(['not a key'])
+    shop.run(1 * minutes)
+    shop.expectAlerts('Errors')
+    expectInLog(/^a: keys: /)
+    shop.run(10 * minutes)
+    shop.expectAlerts()
+    shop.verify()
+  })
+})

@@ -1,0 +1,133 @@
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Diagnostic, Gossip } from '../../../src/index.js'
+import { type Metric, prometheusName } from '../../../src/integrations/metrics/metric.js'
+import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
+import { type NodeOptions, SimulatedCluster } from '../../../src/testing/index.js'
+
+export const operations = join(__dirname, '../../../docs/operations')
+const rulesFile = join(operations, 'alerts.yml')
+const rules = readFileSync(rulesFile, 'utf8')
+
+/** Throws the output of promtool if it fails. An object among the arguments becomes a file; JSON is valid YAML. */
+export const promtool = (args: readonly (string | object)[], input = ''): void => {
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-promtool-'))
+  const fileOf = (content: object): string => {
+    writeFileSync(join(folder, 'input.yml'), JSON.stringify(content))
+    return join(folder, 'input.yml')
+  }
+  const texts = args.map((arg) => (typeof arg === 'string' ? arg : fileOf(arg)))
+  const { status, error, stdout, stderr } = spawnSync('promtool', texts, { input, encoding: 'utf8' })
+  rmSync(folder, { recursive: true })
+  if (error !== undefined) throw new Error('this test needs promtool on the PATH (Debian: apt install prometheus)')
+  if (status !== 0) throw new Error(stdout + stderr)
+}
+
+/** Prometheus scrapes each target every 15 s, and different targets at different moments. */
+const stepSeconds = 5
+const stepsPerScrape = 3
+
+interface Target {
+  readonly gossip: Gossip
+  readonly metrics: readonly Metric[]
+  readonly phase: number
+  isRemoved: boolean
+}
+
+/** A simulated cluster whose metrics are recorded as Prometheus would scrape them. promtool then evaluates the alerts. */
+export class MonitoredCluster {
+  readonly cluster = new SimulatedCluster({ seed: 5 })
+  /** The diagnostics of all nodes, as `node: kind: message`. */
+  readonly log: string[] = []
+  readonly #targets = new Map<string, Target>()
+  /** The samples of each series by instance, in the notation of promtool. A hole is a step without a scrape. */
+  readonly #series = new Map<string, Map<string, (number | 'stale' | undefined)[]>>()
+  readonly #expectations: object[] = []
+  readonly #expected = new Set<string>()
+  #step = 0
+
+  /** Starts a node, and makes it a target. It replaces a target of that name. */
+  start(name: string, options?: NodeOptions): Gossip {
+    const gossip = this.cluster.prepare(name, options)
+    const metrics = nodeMetrics(gossip).metrics.filter((metric) => rules.includes(prometheusName(metric)))
+    gossip.diagnostics$.subscribe(({ kind, message }: Diagnostic) => this.log.push(`${name}: ${kind}: ${message}`))
+    this.cluster.run(name)
+    const phase = this.#targets.get(name)?.phase ?? this.#targets.size % stepsPerScrape
+    this.#targets.set(name, { gossip, metrics, phase, isRemoved: false })
+    return gossip
+  }
+
+  /** Ends the scrapes of a node, as service discovery does after the deletion of its pod. */
+  removeTarget(name: string): void {
+    this.#targets.get(name)!.isRemoved = true
+  }
+
+  /** Lets time pass. `everySecond` runs the application. */
+  run(seconds: number, everySecond: (second: number) => void = () => undefined): void {
+    for (let second = 0; second < seconds; second++) {
+      everySecond(second)
+      this.cluster.advanceBy(1000)
+      if (this.cluster.scheduler.now() % (stepSeconds * 1000) === 0) this.#scrape()
+    }
+  }
+
+  /** Exactly these alerts must fire now. */
+  expectAlerts(...names: readonly string[]): void {
+    for (const name of names) this.#expected.add(name)
+    this.#expectations.push(this.#expectation('ALERTS{alertstate="firing"}', names))
+  }
+
+  /** Checks the expectations, and that no other alert has fired at any time. */
+  verify(): void {
+    const ever = this.#expectation('max_over_time(ALERTS{alertstate="firing"}[1d])', [...this.#expected])
+    const series = [...this.#series.values()].flatMap((ofInstance) => [...ofInstance])
+    const test = {
+      interval: `${stepSeconds}s`,
+      input_series: series.map(([name, values]) => ({
+        series: name,
+        values: Array.from(values, (value) => value ?? '_').join(' '),
+      })),
+      promql_expr_test: [...this.#expectations, ever],
+    }
+    promtool(['test', 'rules', { rule_files: [rulesFile], evaluation_interval: '15s', tests: [test] }])
+  }
+
+  #expectation(alerts: string, names: readonly string[]): object {
+    return {
+      expr: `group by (alertname) (${alerts})`,
+      eval_time: `${this.#step * stepSeconds}s`,
+      exp_samples: names.map((name) => ({ labels: `{alertname="Grapevine${name}"}`, value: 1 })),
+    }
+  }
+
+  #scrape(): void {
+    this.#step += 1
+    for (const [instance, target] of this.#targets) {
+      if (this.#step % stepsPerScrape !== target.phase) continue
+      const series = this.#series.get(instance) ?? new Map<string, (number | 'stale' | undefined)[]>()
+      this.#series.set(instance, series)
+      const samples = this.#samplesOf(instance, target)
+      for (const name of new Set([...series.keys(), ...samples.keys()])) {
+        const values = series.get(name) ?? []
+        if (samples.has(name) || values.at(-1) !== 'stale') values[this.#step] = samples.get(name) ?? 'stale'
+        series.set(name, values)
+      }
+    }
+  }
+
+  #samplesOf(instance: string, { gossip, metrics, isRemoved }: Target): ReadonlyMap<string, number> {
+    if (isRemoved) return new Map()
+    const labels = `job="shop",instance="${instance}"`
+    const isUp = gossip.status.kind !== 'stopped' && !this.cluster.time(instance).paused
+    const samples = new Map([[`up{${labels}}`, Number(isUp)]])
+    for (const metric of isUp ? metrics : []) {
+      for (const { of, value } of metric.read()) {
+        const more = metric.attribute === undefined ? '' : `,${metric.attribute}="${of ?? ''}"`
+        samples.set(`${prometheusName(metric)}{${labels}${more}}`, value)
+      }
+    }
+    return samples
+  }
+}
