@@ -25,7 +25,15 @@ export type {
 } from './api/types.js'
 export type { Stats } from './core/stats.js'
 export type { Traffic } from './api/traffic.js'
-export type { Applicant, Bootstrap, GossipOptions, Limits, Tuning } from './api/options/options.js'
+export type {
+  Applicant,
+  Bootstrap,
+  GossipOptions,
+  Limits,
+  SeedFunction,
+  SeedList,
+  Tuning,
+} from './api/options/options.js'
 export type { Schema, ValuesOf } from './api/options/schema.js'
 export { defaults } from './api/options/defaults.js'
 export {

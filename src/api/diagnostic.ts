@@ -19,7 +19,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'other-key': 'warning',
   'not-admitted': 'warning',
   keys: 'error',
-  seeds: 'error',
+  seeds: 'warning',
   unencrypted: 'warning',
   'not-joined': 'warning',
   unreachable: 'warning',

@@ -234,8 +234,9 @@ export class Lifecycle<V extends object> {
   #followSeeds(running: Running, place: Place): void {
     const { config } = this
     const report = (diagnostic: Reported): void => this.report(diagnostic)
-    seedLists({ ...this.environment, ...place, config, joined$: this.status.joined$, report })
-      .pipe(skip(config.seeds$ === undefined ? 1 : 0), takeUntil(this.status.stopped$)) // the node was created with the fixed seeds
+    const hasJoined = (): boolean => running.node.hasJoined
+    seedLists({ ...this.environment, ...place, config, joined$: this.status.joined$, hasJoined, report })
+      .pipe(skip(config.seedSource === undefined ? 1 : 0), takeUntil(this.status.stopped$)) // the node was created with the fixed seeds
       .subscribe({ next: (seeds) => running.replaceSeeds(seeds), error: (cause: unknown) => this.#abort(cause) })
   }
 

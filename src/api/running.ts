@@ -25,7 +25,7 @@ export const createNode = (config: Config, place: Place, random: Random, now: In
   const { settings } = config
   const address = place.advertised
   const name = config.name ?? formatAddress(address)
-  const seeds = config.seeds$ === undefined ? describeSeeds(config.seeds, place) : undefined
+  const seeds = config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined
   const generation = makeGeneration(now.wallMs, random)
   // A late reply to an earlier generation must not match an exchange of this one.
   const firstExchange = 1 + (generation % 2 ** 16)

@@ -1,38 +1,27 @@
 import { isIP } from 'node:net'
 import { isDeepStrictEqual } from 'node:util'
-import { isLeft } from 'fp-ts/lib/Either.js'
 import {
   catchError,
-  combineLatest,
   concat,
   defer,
   distinctUntilChanged,
   EMPTY,
   map,
-  mergeMap,
-  Observable,
+  merge,
+  type Observable,
   of,
   repeat,
-  type SchedulerLike,
   startWith,
   switchMap,
   takeUntil,
-  throwIfEmpty,
   timer,
 } from 'rxjs'
-import type { Diagnostic } from '../core/events.js'
-import type { Address, SeedAddress } from '../core/lib/address.js'
+import { type Address, formatAddress, type SeedAddress } from '../core/lib/address.js'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
-import { messageOf } from '../lib/show.js'
 import { canonicalIp } from '../network/transport/ip.js'
 import type { Transport } from '../network/transport/transport.js'
-import { refuseLoopbackOnNetwork } from './checks.js'
 import { isOfThisMachine } from './local-address.js'
-import { parseSeeds } from './options/addresses.js'
-import type { Config } from './options/config.js'
-
-/** How often a joining node looks up the names of its seeds. */
-const lookupIntervalMs = 1000
+import { joiningIntervalMs, listsOf, type SeedSourceContext } from './seed-source.js'
 
 /** The two addresses of a node. */
 export interface Place {
@@ -70,13 +59,10 @@ const ofFamily = (hosts: readonly string[], bound: Address): readonly string[] =
 }
 
 /** What the seeds of a running node depend on. */
-export interface SeedSources extends Place {
-  readonly config: Config
+export interface SeedContext extends Place, SeedSourceContext {
   readonly transport: Pick<Transport, 'resolve'>
-  readonly scheduler: SchedulerLike
   /** Emits when the node has joined, also to later subscribers. */
   readonly joined$: Observable<unknown>
-  readonly report: (diagnostic: Diagnostic) => void
 }
 
 /**
@@ -85,75 +71,40 @@ export interface SeedSources extends Place {
  * Until it has joined, the node gets every address of every name: it must not found a cluster while one of them is untried. Afterwards it
  * gets the names, and each attempt takes one of their addresses at random.
  */
-export function seedLists(sources: SeedSources): Observable<readonly SeedAddress[]> {
-  const { config, joined$, advertised } = sources
-  return (config.seeds$ === undefined ? of(config.seeds) : validLists(config.seeds$, sources)).pipe(
+export function seedLists(context: SeedContext): Observable<readonly SeedAddress[]> {
+  const { config, joined$, advertised } = context
+  // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait for founding.
+  const resolved = new Map<string, readonly string[]>()
+  return (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, context)).pipe(
+    distinctUntilChanged(isDeepStrictEqual, (seeds) => new Set(seeds.map(formatAddress))),
     switchMap((seeds) => {
-      const names =
+      const hosts =
         seeds.length === 0 || config.settings.isObserver ? [] : [advertised, ...seeds].map(({ host }) => host)
-      const unresolved$ = of<Resolved>(new Map())
-      return concat(unresolved$, lookUp(names, sources).pipe(takeUntil(joined$)), unresolved$).pipe(
-        map((resolved) => describeSeeds(seeds, sources, resolved)),
+      const whileJoining$ = lookUp(hosts, context).pipe(
+        map(([host, ips]) => (ips.length === 0 ? resolved.delete(host) : resolved.set(host, ips))),
+        startWith(undefined),
+        map(() => describeSeeds(seeds, context, resolved)),
+        takeUntil(joined$),
       )
+      return concat(whileJoining$, of(describeSeeds(seeds, context)))
     }),
     distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)),
   )
 }
 
-/** Looks the names up again and again. A name keeps its last addresses while its lookups fail; the transport reports that when it dials. */
-function lookUp(hosts: readonly string[], { transport, scheduler }: SeedSources): Observable<Resolved> {
-  return combineLatest(
-    [...new Set(hosts)]
-      .filter((host) => isIP(host) === 0)
-      .map((host) =>
-        defer(() => transport.resolve?.(host) ?? EMPTY).pipe(
-          catchError(() => EMPTY),
-          repeat({ delay: () => timer(lookupIntervalMs, scheduler) }),
-          map((addresses) => (addresses.length === 0 ? [] : [[host, [...addresses].sort()] as const])),
-          startWith([]),
-        ),
+/** Looks the names up again and again. A lookup that fails emits nothing; the transport reports that when it dials. */
+function lookUp(
+  hosts: readonly string[],
+  { transport, scheduler }: SeedContext,
+): Observable<readonly [host: string, ips: readonly string[]]> {
+  const names = [...new Set(hosts)].filter((host) => isIP(host) === 0)
+  return merge(
+    ...names.map((host) =>
+      defer(() => transport.resolve?.(host) ?? EMPTY).pipe(
+        catchError(() => EMPTY),
+        repeat({ delay: () => timer(joiningIntervalMs, scheduler) }),
+        map((ips) => [host, [...ips].sort()] as const),
       ),
-  ).pipe(map((entries) => new Map(entries.flat())))
-}
-
-/** The application's lists. An invalid list and a failed stream are reported, and leave the seeds as they are. */
-function validLists(
-  lists$: Observable<unknown>,
-  { config, advertised, report }: SeedSources,
-): Observable<readonly SeedAddress[]> {
-  function fail(message: string): Observable<never> {
-    report({ kind: 'seeds', message })
-    return EMPTY
-  }
-  const guarded$ = new Observable((subscriber) => {
-    // A subscriber of its own, so that an error in the application's teardown arrives here.
-    const subscription = lists$.subscribe({
-      next: (list) => subscriber.next(list),
-      error: (cause: unknown) => subscriber.error(cause),
-      complete: () => subscriber.complete(),
-    })
-    return () => {
-      try {
-        subscription.unsubscribe()
-      } catch (cause) {
-        report({ kind: 'seeds', message: `the teardown of the stream of "seeds" threw: ${messageOf(cause)}` })
-      }
-    }
-  })
-  return guarded$.pipe(
-    map(parseSeeds),
-    throwIfEmpty(() => new Error('it completed without a list')),
-    mergeMap((parsed) => {
-      if (isLeft(parsed)) return fail(`${parsed.left}; the node ignores this list`)
-      try {
-        refuseLoopbackOnNetwork({ ...config, seeds: parsed.right }, advertised)
-        return of(parsed.right)
-      } catch (cause) {
-        return fail(messageOf(cause))
-      }
-    }),
-    catchError((cause: unknown) =>
-      fail(`the stream of "seeds" failed, so the node gets no further seeds: ${messageOf(cause)}`),
     ),
   )
 }

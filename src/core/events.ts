@@ -65,7 +65,7 @@ export interface Diagnostic {
     | 'other-key' // a node uses a key that this one does not accept, or none
     | 'not-admitted' // a message was refused for its sender: its certificate, or the option `admit`
     | 'keys' // a new list of keys is invalid; the old one stays in use
-    | 'seeds' // the stream of seeds emitted an invalid list, or failed
+    | 'seeds' // the source of seeds failed, or gave an empty or invalid list
     | 'unencrypted' // messages cross a network without encryption
     | 'not-joined' // the node has neither found nor founded a cluster
     | 'unreachable' // a seed does not answer, and the node knows no member

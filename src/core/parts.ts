@@ -39,7 +39,7 @@ export interface NodeIdentity {
   readonly address: Address
   /** The start time of the node in Unix ms x 1024 + 10 random bits. */
   readonly generation: Generation
-  /** With `undefined`, the node does not found a cluster before its first `seeds` input. */
+  /** `undefined` for seeds from service discovery. The node then founds no cluster before its first `seeds` input. */
   readonly seeds: readonly SeedAddress[] | undefined
   /** The number of the first exchange; 1 by default. */
   readonly firstExchange?: number
@@ -65,7 +65,8 @@ export const makeParts = (
     const replica = peers.get(peer)
     return replica?.status === 'alive' && isSameAddress(replica.address, seed)
   })
-  if (addresses !== undefined) seeds.replace(addresses, now.monotonicMs)
+  if (addresses === undefined) seeds.isDiscovered = true
+  else seeds.replace(addresses, now.monotonicMs)
   const writes = new WriteThrottle(context)
   const dissemination = new Dissemination(context, peers, writes)
   const backoff = new SuspicionBackoff(settings.roundIntervalMs)

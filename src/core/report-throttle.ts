@@ -15,6 +15,7 @@ const reportKeys: {
   'state-full': ({ peer }) => peer,
   'replication-lag': ({ peer }) => peer,
   'write-pressure': () => '',
+  seeds: ({ message }) => message.replace(/:.*/s, ''), // without the cause, which may contain the ID of a request
   'other-key': ({ address = '' }) => hostOf(address),
   'not-admitted': ({ address = '' }) => hostOf(address),
   'refused-message': (diagnostic) => `${hostOf(diagnostic.address ?? '')} ${patternOf(diagnostic)}`,

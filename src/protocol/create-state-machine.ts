@@ -45,8 +45,9 @@ export function createStateMachine(
   const config = parsed.right
   const option = unsupported.find((name) => (options as AllOptions)[name] !== undefined)
   if (option !== undefined) throw new ConfigError(`a state machine has no option "${option}": use createGossip for it`)
-  if (config.seeds$ !== undefined)
-    throw new ConfigError('option "seeds" of a state machine must not be an Observable: use "seeds" inputs')
+  if (config.seedSource !== undefined) {
+    throw new ConfigError('option "seeds" of a state machine must be a fixed list: use "seeds" inputs to change it')
+  }
   const address = { host: config.host, port: options.port }
   if (typeof address.port !== 'number' || !isDialable(address)) {
     throw new ConfigError(

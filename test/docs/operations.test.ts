@@ -26,3 +26,8 @@ it('docs/guides/operations.md explains each alert', () => {
   expect(alerts.length).toBeGreaterThan(5)
   expect([...read('guides/operations.md').matchAll(/^\| `(Grapevine\w+)`/gm)].map(([, name]) => name)).toEqual(alerts)
 })
+
+it('docs/guides/kubernetes.md shows the recipe that test:kubernetes runs', () => {
+  const recipe = read('../examples/kubernetes/endpoint-slices.ts')
+  expect(read('guides/kubernetes.md')).toContain(recipe.slice(recipe.indexOf('import')))
+})

@@ -12,6 +12,8 @@ export class HostProcess {
   receivers = 0
   accounts = undefined
   peersWithOtherKeys = 0
+  hasJoined = false
+  lacksSeeds = false
   startError = undefined
 
   constructor(host, transport, overrides = {}) {

@@ -7,13 +7,14 @@ import { seededRandom } from 'grapevine-rx/testing'
 import { HostProcess } from './host-process.mjs'
 import { messageScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
-import { scenarios } from './scenarios.mjs'
+import { scenarios, srvScenarios } from './scenarios.mjs'
 
 const suites = {
   tcp: ['tcp', scenarios],
   udp: ['udp', scenarios],
   'tcp-messages': ['tcp', messageScenarios],
   'udp-messages': ['udp', messageScenarios],
+  srv: ['tcp', srvScenarios],
   sidecars: ['tcp', sidecarScenarios],
 }
 

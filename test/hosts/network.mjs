@@ -15,6 +15,7 @@ export const checkRequirements = () => {
     ['ip', 'iproute2'],
     ['nft', 'nftables'],
     ['haproxy', 'haproxy', '-v'],
+    ['dnsmasq', 'dnsmasq-base', '-v'],
   ]) {
     try {
       run(command, flag)
@@ -27,7 +28,7 @@ export const checkRequirements = () => {
 export class Network {
   #prefix
   #hosts = []
-  #sidecars = []
+  #programs = []
   #folder = mkdtempSync(join(tmpdir(), 'grapevine-hosts-'))
 
   constructor(name, count) {
@@ -117,8 +118,20 @@ export class Network {
     const proxy = ['listen node', `bind :${publicPort}`, ...timeouts, 'retries 0', `server node 127.0.0.1:${innerPort}`]
     writeFileSync(file, ['global', 'maxconn 200', 'nbthread 1', ...proxy, ''].join('\n'))
     const sidecar = spawn('ip', ['netns', 'exec', space, 'haproxy', '-db', '-f', file], { stdio: 'inherit' })
-    this.#sidecars.push(sidecar)
+    this.#programs.push(sidecar)
     return sidecar
+  }
+
+  /** Lets the name server answer. The SRV records of "cluster.test" list these hosts by name, with this port. */
+  startNameServer(members, port) {
+    const space = `${this.#prefix}-hub`
+    const records = members.flatMap(({ name, ip }) => [
+      `--srv-host=cluster.test,${name}.test,${port}`,
+      `--host-record=${name}.test,${ip}`,
+    ])
+    const flags = ['--no-daemon', '--conf-file=/dev/null', '--no-resolv', '--no-hosts', '--local=/test/', ...records]
+    run('ip', 'netns', 'exec', space, 'nft', 'flush', 'ruleset')
+    this.#programs.push(spawn('ip', ['netns', 'exec', space, 'dnsmasq', ...flags], { stdio: 'ignore' }))
   }
 
   heal() {
@@ -126,7 +139,7 @@ export class Network {
   }
 
   remove() {
-    for (const sidecar of this.#sidecars) sidecar.kill('SIGKILL')
+    for (const program of this.#programs) program.kill('SIGKILL')
     rmSync(this.#folder, { recursive: true })
     for (const { space } of [...this.#hosts, { space: `${this.#prefix}-hub` }]) {
       rmSync(`/etc/netns/${space}`, { recursive: true, force: true })

@@ -84,7 +84,7 @@ test.each<[object, string]>([
   [{ port: '9000-9001' }, 'must be a number from 1 to 65535'],
   [{ fanout: 2 }, 'use "tuning.fanout"'],
   [{ encryptionKeys: ['plain'] }, 'no option "encryptionKeys"'],
-  [{ seeds: NEVER }, 'must not be an Observable'],
+  [{ seeds: NEVER }, 'must be a fixed list'],
 ])('createStateMachine refuses %j', (options, message) => {
   const create = () => createStateMachine({ cluster: 'test', port: 9000, ...options }, clock)
   expect(create).toThrow(ConfigError)

@@ -1,7 +1,15 @@
-import { isIPv6 } from 'node:net'
-import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
-import { isObservable } from 'rxjs'
-import { type Address, isAddress, isDialable, parseAddress, type SeedAddress } from '../../core/lib/address.js'
+import { isIP, isIPv6 } from 'node:net'
+import { type Either, isLeft, left, map, right } from 'fp-ts/lib/Either.js'
+import { isObservable, type Observable } from 'rxjs'
+import {
+  type Address,
+  formatAddress,
+  isAddress,
+  isDialable,
+  parseAddress,
+  type SeedAddress,
+} from '../../core/lib/address.js'
+import type { SrvName } from '../../lib/srv.js'
 import { portsOf } from '../../lib/ports.js'
 import { show } from '../../lib/show.js'
 import { isUnset, isWildcard } from '../../lib/hosts.js'
@@ -21,7 +29,7 @@ export const hostOf = ({ host = defaultHost }: AllOptions): string => host
 
 /** The error message for an invalid `host`, `advertise` or `seeds`. */
 export const addressFault = (options: AllOptions): string | undefined => {
-  const { host, advertise, seeds = [] } = options
+  const { host, advertise, seeds } = options
   if (!isBindable({ host: hostOf(options), port: 0 })) {
     return `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`
   }
@@ -35,7 +43,7 @@ export const addressFault = (options: AllOptions): string | undefined => {
       'a wildcard means every interface, so peers would dial themselves'
     )
   }
-  const parsed = parseSeeds(isObservable(seeds) ? [] : seeds)
+  const parsed = parseSeedsOption(seeds)
   if (isLeft(parsed)) return parsed.left
   return unsetFault('host', host, host) ?? unsetFault('advertise', advertise, advertised?.host)
 }
@@ -46,22 +54,58 @@ const unsetFault = (option: string, given: unknown, host: string | undefined): s
     ? `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`
     : undefined
 
+/** Gives lists of seeds while the node runs. The lists are not checked yet. */
+export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
+
+/** The fixed seeds or the source that the option `seeds` names, or the error message for an invalid option. */
+export const parseSeedsOption = (
+  option: AllOptions['seeds'] = [],
+): Either<string, { readonly seeds: readonly SeedAddress[]; readonly seedSource: SeedSource | undefined }> => {
+  if (isObservable(option) || typeof option === 'function') return right({ seeds: [], seedSource: option })
+  const [only, ...others] = textsOf(option) ?? []
+  if (!isSrv(only) || others.length > 0) {
+    return map((seeds: readonly SeedAddress[]) => ({ seeds, seedSource: undefined }))(parseSeeds(option))
+  }
+  const seedSource = parseSrv(only)
+  if (seedSource === undefined) {
+    return left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
+  }
+  const fault = unsetFault('seeds', only, seedSource.name)
+  return fault === undefined ? right({ seeds: [], seedSource }) : left(fault)
+}
+
+/** `srv:9000` is a host with a port. */
+const isSrv = (text: unknown): text is string => typeof text === 'string' && /^srv:(?![\d-]+$)/.test(text)
+
+const parseSrv = (text: string): SrvName | undefined => {
+  const [, server, name] = /^srv:(?:\/\/([^/]+)\/)?([\w.-]{1,253})$/.exec(text) ?? []
+  if (name === undefined) return undefined
+  if (server === undefined) return { name, server }
+  const address = parseAddress(server) ?? parseAddress(`${server}:53`)
+  if (address === undefined || !isDialable(address) || isIP(address.host) === 0) return undefined
+  return { name, server: formatAddress(address) }
+}
+
+const textsOf = (list: unknown): readonly unknown[] | undefined => {
+  if (typeof list !== 'string') return Array.isArray(list) ? list : undefined
+  return list
+    .split(',')
+    .map((text) => text.trim())
+    .filter((text) => text !== '')
+}
+
 /** The addresses in a `SeedList`, or the error message for an invalid one. */
 export const parseSeeds = (list: unknown): Either<string, readonly SeedAddress[]> => {
-  const texts =
-    typeof list === 'string'
-      ? list
-          .split(',')
-          .map((text) => text.trim())
-          .filter((text) => text !== '')
-      : list
-  if (!Array.isArray(texts)) {
+  const texts = textsOf(list)
+  if (texts === undefined) {
     return left(
-      `option "seeds" must be a list of "host:port", a comma-separated string, or an Observable of either, not ${show(list)}`,
+      'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that gives ' +
+        `either, not ${show(list)}`,
     )
   }
   const seeds: SeedAddress[] = []
-  for (const text of texts as unknown[]) {
+  for (const text of texts) {
+    if (isSrv(text)) return left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
     const addresses = typeof text === 'string' ? parseSeed(text) : []
     const fault =
       addresses.length === 0

@@ -6,7 +6,7 @@ import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit } from './options.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
-import { type Advertised, hostOf, parseAdvertised, parseSeeds } from './addresses.js'
+import { type Advertised, hostOf, parseAdvertised, parseSeedsOption, type SeedSource } from './addresses.js'
 import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
@@ -17,9 +17,9 @@ export interface Config {
   readonly ports: readonly number[]
   readonly advertise: Advertised | undefined
   readonly name: string | undefined
-  /** The fixed seeds. Empty if there is `seeds$`, the application's stream of unchecked lists. */
+  /** The fixed seeds. Empty if there is a source. */
   readonly seeds: readonly SeedAddress[]
-  readonly seeds$: Observable<unknown> | undefined
+  readonly seedSource: SeedSource | undefined
   readonly roles: readonly string[]
   readonly settings: Settings
   readonly roundJitterMs: number
@@ -52,13 +52,14 @@ const withoutUndefined = <T extends object>(object: T) =>
     readonly [K in keyof T]?: NonNullable<T[K]>
   }
 
+const noSeeds = { seeds: [], seedSource: undefined }
+
 const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
   host: hostOf(all),
   ports: portsOf(all.port ?? 0) ?? [],
   advertise: all.advertise === undefined ? undefined : parseAdvertised(all.advertise),
   name: all.name,
-  seeds: isObservable(all.seeds) ? [] : getOrElseW(() => [])(parseSeeds(all.seeds ?? [])),
-  seeds$: isObservable(all.seeds) ? all.seeds : undefined,
+  ...getOrElseW(() => noSeeds)(parseSeedsOption(all.seeds)),
   roles: [...new Set(all.roles)],
   roundJitterMs: all.roundJitterMs,
   maxMessageBytes: all.maxMessageBytes,

@@ -42,12 +42,18 @@ export interface AllOptions<S extends Schema = Schema> {
    * The addresses through which this node joins. Each attempt resolves DNS names again. Give all nodes the same seeds: only a node
    * that is one of its own seeds, or has none, founds a cluster.
    *
-   * Each list of an Observable replaces the one before. The node does not found a cluster before the first list.
+   * Three sources give seeds that change. Each list replaces the one before. If a source fails, the node reports `seeds` and keeps its
+   * last list. It founds no cluster before the first list.
+   *
+   * - `'srv:NAME'` stands for the SRV records of a DNS name. `'srv://127.0.0.1:8600/NAME'` asks that name server.
+   * - A {@link SeedFunction} asks any other registry.
+   * - An Observable emits lists. After an error, the node subscribes again.
    *
    * @defaultValue No seeds: the node founds a cluster, and waits for peers to contact it.
-   * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003'
+   * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003' or 'srv:orders.service.consul'
+   * @see docs/guides/networks.md
    */
-  readonly seeds?: SeedList | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
+  readonly seeds?: SeedList | SeedFunction | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
   /**
    * Replaces the rule by which a node founds a cluster. Use it if the seed is a load balancer, in which a node cannot recognise itself.
    *
@@ -127,6 +133,14 @@ export interface Bootstrap {
 
 /** Seeds as a list or a comma-separated string. Each is `host:port`, or a range of ports like `127.0.0.1:9000-9015`. */
 export type SeedList = string | readonly string[]
+
+/**
+ * Asks a registry for the seeds, this node included. The node calls it every second until it has joined, and then every 30 s.
+ *
+ * @param signal Aborts when the node no longer waits for the answer: after 10 s, or when it stops.
+ * @example seeds: async (signal) => (await fetch('http://registry/orders', { signal })).text()
+ */
+export type SeedFunction = (signal: AbortSignal) => SeedList | Promise<SeedList>
 
 /**
  * Keys that all nodes of a cluster share, each as `npx grapevine-rx key` prints it: 32 random bytes in base64. `'plain'` stands for

@@ -6,7 +6,7 @@ import type { NameClaim } from './name-claim.js'
 import type { PeerTable } from './peer-table.js'
 import { type Seed, type Seeds, silentSeedMs } from './seeds.js'
 
-/** A node waits this long before it founds a cluster across machines, because DNS shows new addresses late. */
+/** A node waits this long before it founds a cluster across machines, because DNS and service discovery show new addresses late. */
 const settleMs = 3000
 
 /** A seed of another cluster delays the founding this long. Either `cluster` has a typo, or the address has a new user. */
@@ -27,10 +27,10 @@ const maxReportedSeeds = 3
  *
  * It **founds** a cluster, if nobody else can have done so:
  *
- * 1. The node is one of its seeds, or has none. Any other node leaves the founding to its seeds.
+ * 1. The node is one of its seeds, or its fixed list is empty. Any other node leaves the founding to its seeds.
  * 2. It has tried each other address. There it met a joining node, a closed port of this machine, or silence for `silentSeedMs`.
  * 3. No seed refuses it.
- * 4. It has waited for `settleMs`, unless all seeds are on this machine or are its own address.
+ * 4. It has waited for `settleMs`, unless its seeds are fixed addresses of this machine.
  *
  * Of two nodes that start together, the later one always reaches the earlier one in step 2. So both found the same cluster.
  * `aloneAfterMs` replaces steps 1 and 4, and the wait in step 2.
@@ -137,8 +137,8 @@ export class Joining {
     const mayBeInCluster = this.#knowsMember || (peers.live.size > 0 && !this.#hasReply) || this.claim.isContested
     if (!seeds.hasList || mayBeInCluster || seeds.others.some((seed) => this.#blocks(seed))) return Infinity
     if (aloneAfterMs !== undefined) return this.#startMs + aloneAfterMs
-    if (seeds.others.length === 0 && !seeds.hasNames) return -Infinity
-    const isOneMachine = !seeds.hasNames && seeds.others.every(({ isLocal }) => isLocal)
+    if (seeds.others.length === 0 && !seeds.mayGrow) return -Infinity
+    const isOneMachine = !seeds.mayGrow && seeds.others.every(({ isLocal }) => isLocal)
     return seeds.ownSinceMs + (isOneMachine ? 0 : settleMs)
   }
 
@@ -159,7 +159,7 @@ export class Joining {
       const names = this.#lacking().slice(0, maxReportedSeeds).join(', ') || 'its peers'
       return `it has found the cluster, and still fetches the values of ${names}`
     }
-    if (!seeds.hasList) return 'the stream of "seeds" has emitted no list'
+    if (!seeds.hasList) return 'the source of "seeds" has given no list'
     const refusing = seeds.others.filter((seed) => seed.refusal !== undefined && this.#blocks(seed))
     if (refusing.length > 0) {
       return `${listOf(refusing)} refuses it; correct the mismatch that "refused-by-peer" names, or remove the seed`

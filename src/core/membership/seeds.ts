@@ -67,11 +67,12 @@ interface SeedState extends Seed {
 export class Seeds {
   /** Whether the node has got its first list. */
   hasList = false
-  /** Whether DNS gave any of the addresses, so that more may appear. */
-  hasNames = false
+  /** Whether the list comes from service discovery. */
+  isDiscovered = false
   /** Since when this node is one of its seeds, on the monotonic clock; `Infinity` if it is not. */
   ownSinceMs = Infinity
   #seeds: readonly SeedState[] = []
+  #hasNames = false
   #attempts = 0
   #lastAskedMs = -Infinity
   #lastAsked: Seed | undefined
@@ -88,10 +89,15 @@ export class Seeds {
     return this.#seeds
   }
 
+  /** Whether more addresses may appear, because DNS and service discovery show new nodes late. */
+  get mayGrow(): boolean {
+    return this.isDiscovered || this.#hasNames
+  }
+
   /** Replaces the list. A seed that stays keeps its backoff. */
   replace(addresses: readonly SeedAddress[], nowMs: number): void {
     this.hasList = true
-    this.hasNames = addresses.some(({ name }) => name !== undefined)
+    this.#hasNames = addresses.some(({ name }) => name !== undefined)
     this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
     this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
       (seed) => this.#find(formatAddress(seed)) ?? untried(seed),
