@@ -57,7 +57,7 @@ const simulate = (): Row[] => {
     { atMs: 7000, label: 'bob is killed', act: () => cluster.crash('bob') },
     { atMs: 9000, label: 'cem.leave()', act: () => cluster.leave('cem') },
   ]
-  for (const { atMs, act } of actions) cluster.scheduler.schedule(() => void act(), atMs)
+  for (const { atMs, act } of actions) cluster.scheduler.schedule(act, atMs)
   cluster.advanceBy(durationMs)
   return [{ name: 'the peers', color: '#777', marks: actions }, ...streams]
 }

@@ -14,7 +14,9 @@ const parseCommandLine = (args: readonly string[]): void => {
   const silent = { write: () => undefined }
   const program = createProgram({ version: '', stdout: silent, stderr: silent, signal: AbortSignal.abort() })
   for (const command of program.commands) {
-    command.action(() => void (command.name() === 'simulate' && setupOf(command.opts())))
+    command.action(() => {
+      if (command.name() === 'simulate') setupOf(command.opts())
+    })
   }
   program.parse(args, { from: 'user' })
 }

@@ -40,7 +40,7 @@ const modulesOf = (blocks: readonly Block[]): [file: string, source: string][] =
 }
 
 const compile = (modules: ReadonlyMap<string, string>): ts.Program => {
-  const { config } = ts.readConfigFile(join(root, 'tsconfig.json'), (path) => ts.sys.readFile(path))
+  const config: unknown = ts.parseConfigFileTextToJson('tsconfig.json', read('tsconfig.json')).config
   const options: ts.CompilerOptions = {
     ...ts.parseJsonConfigFileContent(config, ts.sys, root).options,
     allowJs: true,
