@@ -1,7 +1,7 @@
 // The times and the messages that the guides give for default options.
 import { createJobs } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
-import { NEVER } from 'rxjs'
+import { NEVER, of } from 'rxjs'
 import { generateKey } from '../../src/network/security/key.js'
 import { outcomeOf, startThree } from '../messages/simulated.js'
 import { read, rowsUnder } from './support.js'
@@ -74,6 +74,7 @@ test('nodes that cannot meet report each symptom that the troubleshooting guide 
     seed: { cluster: 'b', seeds: ['seed:7000'] },
     misnamed: { cluster: 'a', seeds: ['seed:7000'] },
     encrypted: { cluster: 'b', seeds: ['seed:7000'], encryptionKeys: [generateKey()] },
+    unlisted: { cluster: 'b', seeds: of([]) },
     lost: { cluster: 'b', seeds: ['nowhere:7000'] },
   }
   const messages: string[] = []
