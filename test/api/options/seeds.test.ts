@@ -212,6 +212,16 @@ describe('a function as the source of seeds', () => {
     expect(peersOf(node)).toEqual(['b:7000'])
   })
 
+  test('nodes that are listed by name found a cluster although each answer differs, as partial answers of DNS do', async () => {
+    const nodes = ['a', 'b', 'c'].map((name, i, all) => {
+      simulation.network.setDns(`${name}.internal`, [name])
+      let calls = 0
+      return startWith(name, () => [name, all[(i + 1 + (calls++ % 2)) % 3]].map((host) => `${host}.internal:7000`)).node
+    })
+    await simulation.advanceByAsync(5000)
+    expect(nodes.map((node) => `${node.status.kind} ${node.peers.size}`)).toEqual(Array(3).fill('joined 2'))
+  })
+
   test('a node with "bootstrap" founds a cluster if the registry lists nobody', async () => {
     const { node } = startWith('a', () => [], { bootstrap: { aloneAfterMs: 5000 } })
     expect(await simulation.runUntilAsync(() => node.status.kind === 'joined', 10_000)).toBe(5000)
