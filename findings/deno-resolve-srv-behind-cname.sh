@@ -2,7 +2,7 @@
 # In Deno, resolveSrv of node:dns finds no records behind a CNAME, and reports a refused query as an unknown name.
 #
 # Expected: what Node returns for the same answers of dnsmasq: the SRV record of the alias's target, and EREFUSED.
-# Observed: an empty list without an error, and ENOTFOUND.
+# Observed: ENOTFOUND for both.
 # Needs dnsmasq (Debian: dnsmasq-base).
 set -euo pipefail
 folder=$(mktemp -d)
@@ -26,4 +26,4 @@ with_node=$(node ask.js)
 with_deno=$(npx deno run --allow-all ask.js)
 echo "node $(node --version): $with_node"
 echo "deno 2.9.6: $with_deno"
-[[ $with_node == 'direct=1 alias=1 refused=EREFUSED' && $with_deno == 'direct=1 alias=0 refused=ENOTFOUND' ]]
+[[ $with_node == 'direct=1 alias=1 refused=EREFUSED' && $with_deno == 'direct=1 alias=ENOTFOUND refused=ENOTFOUND' ]]
