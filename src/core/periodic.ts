@@ -1,5 +1,6 @@
 import type { Contact, ContactReason } from './events.js'
 import type { ActiveView } from './membership/active-view.js'
+import { pickSome } from './lib/random.js'
 import { forgetGone } from './membership/lifecycle.js'
 import type { PeerTable } from './membership/peer-table.js'
 import { reportLags } from './membership/replica-updates.js'
@@ -7,7 +8,7 @@ import type { Seeds } from './membership/seeds.js'
 import type { Parts } from './parts.js'
 import type { Replica } from './state/replica.js'
 import type { Context } from './step.js'
-import { recentRounds } from './tuning.js'
+import { longFailedContacts, recentRounds } from './tuning.js'
 
 /** Starts an anti-entropy exchange with each contact of this round. */
 export const startRound = (parts: Parts): void => {
@@ -46,7 +47,9 @@ export const beat = (parts: Parts): void => {
   reachability.forgetOld()
   advertisedAddress.heartbeat()
   for (const replica of silentPeers.next()) detector.probe(replica)
-  for (const replica of parts.recoveryProbes.next()) exchange.initiator.probe(replica)
+  const mayRecover = parts.recoveryProbes.next()
+  for (const replica of mayRecover) exchange.initiator.probe(replica)
+  if (mayRecover.length > 0) exchange.initiator.askAboutLongFailed()
   reportLags(context, peers)
   peers.store.recentChanges.forgetUntil(now.monotonicMs - recentRounds * settings.roundIntervalMs)
   emit({ kind: 'heartbeat', heartbeat: { generation: own.generation, heartbeat: own.heartbeat } })
@@ -55,18 +58,22 @@ export const beat = (parts: Parts): void => {
 /**
  * Chooses the gossip targets of one round.
  *
- * Most gossip goes to live peers. Failed peers and seeds are contacted with a probability that makes about one such contact a round in the
- * whole cluster: so partitions heal, at a constant cost. Suspects are probed elsewhere.
+ * Most gossip goes to live peers. A peer that has just failed gets about one contact a round from the whole cluster, and so do the seeds:
+ * so partitions heal. The peers that failed long ago share fewer contacts, because most of them have crashed. Suspects are probed elsewhere.
  */
 export const selectContacts = (context: Context, peers: PeerTable, seeds: Seeds, partners: ActiveView): Contact[] => {
   const { random, now } = context
-  const { live, failed } = peers
+  const { live, failed, longFailed } = peers
+  const justFailed = [...failed].filter((replica) => peers.isGossiped(replica))
   const chance = (probability: number): boolean => random() < probability
   const contacts: Contact[] = partners.nextContacts().map(contactTo('live'))
-  if (failed.size > 0 && chance(failed.size / (live.size + 1))) {
-    contacts.push(...failed.pick(random, 1).map(contactTo('failed')))
+  const contactOneOf = (replicas: readonly Replica[], contactsPerRound: number): void => {
+    const isDue = replicas.length > 0 && chance(contactsPerRound / (live.size + 1))
+    if (isDue) contacts.push(...pickSome(random, replicas, 1).map(contactTo('failed')))
   }
-  if (chance(1 / Math.max(1, live.size + failed.size))) {
+  contactOneOf(justFailed, justFailed.length)
+  contactOneOf(longFailed, longFailedContacts)
+  if (chance(1 / Math.max(1, live.size + justFailed.length))) {
     const address = seeds.pick(random, now.monotonicMs)
     if (address !== undefined) contacts.push({ address, peer: undefined, reason: 'seed' })
   }

@@ -47,6 +47,18 @@ export const maxRequested = 1024
 /** A peer whose state found no capacity is declined for one round, then for two, and so on up to this many. */
 export const maxDeclinedRounds = 16
 
+/** A peer that failed or left is gossiped for this many rounds. The rounds reach all nodes of the largest cluster in half of that. */
+export const goneGossipRounds = 30
+
+/** The peers that failed before those rounds get, all together, this many contacts a round from the whole cluster. */
+export const longFailedContacts = 0.25
+
+/** After a partition, a node asks this many peers at a time for the goodbyes that it has missed. New peers have not seen them. */
+export const goodbyeWitnesses = 3
+
+/** So many records of forgotten peers never expire. They take 50 kB, and refuse the old gossip of a machine that was suspended for days. */
+export const minForgottenPeers = 256
+
 /** A node that gossips peers which were forgotten here is expected to have forgotten them after this many rounds. */
 export const outdatedRounds = 16
 

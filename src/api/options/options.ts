@@ -267,8 +267,8 @@ export interface Tuning {
    */
   readonly phiDistribution?: 'normal' | 'exponential' | undefined
   /**
-   * How long a node remembers a peer that failed or left. In milliseconds, from 100 to 31536000000.
-   * A longer partition heals only through a seed.
+   * How long a node keeps a failed peer. In milliseconds, from 100 to 31536000000.
+   * A longer partition heals only through a seed. A peer that left is kept for 60 rounds at most.
    *
    * @defaultValue `3600000`
    */

@@ -1,7 +1,7 @@
 import { isSameAddress } from '../lib/address.js'
 import type { PeerTable } from '../membership/peer-table.js'
 import type { Delta, DigestMessage, DigestRow, PeerName, Sender, Status } from '../protocol/message.js'
-import { digestRowOf, type PeerState } from '../state/peer-state.js'
+import { ageMs, digestRowOf, type PeerState } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { requestRow } from './digest.js'
@@ -82,13 +82,23 @@ export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: Pee
   const { name, generation } = sender
   const known = peers.get(name)
   if (known !== undefined && isNamesake(known, sender)) return withoutEntries(known, 'alive')
-  const hidden = known !== undefined && !peers.isGossiped(known) ? known : undefined
   const heartbeat = rows.find((row) => row.name === name)?.heartbeat ?? 0
-  const remembered = hidden ?? peers.forgotten.lastKnown({ name, generation, heartbeat })
+  const remembered = peers.ended(name)
   if (remembered === undefined || remembered.generation < generation) return undefined
   if (remembered.generation === generation && remembered.heartbeat <= heartbeat) return undefined
   return withoutEntries(remembered, 'failed')
 }
+
+/**
+ * The goodbyes that the sender of these rows or deltas has missed, and that no node gossips any more. Without them, a node that was paused
+ * during a deploy would report the old processes as failed.
+ */
+export const missedGoodbyes = (heard: readonly (DigestRow | Delta)[], peers: PeerTable, nowMs: number): Delta[] =>
+  heard.flatMap(({ name, generation, status }) => {
+    const ended = status === 'left' ? undefined : peers.ended(name)
+    if (ended?.status !== 'left' || ended.generation !== generation) return []
+    return { ...withoutEntries(ended, 'left'), ageMs: ageMs(ended, nowMs) }
+  })
 
 /** Whether a live peer at another address has the sender's name, and seems to have started before the sender. */
 const isNamesake = ({ status, generation, address }: Replica, sender: Sender): boolean =>

@@ -7,6 +7,7 @@ import type { DigestMessage, PeerName, ReplyMessage, Sender } from '../protocol/
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
+import { goodbyeWitnesses } from '../tuning.js'
 import type { Digest } from './digest.js'
 import type { DigestBuilder } from './digest-builder.js'
 import { type PendingExchange, PendingExchanges } from './pending-exchanges.js'
@@ -58,6 +59,15 @@ export class ExchangeInitiator {
   /** Probes the node at an address. */
   probeAddress(to: Address, digest = this.digests.makeOf([])): void {
     this.#send(to, digest, { isProbe: true })
+  }
+
+  /** Asks some live peers about the failed peers that this node no longer gossips. They may have left while this node was cut off. */
+  askAboutLongFailed(): void {
+    const { peers, context } = this
+    const { longFailed } = peers
+    if (longFailed.length === 0) return
+    const digest = this.digests.makeOf(longFailed)
+    for (const { address } of peers.live.pick(context.random, goodbyeWitnesses)) this.probeAddress(address, digest)
   }
 
   /** Probes another process that uses the name of this node. */

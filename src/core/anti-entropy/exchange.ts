@@ -8,6 +8,7 @@ import type {
   Delta,
   DeltasMessage,
   DigestMessage,
+  DigestRow,
   PullMessage,
   ReplyMessage,
   RumorMessage,
@@ -17,7 +18,7 @@ import { senderOf } from '../state/peer-state.js'
 import type { Channel, Context } from '../step.js'
 import { manyNewPeers } from '../tuning.js'
 import { CatchUp, type MissingDelta } from './missing-delta.js'
-import { Comparison, rememberedGeneration } from './comparison.js'
+import { Comparison, missedGoodbyes, rememberedGeneration } from './comparison.js'
 import type { SentPositionalDigest } from './positional/encode-peers.js'
 import { membersOf, namedIn, nameSections } from './positional/named-sections.js'
 import { PositionalDigestReader } from './positional/positional-digest-reader.js'
@@ -112,6 +113,7 @@ export class Exchange {
       rows: list.rows,
       deltas: remembered === undefined ? deltas : [remembered, ...deltas],
     }
+    this.#sendMissedGoodbyes(digest.rows, channel)
     emit({ kind: 'reply', channel, message })
   }
 
@@ -154,7 +156,8 @@ export class Exchange {
     const deltas = this.#withoutHearsay(message, channel)
     const isIncomplete = this.#receiver.receiveDeltas({ ...message, deltas }, channel)
     if (message.type === 'rumor') return
-    if (message.pull !== undefined) this.pulls.answered(message)
+    if (message.pull === undefined) this.#sendMissedGoodbyes(message.deltas, channel)
+    else this.pulls.answered(message)
     // a joining node that has pulled everything joins with the reply to its next exchange
     const isExchangeDue =
       message.pull === undefined ? isIncomplete : !this.joining.hasJoined && this.pulls.underWay.length === 0
@@ -218,6 +221,13 @@ export class Exchange {
     const isSame = positional.versionsDiffer !== true
     builder.learnSameVersions(isSame)
     return isSame ? undefined : () => builder.makeWithVersions()
+  }
+
+  #sendMissedGoodbyes(heard: readonly (DigestRow | Delta)[], channel: Channel): void {
+    const { now, sizes } = this.context
+    let freeBytes = this.#budget.bytes
+    const fits = (goodbye: Delta): boolean => (freeBytes -= sizes.deltaHeader(goodbye)) >= 0
+    this.#sendDeltas(missedGoodbyes(heard, this.peers, now.monotonicMs).filter(fits), channel)
   }
 
   #sendDeltas(deltas: readonly Delta[], channel: Channel, pull?: number): void {

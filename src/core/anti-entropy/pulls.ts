@@ -154,9 +154,17 @@ export class Pulls {
   #sourceOf(sender: Sender): PullSource {
     const known = this.#sources.get(sender.name)
     const source = known?.sender.generation === sender.generation ? known : new PullSource(this.context, sender)
+    if (known === undefined) this.#dropGoneSources()
     source.sender = sender
     this.#sources.set(sender.name, source)
     return source
+  }
+
+  /** A source keeps its last connection in memory, with the buffers. */
+  #dropGoneSources(): void {
+    for (const name of this.#sources.keys()) {
+      if (this.peers.get(name)?.status !== 'alive') this.#sources.delete(name)
+    }
   }
 }
 

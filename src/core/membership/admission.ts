@@ -4,6 +4,7 @@ import type { Delta, DigestRow, PeerName } from '../protocol/message.js'
 import type { Replica } from '../state/replica.js'
 import type { Channel, Context } from '../step.js'
 import { maxRequested } from '../tuning.js'
+import { graceMs } from './forgotten-peers.js'
 import type { PeerTable } from './peer-table.js'
 
 /** Decides which generations and peers this node accepts from other nodes. */
@@ -14,11 +15,16 @@ export class Admission {
   ) {}
 
   /**
-   * Returns whether to ignore a peer because it failed or left longer than `failedGraceMs` ago. The sender then has a longer grace, and
-   * this node notes that it gossips forgotten peers.
+   * Returns whether to ignore a peer because it failed or left before its grace time. The sender then has a longer grace, and this node
+   * notes that it gossips forgotten peers. The goodbye of a known peer counts at any age.
    */
-  skipLongGone(peer: Pick<DigestRow, 'status' | 'ageMs'>, known: Replica | undefined, sender: PeerName): boolean {
-    if (peer.status === 'alive' || peer.ageMs < this.context.settings.failedGraceMs) return false
+  skipLongGone(
+    peer: Pick<DigestRow, 'generation' | 'status' | 'ageMs'>,
+    known: Replica | undefined,
+    sender: PeerName,
+  ): boolean {
+    if (peer.status === 'alive' || peer.ageMs < graceMs(this.context.settings, peer.status)) return false
+    if (peer.status === 'left' && peer.generation === known?.generation) return false
     if (known === undefined) this.peers.heardForgotten(peer, sender)
     return true
   }

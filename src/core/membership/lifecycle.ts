@@ -6,6 +6,7 @@ import type { PeerName } from '../protocol/message.js'
 import { type Change, changeBetween } from '../state/entry.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
+import { graceMs } from './forgotten-peers.js'
 import type { PeerTable } from './peer-table.js'
 import { phiOf } from './phi-of-peer.js'
 
@@ -109,13 +110,13 @@ export const introduceGone = (
   replica.statusSinceMs = nowMs - ageMs
 }
 
-/** Forgets the peers that failed or left longer than `failedGraceMs` ago. */
+/** Forgets the peers that failed or left, at the end of their grace time. */
 export const forgetGone = (context: Context, peers: PeerTable): void => {
   const { now, settings } = context
   if (peers.failed.size + peers.left.size === 0) return
   for (const replica of [...peers.failed, ...peers.left]) {
     if (!peers.isGossiped(replica)) peers.store.unlist(replica.slot, now.monotonicMs)
-    if (now.monotonicMs - replica.statusSinceMs >= settings.failedGraceMs) forget(context, peers, replica)
+    if (now.monotonicMs - replica.statusSinceMs >= graceMs(settings, replica.status)) forget(context, peers, replica)
   }
 }
 

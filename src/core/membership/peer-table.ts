@@ -8,7 +8,7 @@ import { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
 import { maxRequested } from '../tuning.js'
 import { BackPressure } from './back-pressure.js'
-import { ForgottenPeers } from './forgotten-peers.js'
+import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
 import { DiscoveryPolicy } from './seeds.js'
 
 /** The peers with one status. */
@@ -75,7 +75,7 @@ export class PeerTable {
     this.live = new PeerGroup(this.store, alive)
     this.failed = new PeerGroup(this.store, failed)
     this.left = new PeerGroup(this.store, left)
-    this.forgotten = new ForgottenPeers(settings.maxPeers)
+    this.forgotten = new ForgottenPeers(settings)
     this.backPressure = new BackPressure(settings.roundIntervalMs)
     this.#discovery = new DiscoveryPolicy(context, (name, address) =>
       this.store.isAt(this.#slots.get(name) as number, address),
@@ -142,7 +142,7 @@ export class PeerTable {
   /** Removes a peer, and remembers its generation and heartbeat. */
   forget(replica: Replica): void {
     this.#discovery.evicted(replica.statusSinceMs)
-    this.forgotten.remember(replica)
+    this.forgotten.remember(replica, this.context.now.monotonicMs)
     this.remove(replica.name)
   }
 
@@ -178,6 +178,11 @@ export class PeerTable {
   behind(): Replica[] {
     const { store } = this
     return [...store.lags.keys()].filter((slot) => store.isAlive(slot)).map((slot) => new Replica(store, slot))
+  }
+
+  /** The failed peers that are no longer gossiped. */
+  get longFailed(): Replica[] {
+    return [...this.failed].filter((replica) => !this.isGossiped(replica))
   }
 
   /** The gossiped peers that changed after `sinceMs`, the latest first. */
@@ -217,12 +222,16 @@ export class PeerTable {
     return name === this.context.own.name ? this.context.own : this.get(name)
   }
 
-  /**
-   * Whether digests and deltas contain a peer. One that failed or left is gossiped for half of the grace time, so that no node gossips it any
-   * more when it is forgotten.
-   */
+  /** A peer that this node knows of, but no longer gossips. */
+  ended(name: PeerName): EndedGeneration | undefined {
+    const known = this.get(name)
+    if (known === undefined) return this.forgotten.get(name)
+    return this.isGossiped(known) ? undefined : known
+  }
+
+  /** Whether digests and deltas contain a peer. */
   isGossiped(peer: PeerState): boolean {
     if (peer.status === 'alive') return true
-    return this.context.now.monotonicMs - peer.statusSinceMs < this.context.settings.failedGraceMs / 2
+    return this.context.now.monotonicMs - peer.statusSinceMs < goneGossipMs(this.context.settings)
   }
 }

@@ -3,6 +3,7 @@ import { pickOne, type Random } from '../lib/random.js'
 import type { DigestRow, PeerName, Sender } from '../protocol/message.js'
 import type { Context } from '../step.js'
 import { outdatedRounds } from '../tuning.js'
+import { goneGossipMs } from './forgotten-peers.js'
 
 /**
  * Limits the backoff of a seed that leads to this node itself: 2 s by default. DNS often shows a node only its own address at first; it
@@ -256,15 +257,14 @@ export class DiscoveryPolicy {
 
   /** Records that this node forgot a peer early to free capacity. `goneSinceMs` is when the peer failed or left. */
   evicted(goneSinceMs: number): void {
-    this.#evictedUntilMs = Math.max(this.#evictedUntilMs, goneSinceMs + this.context.settings.failedGraceMs / 2)
+    this.#evictedUntilMs = Math.max(this.#evictedUntilMs, goneSinceMs + goneGossipMs(this.context.settings))
   }
 
   /** A node gossiped a peer that this node has forgotten. It was suspended, or has a longer `failedGraceMs`. */
   heardForgotten({ status, ageMs }: Pick<DigestRow, 'status' | 'ageMs'>, sender: PeerName): void {
     const { now, settings } = this.context
-    const { failedGraceMs, roundIntervalMs } = settings
-    const restMs = failedGraceMs / 2 - ageMs
-    const forMs = status === 'alive' || restMs <= 0 ? outdatedRounds * roundIntervalMs : restMs
+    const restMs = goneGossipMs(settings) - ageMs
+    const forMs = status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs
     const untilMs = Math.max(now.monotonicMs + forMs, this.#outdatedUntilMs.get(sender) ?? -Infinity)
     this.#outdatedUntilMs.set(sender, untilMs)
   }

@@ -22,7 +22,7 @@ export interface PeerState {
 }
 
 /** How long ago the peer failed or left; 0 while it is alive. */
-export const ageMs = (peer: PeerState, nowMs: number): number =>
+export const ageMs = (peer: Pick<PeerState, 'status' | 'statusSinceMs'>, nowMs: number): number =>
   peer.status === 'alive' ? 0 : Math.max(0, Math.round(nowMs - peer.statusSinceMs))
 
 /** The max version in a digest. During a resync it is that of the new copy, so that other nodes continue there. */

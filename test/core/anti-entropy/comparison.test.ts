@@ -19,14 +19,14 @@ const digestOf = (generation: number): DigestMessage => ({
 
 test('a sender learns of a later generation under its name, with any kind of digest', () => {
   const { peers } = new Parts()
-  peers.forgotten.remember(life(1000))
+  peers.forgotten.remember(life(1000), 0)
   const told = (ms: number) => rememberedGeneration(digestOf(generationAt(ms)), peers)?.generation
   expect([999, 1000, 1001].map(told)).toEqual([generationAt(1000), generationAt(1000), undefined])
 })
 
 test('a sender learns of a higher heartbeat under its name', () => {
   const { peers } = new Parts()
-  peers.forgotten.remember(life(1000))
+  peers.forgotten.remember(life(1000), 0)
   const told = (heartbeat: number) => {
     const rows = [row({ name: 'x', generation: generationAt(1000), heartbeat })]
     return rememberedGeneration({ ...digestOf(generationAt(1000)), rows }, peers)?.heartbeat

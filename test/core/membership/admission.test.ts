@@ -27,11 +27,16 @@ describe('gossip about a peer', () => {
     ['that is alive is accepted', {}, false],
     ['that failed less than `failedGraceMs` ago is accepted', failedFor(graceMs - 1), false],
     ['that failed `failedGraceMs` ago is ignored', failedFor(graceMs), true],
-    ['that left `failedGraceMs` ago is ignored', { status: 'left', ageMs: graceMs }, true],
+    ['that left long ago is accepted, if this node knows the peer', { status: 'left', ageMs: graceMs }, false],
   ])('%s', (_, life, isPassedOver) => {
     const { p, admission } = node()
     expect(admission.skipLongGone(row(life), p, 'p')).toBe(isPassedOver)
     expect(admission.acceptDelta(delta(life), p, 'p')).toBe(!isPassedOver)
+  })
+
+  it('that left long ago is ignored, if this node does not know the peer', () => {
+    const gone = delta({ name: 'x', status: 'left', ageMs: graceMs })
+    expect(node().admission.acceptDelta(gone, undefined, 'p')).toBe(false)
   })
 
   it('that is unknown and long gone shows that the sender has a longer grace time', () => {
