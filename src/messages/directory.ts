@@ -23,6 +23,9 @@ const topicKey = (topic: string): string => `answers/${topic}`
 /** An endpoint is gone when neither gossip nor a connection has shown it for this long. */
 const unlistedTimeoutMs = 10_000
 
+/** The last connections of an endpoint that has ended arrive within seconds. After this time, nothing of it needs to be kept. */
+const endedMemoryMs = 600_000
+
 /** An endpoint, and the timer that removes it. */
 interface Known extends Endpoint {
   expiry?: Subscription | undefined
@@ -35,7 +38,8 @@ export class Directory {
   /** Endpoints that have connected before gossip lists them. */
   readonly #introduced = new Map<PeerName, Known>()
   /** Endpoints that gossip has shown to be closed or replaced. Their last connections must not bring them back. */
-  readonly #ended = new BoundedMap<string, true>(maxRememberedEndpoints)
+  readonly #ended = new BoundedMap<string, { readonly peer: PeerName; readonly atMs: number }>(maxRememberedEndpoints)
+  readonly #forgotten = new Subject<{ readonly peer: PeerName; readonly endpointId: string }>()
   readonly #answerersByTopic = new BoundedMap<string, readonly PeerName[]>(1000)
   readonly #live = new BehaviorSubject<ReadonlySet<PeerName>>(new Set())
   readonly #changes = new Subject<PeerName>()
@@ -46,6 +50,8 @@ export class Directory {
   readonly peers$ = this.#live.asObservable()
   /** Emits a name when `find` may give another result for it. */
   readonly changes$ = this.#changes.asObservable()
+  /** Emits the endpoints that ended long ago, and cannot return. */
+  readonly forgotten$ = this.#forgotten.asObservable()
 
   constructor(
     private readonly gossip: Pick<Gossip, 'name' | 'address' | 'status' | 'peers' | 'members$'>,
@@ -163,10 +169,20 @@ export class Directory {
     if (isSameEndpoint(before, now) && before?.expiry === undefined) return
     if (now?.endpointId !== before?.endpointId) {
       if (now !== undefined) replace(this.#introduced, name, undefined)
-      if (before !== undefined && peer !== undefined) this.#ended.set(before.endpointId, true)
+      if (before !== undefined && peer !== undefined) this.#end(name, before)
     }
     replace(this.#listed, name, now)
     this.#changes.next(name)
+  }
+
+  #end(name: PeerName, ended: Endpoint): void {
+    const nowMs = this.scheduler.now()
+    for (const [endpointId, { peer, atMs }] of this.#ended) {
+      if (nowMs - atMs < endedMemoryMs) break
+      this.#ended.delete(endpointId)
+      this.#forgotten.next({ peer, endpointId })
+    }
+    this.#ended.set(ended.endpointId, { peer: name, atMs: nowMs })
   }
 
   #removeLater(endpoints: Map<PeerName, Known>, peer: PeerName): Subscription {

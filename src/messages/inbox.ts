@@ -22,7 +22,6 @@ interface Progress {
 }
 
 interface Sender {
-  /** The name is a part of the key, because only the name is authenticated. */
   readonly key: string
   readonly endpoint: Endpoint
   readonly progress: Progress
@@ -36,6 +35,9 @@ interface Connection {
   timer: Subscription | undefined
   unconfirmedBytes: number
 }
+
+/** The name is a part of a sender's key, because only the name is authenticated. */
+const keyOf = (peer: PeerName, endpointId: string): string => JSON.stringify([peer, endpointId])
 
 const helloTimeoutMs = 10_000
 /** One confirmation covers the envelopes of this time, or a full frame. */
@@ -53,7 +55,9 @@ export class Inbox {
   constructor(
     private readonly context: Context,
     private readonly events: InboxEvents,
-  ) {}
+  ) {
+    context.directory.forgotten$.subscribe(({ peer, endpointId }) => this.#progress.delete(keyOf(peer, endpointId)))
+  }
 
   accept(channel: Channel): ChannelEvents {
     const timer = this.context.scheduler.schedule(() => this.#end(connection), helloTimeoutMs)
@@ -116,7 +120,7 @@ export class Inbox {
     if (!isDialable({ host, port })) throw new Error('a hello must contain the address of its sender')
     const { directory } = this.context
     const { peer } = connection.channel
-    const key = JSON.stringify([peer, endpointId])
+    const key = keyOf(peer, endpointId)
     for (const other of this.#open) if (other.sender?.key === key) this.#end(other)
     const known = this.#progress.get(key)
     if (to !== directory.endpointId || queueId < (known?.queueId ?? 0)) return this.#end(connection)

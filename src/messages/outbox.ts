@@ -19,6 +19,7 @@ export interface OutboxEvents {
 }
 
 const closed: Cause = { reason: 'gone', detail: 'the messages of this node are closed' }
+const abandoned: Cause = { reason: 'unreachable', detail: 'this node has ended while the peer counted as failed' }
 const gone: Cause = { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' }
 const failed: Cause = { reason: 'gone', detail: 'the peer has failed' }
 export const full: Cause = { reason: 'full', detail: 'the queue has reached "maxQueuedBytes" or "maxTotalQueuedBytes"' }
@@ -43,6 +44,7 @@ export class Outbox {
     private readonly events: OutboxEvents,
   ) {
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
+    context.directory.forgotten$.subscribe(({ endpointId }) => this.#former.delete(endpointId))
   }
 
   /** Whether no live peer has anything left to confirm. */
@@ -121,7 +123,8 @@ export class Outbox {
 
   close(): void {
     this.#isClosed = true
-    for (const sender of this.#senders.values()) this.#end(sender, closed)
+    for (const sender of this.#senders.values())
+      this.#end(sender, sender.endpoint?.isAlive === false ? abandoned : closed)
   }
 
   #create(peer: PeerName): Outgoing | undefined {

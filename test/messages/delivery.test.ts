@@ -99,6 +99,17 @@ describe('losses', () => {
     expect(metrics[1]!.read()).toContainEqual({ of: 'received', value: 6 })
   })
 
+  test('a sender that leaves while a peer is paused reports the broadcasts that it drops', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.pause('b')
+    cluster.advanceBy(10_000)
+    a.broadcast('x', 1)
+    cluster.leave('a')
+    await advanceAsync(cluster, 5000)
+    expect(a.lost).toMatchObject([{ peer: b.name, reason: 'unreachable' }])
+    expect(a.diagnostics).toMatchObject([{ kind: 'messages-lost', peer: b.name, count: 1 }])
+  })
+
   test('a peer that returns after it was forgotten sees a gap, and then new messages', async () => {
     const { cluster, a, b } = await startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
     cluster.network.partition(['b'])

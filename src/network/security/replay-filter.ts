@@ -1,6 +1,6 @@
 import type { KeyObject } from 'node:crypto'
 import type { ClusterKey } from './key.js'
-import type { SealedFrame } from './sealed-frame.js'
+import { counterAt, type SealedFrame } from './sealed-frame.js'
 
 /** How many messages may overtake another one before it counts as a replay. */
 const windowSize = 32
@@ -43,14 +43,29 @@ interface KnownSender {
   secret: KeyObject
 }
 
+/** A sender that has been silent for this time keeps only its highest number. Most such senders have ended. */
+const silentMs = 600_000
+
+/** A sender is dropped after this time. From then on, a new sender whose clock is further behind is rejected. */
+const droppedMs = 86_400_000
+
+/** So many senders are never dropped for their age. A cluster with few restarts then needs no clock at all. */
+const minSenders = 256
+
 /** The senders from which authentic messages have arrived, each identified by its salt, with the numbers of these messages. */
 export class ReplayFilter {
   readonly #senders = new Map<string, KnownSender>()
+  /** The highest number of each silent sender. */
+  readonly #silent = new Map<string, number>()
   /** The highest number that arrived from a sender that is no longer remembered. */
   #droppedCounter = -1
+  #sweptMs = -Infinity
 
   /** @param maxSenders The default is more than a cluster has nodes, so the filter drops only processes that have ended. */
-  constructor(private readonly maxSenders = 32_768) {}
+  constructor(
+    private readonly wallMs: () => number,
+    private readonly maxSenders = 32_768,
+  ) {}
 
   /** The secret of a sender. It is derived only if the sender or its key is new. */
   secretOf(salt: string, key: ClusterKey): KeyObject {
@@ -68,18 +83,43 @@ export class ReplayFilter {
   }
 
   #add(salt: string, key: ClusterKey, secret: KeyObject): KnownSender {
-    const sender = { key, secret, window: new ReplayWindow(this.#droppedCounter) }
-    if (this.#senders.size >= this.maxSenders) this.#dropOldest()
+    const sender = { key, secret, window: new ReplayWindow(this.#silent.get(salt) ?? this.#droppedCounter) }
+    this.#silent.delete(salt)
+    const nowMs = this.wallMs()
+    const size = this.#senders.size + this.#silent.size
+    if (size >= this.maxSenders) this.#dropUpTo(this.#medianCounter())
+    else if (size >= minSenders && Math.abs(nowMs - this.#sweptMs) >= silentMs) this.#sweep(nowMs)
     this.#senders.set(salt, sender)
     return sender
   }
 
-  /** Drops the half that was silent for longest. Their messages must not count as new again. */
-  #dropOldest(): void {
-    const byAge = [...this.#senders].sort(([, a], [, b]) => a.window.latest - b.window.latest)
-    for (const [salt, { window }] of byAge.slice(0, byAge.length / 2)) {
+  /** Counters follow the wall clock of their sender, so the highest one tells since when the sender has been silent. */
+  #sweep(nowMs: number): void {
+    this.#sweptMs = nowMs
+    this.#silenceUpTo(counterAt(nowMs - silentMs))
+    this.#dropUpTo(counterAt(nowMs - droppedMs))
+  }
+
+  #medianCounter(): number {
+    const counters = [...this.#silent.values(), ...[...this.#senders.values()].map(({ window }) => window.latest)]
+    return counters.sort((a, b) => a - b)[(counters.length - 1) >> 1] as number
+  }
+
+  #silenceUpTo(counter: number): void {
+    for (const [salt, { window }] of this.#senders) {
+      if (window.latest > counter) continue
       this.#senders.delete(salt)
-      this.#droppedCounter = Math.max(this.#droppedCounter, window.latest)
+      this.#silent.set(salt, window.latest)
+    }
+  }
+
+  /** The messages of a dropped sender must not count as new again. */
+  #dropUpTo(counter: number): void {
+    this.#silenceUpTo(counter)
+    for (const [salt, latest] of this.#silent) {
+      if (latest > counter) continue
+      this.#silent.delete(salt)
+      this.#droppedCounter = Math.max(this.#droppedCounter, latest)
     }
   }
 }

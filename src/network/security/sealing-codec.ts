@@ -34,9 +34,9 @@ export class SealingCodec implements Codec {
   readonly maxMessageBytes: number
   readonly #salt = newSalt()
   readonly #counter = new MessageCounter()
-  readonly #forThisNode = new ReplayFilter()
+  readonly #forThisNode = new ReplayFilter(() => this.wallMs())
   /** Counted separately, so that recordings from elsewhere cannot displace the numbers of messages for this node. */
-  readonly #forOtherReceivers = new ReplayFilter()
+  readonly #forOtherReceivers = new ReplayFilter(() => this.wallMs())
   /** This node with the latest generation that it has sent. No peer can address it before its first message. */
   #self: Sender | undefined
   /** The key that this node used last, and the secret derived from it. */

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { generateKey, readKey } from '../../../src/network/security/key.js'
 import { ReplayFilter, ReplayWindow } from '../../../src/network/security/replay-filter.js'
+import { counterAt } from '../../../src/network/security/sealed-frame.js'
 
 test('a replay window accepts each of up to 33 counters once, in any order', () => {
   fc.assert(
@@ -30,7 +31,7 @@ test('a replay window refuses a replay after 33 later messages', () => {
 
 test('a full replay filter drops the senders that were silent longest, and still refuses their replays', () => {
   const key = readKey(generateKey())!
-  const filter = new ReplayFilter(4)
+  const filter = new ReplayFilter(() => 0, 4)
   const secret = filter.secretOf('', key)
   const accepts = (salt: string, counter: number): boolean =>
     filter.tryAccept({ keyId: key.id, receiverId: '', salt, counter }, key, secret)
@@ -41,8 +42,55 @@ test('a full replay filter drops the senders that were silent longest, and still
   expect(latest.filter(([salt, counter]) => accepts(salt, counter))).toEqual([])
 })
 
+describe('a replay filter that has met many senders', () => {
+  const [minuteMs, dayMs, startMs] = [60_000, 86_400_000, 1_800_000_000_000]
+  const key = readKey(generateKey())!
+  const secret = key.secretOf('', 'gossip')
+
+  /** Each sender has sent the numbers 0 and 2, counted from `startMs`. Then a new sender arrives `afterMs` later. */
+  const filterAfter = (afterMs: number, senders = 256) => {
+    let nowMs = startMs
+    const filter = new ReplayFilter(() => nowMs)
+    const accepts = (salt: string, number: number, sentMs = startMs): boolean =>
+      filter.tryAccept({ keyId: key.id, receiverId: '', salt, counter: counterAt(sentMs) + number }, key, secret)
+    for (let i = 0; i < senders; i++) for (const number of [0, 2]) accepts(`old-${i}`, number)
+    nowMs += afterMs
+    expect(accepts('new', 0, nowMs)).toBe(true)
+    const advance = (ms: number) => (nowMs += ms)
+    return { accepts, advance, hasSecret: (salt: string) => filter.secretOf(salt, key) === secret }
+  }
+
+  it('keeps only the highest number of a sender that has been silent for 10 minutes', () => {
+    expect(filterAfter(10 * minuteMs - 1).accepts('old-0', 1)).toBe(true)
+    const { accepts, hasSecret } = filterAfter(10 * minuteMs + 1)
+    expect([hasSecret('old-0'), hasSecret('new')]).toEqual([false, true])
+    expect([0, 1, 2, 3, 3].map((number) => accepts('old-0', number))).toEqual([false, false, false, true, false])
+  })
+
+  it('accepts a new sender whose clock is almost a day behind', () => {
+    expect(filterAfter(dayMs - 1).accepts('slow', 0)).toBe(true)
+  })
+
+  it('drops a sender after a day, and refuses all numbers up to its last one', () => {
+    const { accepts } = filterAfter(dayMs + 1)
+    expect([accepts('old-0', 2), accepts('slow', 2), accepts('old-1', 3)]).toEqual([false, false, true])
+  })
+
+  it('looks for silent senders only every 10 minutes', () => {
+    const { accepts, advance, hasSecret } = filterAfter(5 * minuteMs)
+    accepts('next', 0, advance(10 * minuteMs - 1))
+    expect(hasSecret('old-0')).toBe(true)
+    accepts('last', 0, advance(1))
+    expect(hasSecret('old-0')).toBe(false)
+  })
+
+  it('drops nothing while it knows fewer than 256', () => {
+    expect(filterAfter(2 * dayMs, 255).accepts('slow', 0)).toBe(true)
+  })
+})
+
 test("a replay filter caches the secret of a sender's latest key", () => {
-  const filter = new ReplayFilter()
+  const filter = new ReplayFilter(() => 0)
   const secrets = [0, 1].map((counter) => {
     const key = readKey(generateKey())!
     const secret = filter.secretOf('0a', key)
