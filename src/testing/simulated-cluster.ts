@@ -60,8 +60,8 @@ export class SimulatedCluster<S extends object = Schema> {
   readonly #gone = new Map<string, NodeOptions>()
   /** The address of each node that has been prepared. */
   readonly #addresses = new Map<string, Address>()
-  /** The name that the test gave to a node, by the name under which its peers know it. */
-  readonly #givenNames = new Map<string, string>()
+  /** The name under which its peers know a node, by the name that the test gave to it. */
+  readonly #peerNames = new Map<string, string>()
 
   constructor(private readonly cluster: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(cluster.seed ?? 1)
@@ -140,7 +140,7 @@ export class SimulatedCluster<S extends object = Schema> {
       const bound = bind()
       this.#addresses.set(name, bound)
       gossip.run(bound)
-      this.#givenNames.set(gossip.name, name)
+      this.#peerNames.set(name, gossip.name)
     } catch (cause) {
       this.crash(name)
       throw cause
@@ -265,7 +265,8 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   #givenName(name: string): string {
-    return this.#addresses.has(name) ? name : (this.#givenNames.get(name) ?? name)
+    if (this.#addresses.has(name)) return name
+    return [...this.#peerNames].findLast(([, peerName]) => peerName === name)?.[0] ?? name
   }
 
   #addressOf(name: string): Address {

@@ -132,9 +132,15 @@ class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
 
   constructor(
     private readonly scheduler: VirtualScheduler,
-    private readonly work: (this: SchedulerAction<T>, state?: T) => void,
+    private work: ((this: SchedulerAction<T>, state?: T) => void) | undefined,
   ) {
     super()
+  }
+
+  /** A cancelled timer may stay in the queue for long. It must not keep a stopped node in memory. */
+  override unsubscribe(): void {
+    this.work = this.#state = undefined
+    super.unsubscribe()
   }
 
   schedule(state?: T, delay = 0): Subscription {
@@ -151,7 +157,7 @@ class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
 
   run(timer: Timer): void {
     if (!this.hasTimer(timer)) return
-    this.work.call(this, this.#state)
+    this.work?.call(this, this.#state)
     if (this.#timer === timer) this.unsubscribe()
   }
 }

@@ -68,16 +68,17 @@ export class Deployment {
   #started = 0
   #lastSlot = -1
 
-  static async create(drains: boolean): Promise<Deployment> {
+  /** @param preload A CommonJS file that each process loads first. */
+  static async create(preload?: string): Promise<Deployment> {
     if (spawnSync('haproxy', ['-v']).status !== 0) throw new Error('the drill needs HAProxy: apt install haproxy')
-    return new Deployment(await reservePorts(), await reservePorts(), drains)
+    return new Deployment(await reservePorts(), await reservePorts(), preload)
   }
 
   private constructor(
     /** The load balancer has the first port. The slots of the web processes follow, and then those of the workers. */
     private readonly httpPort: number,
     private readonly gossipPort: number,
-    private readonly drains: boolean,
+    private readonly preload: string | undefined,
   ) {
     this.url = `http://127.0.0.1:${httpPort}`
     const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-drill-'))
@@ -89,6 +90,18 @@ export class Deployment {
 
   of(role: Role): Pod[] {
     return [...this.pods].filter((pod) => pod.role === role)
+  }
+
+  /** Starts the first processes, and resolves when the job runs. */
+  async start(roles: readonly Role[]): Promise<void> {
+    await Promise.all(roles.map((role) => this.add(role)))
+    await until('the job runs', () => this.lines.some(({ text }) => text.endsWith(' begins')))
+  }
+
+  /** As Kubernetes does it: a new process becomes ready, and then the old one gets SIGTERM. */
+  async replace(old: Pod): Promise<void> {
+    await this.add(old.role)
+    await this.end(old, 'SIGTERM')
   }
 
   /** Starts a process, and resolves when it is ready and gets its share of the requests. */
@@ -116,7 +129,7 @@ export class Deployment {
       GOSSIP_KEY: hasWrongKey ? this.#wrongKey : this.#key,
       CENSUS_CRON: '* * * * * *',
     }
-    const preload = this.drains ? [] : ['--require', resolve('test/drill/without-draining.cjs')]
+    const preload = this.preload === undefined ? [] : ['--require', resolve(this.preload)]
     const child = spawn(process.execPath, [...preload, 'dist/server/main.js'], { cwd: exampleFolder, env })
     const pod = { name, role, slot, url: `http://127.0.0.1:${port}`, process: child }
     for (const input of [child.stdout, child.stderr]) {
@@ -133,6 +146,14 @@ export class Deployment {
     const [code] = (await once(pod.process, 'close', { signal: AbortSignal.timeout(60_000) })) as [number | null]
     if (code !== null) throw new Error(`${pod.name} has ended with the status ${code}`)
     this.pods.delete(pod)
+  }
+
+  /** Removes the lines that the processes have printed, and appends them to a file. */
+  flushLines(file: string | undefined): void {
+    const lines = this.lines
+      .splice(0)
+      .map(({ atMs, pod, text }) => `${new Date(atMs).toISOString()} ${pod.name} (slot ${pod.slot}) ${text}\n`)
+    if (file !== undefined) writeFileSync(file, lines.join(''), { flag: 'a' })
   }
 
   async close(): Promise<void> {

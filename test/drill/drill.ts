@@ -1,13 +1,10 @@
-import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
-import { setTimeout as delay } from 'node:timers/promises'
 import { Command } from 'commander'
-import { markdown, progress, seconds } from '../../bench/lib/report.js'
-import { type Count, type Fault, failedRequests, wrongDeliveries, wrongRuns, wrongState } from './damage.js'
-import { Deployment, type Role, until, within } from './deployment.js'
+import { markdown, seconds } from '../../bench/lib/report.js'
+import { Deployment, type Role } from './deployment.js'
 import { type DrillEvent, kill, pause, rollingDeploy, wrongKey } from './events.js'
-import { exampleFolder, installExample } from './example.js'
+import { buildServer } from './example.js'
+import { cellOf, damageOf, marginMs, observe, type Outcome, settleMs } from './observe.js'
 import { Users } from './users.js'
 
 interface Flags {
@@ -16,19 +13,6 @@ interface Flags {
   readonly only?: string
   readonly log?: string
 }
-
-/** One row of the result. */
-interface Outcome {
-  readonly title: string
-  readonly counts: readonly Count[]
-  readonly slowestMs: number
-}
-
-const residents = 24
-/** The load runs this long before and after each event. */
-const marginMs = 2000
-/** After the load has ended, late messages, runs and state get this long. */
-const settleMs = 20_000
 
 export const parseFlags = (argv: readonly string[], program = new Command('npm run drill --')): Flags =>
   program
@@ -44,11 +28,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
 
 /** Resolves to whether the users have noticed nothing that the library could prevent, and the control run has shown losses. */
 export const drill = async ({ short, build, only = '', log }: Flags): Promise<boolean> => {
-  if (build) {
-    execFileSync('npm', ['run', 'build'], { stdio: 'inherit' })
-    installExample()
-    execFileSync('npx', ['tsc', '--project', 'server'], { cwd: exampleFolder, stdio: 'inherit' })
-  }
+  if (build) buildServer()
   if (log !== undefined) writeFileSync(log, '')
   const roles: Role[] = short ? ['web', 'worker', 'web', 'worker'] : ['web', 'worker', 'web', 'worker', 'web']
   const events = short
@@ -86,8 +66,6 @@ export const drill = async ({ short, build, only = '', log }: Flags): Promise<bo
   return problems.length === 0
 }
 
-const damageOf = ({ counts }: Outcome): string[] => counts.flatMap(({ others }) => others)
-
 /** Starts the application, and takes it through the events one after the other. */
 const stage = async (
   roles: readonly Role[],
@@ -96,68 +74,20 @@ const stage = async (
   log?: string,
 ): Promise<Outcome[]> => {
   if (events.length === 0) return []
-  const deployment = await Deployment.create(drains)
+  const deployment = await Deployment.create(drains ? undefined : 'test/drill/without-draining.cjs')
   const outcomes: Outcome[] = []
   let users: Users | undefined
   try {
-    await Promise.all(roles.map((role) => deployment.add(role)))
-    await until('the job runs', () => deployment.lines.some(({ text }) => text.endsWith(' begins')))
-    users = new Users(deployment.url, residents)
+    await deployment.start(roles)
+    users = new Users(deployment.url)
     for (const event of events) outcomes.push(await observe(event, deployment, users, drains ? settleMs : marginMs))
     return outcomes
   } finally {
     users?.close()
     await deployment.close()
-    const lines = deployment.lines.map(
-      ({ atMs, pod, text }) => `${new Date(atMs).toISOString()} ${pod.name} (slot ${pod.slot}) ${text}\n`,
-    )
-    if (log !== undefined) writeFileSync(log, lines.join(''), { flag: 'a' })
+    deployment.flushLines(log)
   }
 }
-
-const observe = async (
-  { title, run }: DrillEvent,
-  deployment: Deployment,
-  users: Users,
-  waitMs: number,
-): Promise<Outcome> => {
-  console.error(`${new Date().toISOString()} ${title}`)
-  await users.connected()
-  const startMs = Date.now()
-  const stalls = monitorEventLoopDelay()
-  stalls.enable()
-  let fault: Fault | undefined
-  const activity = await users.during(async () => {
-    await delay(marginMs)
-    fault = await run(deployment, users)
-    await users.connected()
-    await delay(marginMs)
-  })
-  const evidence = {
-    ...activity,
-    residents: users.residents,
-    lines: deployment.lines,
-    startMs,
-    endMs: Date.now(),
-    fault,
-  }
-  const count = async (): Promise<Count[]> => [
-    failedRequests(evidence),
-    wrongDeliveries(evidence),
-    wrongRuns(evidence),
-    await wrongState(deployment.of('web'), users),
-  ]
-  await within(waitMs, async () => (await count()).slice(1).every(({ others }) => others.length === 0))
-  await delay(marginMs) // for a late duplicate
-  const slowestMs = Math.max(...[...activity.messages, ...activity.flagWrites].map(({ durationMs }) => durationMs))
-  const counts = await count()
-  stalls.disable()
-  progress(`${counts.map(cellOf).join(', ')}; the drill itself stood still for at most ${seconds(stalls.max / 1e6)}`)
-  return { title, counts, slowestMs }
-}
-
-const cellOf = ({ total, own, others }: Count): string =>
-  `${others.length} of ${total}${own === 0 ? '' : ` (and ${own} of its own)`}`
 
 const tableOf = (outcomes: readonly Outcome[]): string =>
   markdown(

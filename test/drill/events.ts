@@ -14,15 +14,11 @@ const pauseMs = 8000
 const wrongKeyMs = 10_000
 const titles: Readonly<Record<Role, string>> = { web: 'a web process', worker: 'the worker of the job' }
 
-/** As Kubernetes does it: a new process becomes ready, and then an old one gets SIGTERM. */
 export const rollingDeploy = (title: string, times: number): DrillEvent => ({
   title,
   run: async (deployment) => {
     for (let i = 0; i < times; i++) {
-      for (const old of [...deployment.pods]) {
-        await deployment.add(old.role)
-        await deployment.end(old, 'SIGTERM')
-      }
+      for (const old of [...deployment.pods]) await deployment.replace(old)
     }
     return undefined
   },

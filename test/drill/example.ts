@@ -13,3 +13,10 @@ export const installExample = (): void => {
     stdio: 'inherit',
   })
 }
+
+/** Builds the package and the example's server, without its page. */
+export const buildServer = (): void => {
+  execFileSync('npm', ['run', 'build'], { stdio: 'inherit' })
+  installExample()
+  execFileSync('npx', ['tsc', '--project', 'server'], { cwd: exampleFolder, stdio: 'inherit' })
+}

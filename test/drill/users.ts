@@ -32,6 +32,7 @@ export interface Activity {
 }
 
 const messageIntervalMs = 25
+const residentCount = 24
 
 /** Real clients of the example: they use the load balancer, and never repeat a request. */
 export class Users {
@@ -41,12 +42,13 @@ export class Users {
   #serial = 0
   #flagWrites = 0
 
+  /** @param maxFlags After so many flags, the writes begin with the first one again. */
   constructor(
     private readonly url: string,
-    count: number,
+    private readonly maxFlags = Infinity,
   ) {
-    this.residents = Array.from({ length: count }, (_, i) =>
-      this.#enter(`user-${i}`, i < count / 2 ? 'lobby' : 'garden'),
+    this.residents = Array.from({ length: residentCount }, (_, i) =>
+      this.#enter(`user-${i}`, i < residentCount / 2 ? 'lobby' : 'garden'),
     )
   }
 
@@ -104,7 +106,7 @@ export class Users {
   /** Each flag is written three times in a row and then left alone, so that it must outlive its writers. */
   async #writeFlag(): Promise<Exchange> {
     const write = this.#flagWrites++
-    const [name, on] = [`flag-${Math.floor(write / 3)}`, write % 2 === 0]
+    const [name, on] = [`flag-${Math.floor(write / 3) % this.maxFlags}`, write % 2 === 0]
     const exchange = await this.#request('PUT', `/flags/${name}`, { on })
     this.flags.set(name, exchange.isOk ? on : undefined)
     return exchange
