@@ -1,4 +1,4 @@
-import type { RemoteInfo } from 'node:dgram'
+import { type RemoteInfo, Socket } from 'node:dgram'
 import { once } from 'node:events'
 import { fromEvent } from 'rxjs'
 import type { DigestMessage, Message } from '../../../src/core/protocol/message.js'
@@ -8,6 +8,31 @@ import { message } from './messages.js'
 import { closeAll, next, problem, several, unusedAddress } from './sockets.js'
 
 afterEach(closeAll)
+
+// test/package/closed-ports.mjs shows the same on Bun itself.
+describe('a socket that fails a send with the refusal of an earlier datagram', () => {
+  const refuse = (...args: unknown[]): void => {
+    const sent = args.at(-1) as (error: Error) => void
+    queueMicrotask(() => sent(Object.assign(new Error('send ECONNREFUSED'), { code: 'ECONNREFUSED' })))
+  }
+  afterEach(() => jest.restoreAllMocks())
+
+  test('sends the datagram again', async () => {
+    const [a, b] = [await listeningUdp(), await listeningUdp()]
+    jest.spyOn(Socket.prototype, 'send').mockImplementationOnce(refuse).mockImplementationOnce(refuse)
+    const arrived = next(b.transport.received$)
+    a.transport.send(b.address, message(1))
+    expect(await arrived).toMatchObject({ content: { right: message(1) } })
+  })
+
+  test('gives up if that never ends, and does not report the receiver as refusing', async () => {
+    const [a, b] = [await listeningUdp({ refusalWaitMs: 0 }), await listeningUdp()]
+    jest.spyOn(Socket.prototype, 'send').mockImplementation(refuse)
+    const told = problem(a, 'unreachable')
+    a.transport.send(b.address, message(1))
+    expect(await told).toMatchObject({ refused: false })
+  })
+})
 
 describe('port checks over UDP', () => {
   test('a digest to a closed port is reported as refused', async () => {

@@ -29,6 +29,9 @@ interface Outgoing {
 
 const lineBreak = 0x0a
 
+/** In a burst to closed ports, each attempt sends at least half of the datagrams that remain. */
+const maxSendAttempts = 16
+
 /** Sends and receives the datagrams of one node. It reports what goes wrong and never throws. */
 export class Endpoint {
   readonly bound: Address
@@ -153,7 +156,8 @@ export class Endpoint {
   }
 
   /** Returns whether the system accepted the datagram. It may still find out later that it cannot send it. */
-  #sendTo({ socket, ip, port, address, datagram }: Outgoing): boolean {
+  #sendTo(outgoing: Outgoing, attempt = 1): boolean {
+    const { socket, ip, port, address, datagram } = outgoing
     const target = asReached(ip, this.#reach)
     if (!this.#isOpen) {
       this.#sent(address, null)
@@ -164,7 +168,11 @@ export class Endpoint {
       return false
     }
     try {
-      socket.send(datagram, port, target, (error) => this.#sent(address, error))
+      socket.send(datagram, port, target, (error: NodeJS.ErrnoException | null) => {
+        // Bun fails a send with the refusal of an earlier datagram, whatever its address was. This one has not left yet.
+        if (error?.code === 'ECONNREFUSED' && attempt < maxSendAttempts) this.#sendTo(outgoing, attempt + 1)
+        else this.#sent(address, error)
+      })
       return true
     } catch (error) {
       this.#sent(address, error as Error)
@@ -176,7 +184,7 @@ export class Endpoint {
     this.#pendingSends.end()
     if (error === null || !this.#isOpen) return
     const kind = error.code === 'EMSGSIZE' ? 'oversized' : isOutOfResources(error) ? 'not-sent' : 'unreachable'
-    this.#report(address, kind, error.message, true, error.code === 'ECONNREFUSED')
+    this.#report(address, kind, error.message)
   }
 
   #report(address: string, kind: TransportProblem['kind'], detail: string, outbound = true, refused = false): void {
