@@ -4,7 +4,7 @@ import { systemRandom } from '../../../lib/random.js'
 import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 
-/** The options of the TCP transport. Defaults are in {@link nssocketDefaults}. */
+/** The options of the TCP transport. `docs/reference/api.md` lists the defaults. */
 export interface NssocketTransportOptions {
   /** The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. */
   readonly connectTimeoutMs: number

@@ -6,7 +6,7 @@ import { lookUp, type Lookup } from '../lookup.js'
 import { completeOptions, longestTimerMs } from '../options.js'
 import type { Codec } from '../transport.js'
 
-/** The options of the UDP transport. Defaults are in {@link udpDefaults}. */
+/** The options of the UDP transport. `docs/reference/api.md` lists the defaults. */
 export interface UdpTransportOptions {
   /**
    * Bytes that one datagram, and so one message, may have. A longer message is not sent and reported as `oversized`: set the
