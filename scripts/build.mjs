@@ -80,6 +80,7 @@ await build({
   hash: false,
   platform: 'browser',
   target: 'es2022',
+  checks: { pluginTimings: false },
   deps: { onlyBundle: [] },
   logLevel: 'warn',
 })

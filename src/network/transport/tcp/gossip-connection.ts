@@ -107,7 +107,7 @@ export class GossipConnection {
 
   /**
    * nssocket calls the deprecated `Buffer()`, for which Node inspects the call stack. Below the RxJS operators of a node, that doubles
-   * the cost of its `send`. A microtask starts with an empty stack.
+   * the cost of its `send`. A microtask starts with an empty stack. Only the build of the package replaces that call.
    */
   #enqueue(encoded: Encoded): void {
     if (this.#queued.push(encoded) === 1) void Promise.resolve().then(this.flush)

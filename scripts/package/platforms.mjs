@@ -1,0 +1,143 @@
+// Runs the programs of test/package on other runtimes, from bundles, and beside missing or old frameworks.
+// docs/reference/platforms.md lists these versions.
+import { cpSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { makeAuthority } from '../../test/network/security/certificates.ts'
+import { createProject, Failed, npmInstall, project, root, run, step } from './steps.mjs'
+
+const tools = createProject('tools')
+const tool = (name) => join(tools, 'node_modules/.bin', name)
+const esbuild = join(root, 'node_modules/.bin/esbuild')
+
+const copyPrograms = (folder) => cpSync(join(root, 'test/package'), folder, { recursive: true })
+
+/** Installs the runtimes and bundlers, which are too large for `devDependencies`. */
+export const installTools = () => npmInstall(tools, 'bun@1.5.0', 'deno@2.9.6', 'webpack@5.114.2', '@vercel/ncc@0.45.0')
+
+const webpack = `require('webpack')(JSON.parse(process.argv[1]), (error, stats) => {
+  if (error || stats.hasErrors()) throw error ?? new Error(stats.toString('errors-only'))
+})`
+const requireBanner = `import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);`
+const forNode = ['--bundle', '--platform=node']
+
+/** Each bundles a program into a folder, with its default settings for Node. */
+const bundlers = {
+  webpack: (entry, path, mode = 'production') => {
+    const configuration = JSON.stringify({ target: 'node', mode, entry, output: { path } })
+    run(process.execPath, ['--eval', webpack, configuration], { cwd: tools })
+  },
+  esbuild: (entry, folder) => run(esbuild, [entry, ...forNode, `--outfile=${folder}/main.cjs`]),
+  'esbuild as ESM': (entry, folder) =>
+    run(esbuild, [entry, ...forNode, '--format=esm', `--banner:js=${requireBanner}`, `--outfile=${folder}/main.mjs`]),
+  ncc: (entry, folder) => run(tool('ncc'), ['build', entry, '--no-cache', '--out', folder]),
+}
+
+/** Returns the path of the bundle, in a project without `node_modules`. */
+function bundle(bundler, program, webpackMode) {
+  const folder = createProject(`${program} by ${bundler}`)
+  bundlers[bundler](join(project, program), folder, webpackMode)
+  // webpack moves licence comments into a text file.
+  const files = readdirSync(folder).filter((file) => file !== 'package.json' && !file.endsWith('.LICENSE.txt'))
+  if (files.length !== 1) throw new Failed(`${bundler} made more than one file: ${files.join(', ')}`)
+  return join(folder, files[0])
+}
+
+function expectResults(program, expected) {
+  for (const [entryPoint, pattern] of Object.entries(expected)) {
+    const result = run(process.execPath, [program, entryPoint])
+    if (!pattern.test(result)) throw new Failed(`${entryPoint}: expected ${pattern}, but got ${result}`)
+  }
+}
+
+const advice = (problem, name) => new RegExp(`^CONFIG: grapevine-rx/.* ${problem}.* npm install .*${name}`)
+
+/** The user's project must not have any optional peer dependency yet. */
+export async function checkMissingPeers() {
+  const missing = (name) => advice('does not load', name)
+  const expected = {
+    core: /^loads/,
+    next: /^loads/,
+    opentelemetry: /^loads/,
+    inspector: missing('prom-client'),
+    nestjs: missing('@nestjs/common'),
+    'nestjs/microservices': missing('@nestjs/'),
+    'nestjs/socket.io': missing('socket.io'),
+    'socket.io': missing('socket.io-adapter'),
+  }
+  copyPrograms(project)
+  await step('entry points name a missing package', () => expectResults('integrations.cjs', expected))
+  for (const bundler of Object.keys(bundlers)) {
+    await step(`they name it in a bundle of ${bundler}`, () =>
+      // Minifying takes most of webpack's time. The bundle of the cluster is minified.
+      expectResults(bundle(bundler, 'integrations.cjs', 'none'), expected),
+    )
+  }
+}
+
+const optionalForNestjs = ['@nestjs/microservices', '@nestjs/websockets', '@nestjs/platform-express', 'class-*']
+
+/** npm installs the package beside old frameworks, and only the entry points for those frameworks refuse them. */
+export function checkOldPeers(tarball) {
+  const folder = createProject('old')
+  const angular = ['core', 'common', 'compiler'].map((name) => `@angular/${name}@19.2.25`)
+  const nestjs = ['core', 'common'].map((name) => `@nestjs/${name}@10.4.22`)
+  npmInstall(
+    folder,
+    '--ignore-scripts',
+    tarball,
+    ...angular,
+    ...nestjs,
+    'prom-client@14.2.0',
+    'socket.io-adapter@2.5.2',
+  )
+  copyPrograms(folder)
+  const old = (name) => advice('is older', `${name}@latest`)
+  const expected = {
+    core: /^loads/,
+    inspector: old('prom-client'),
+    nestjs: old('@nestjs/common'),
+    'nestjs/microservices': old('@nestjs/common'),
+    'socket.io': old('socket.io-adapter'),
+  }
+  expectResults(join(folder, 'integrations.cjs'), expected)
+  const external = optionalForNestjs.map((name) => `--external:${name}`)
+  const bundled = join(createProject('old bundle'), 'main.cjs')
+  run(esbuild, ['integrations.cjs', ...forNode, ...external, `--outfile=${bundled}`], { cwd: folder })
+  expectResults(bundled, expected)
+
+  const useAngular = `await import('@angular/compiler')
+    const { provideGossip } = await import('grapevine-rx/angular')
+    try { provideGossip({ url: '/' }) } catch ({ message }) { console.log(message) }`
+  const said = run(process.execPath, ['--input-type=module', '--eval', useAngular], { cwd: folder })
+  if (!said.includes('needs Angular 20')) throw new Failed(`Angular 19 was not refused: ${said}`)
+}
+
+/** The newest Node of a major version. */
+const nodeOf = (major) =>
+  run('npx', ['--yes', '--package', `node@${major}`, 'node', '--print', 'process.execPath']).trim()
+
+/** Loads the entry points, and runs the cluster, on each runtime. Then runs the cluster from each bundle. */
+export async function checkPlatforms(entryPoints, nodeMajors) {
+  const { issue } = await makeAuthority()
+  const certificates = { ada: await issue('ada'), bob: await issue('bob') }
+  writeFileSync(join(project, 'certificates.json'), JSON.stringify(certificates))
+  writeFileSync(join(project, 'all.mjs'), entryPoints.map(({ name }) => `await import('${name}')`).join('\n'))
+  writeFileSync(join(project, 'all.cjs'), entryPoints.map(({ name }) => `require('${name}')`).join('\n'))
+
+  const runOn = (runtime, ...flags) => {
+    for (const program of ['all.mjs', 'all.cjs', 'application.mjs', 'closed-ports.mjs']) {
+      run(runtime, [...flags, program], { isSilent: true })
+    }
+    return /\d+\.\d+\.\d+/.exec(run(runtime, ['--version']))[0]
+  }
+  for (const major of nodeMajors) await step(`run on Node ${major}`, () => runOn(nodeOf(major)))
+  await step('run on Bun', () => runOn(tool('bun')))
+  await step('run on Deno', () =>
+    runOn(tool('deno'), 'run', ...['net', 'read', 'write', 'env', 'sys'].map((name) => `--allow-${name}`)),
+  )
+  for (const bundler of Object.keys(bundlers)) {
+    await step(`run a bundle of ${bundler}`, () => {
+      run(process.execPath, [bundle(bundler, 'application.mjs')], { isSilent: true })
+    })
+  }
+}

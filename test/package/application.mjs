@@ -1,0 +1,79 @@
+// Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
+// It prints nothing, and ends by itself: nothing that the library opened may remain.
+import { createGossip, nssocketTransport, udpTransport } from 'grapevine-rx'
+import { inspect } from 'grapevine-rx/inspector'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createMessages } from 'grapevine-rx/messages'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import assert from 'node:assert/strict'
+import { randomBytes } from 'node:crypto'
+import { mkdtempSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { filter, firstValueFrom } from 'rxjs'
+
+const certificates = JSON.parse(readFileSync('certificates.json', 'utf8'))
+const encryptionKeys = [randomBytes(32).toString('base64')]
+
+const networks = {
+  TCP: { transport: () => nssocketTransport() },
+  'TCP with a key': { transport: () => nssocketTransport(), options: { encryptionKeys } },
+  'UDP with a key': { transport: () => udpTransport(), options: { encryptionKeys } },
+  TLS: { transport: (name) => nssocketTransport({ tls: certificates[name] }) },
+}
+
+const first = (stream$, fits) => firstValueFrom(stream$.pipe(filter(fits)))
+
+async function start(name, seeds, { transport, options }) {
+  const gossip = createGossip({ cluster: 'package', name, seeds, ...options }, { transport: transport(name) })
+  const flags = createSharedMap(gossip, 'flags', { file: join(mkdtempSync('map-'), 'flags.json') })
+  const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
+  await gossip.start()
+  return { ...node, messages: await createMessages(gossip) }
+}
+
+async function openDashboard(gossip) {
+  const { url } = await inspect(gossip)
+  const get = async (path) => (await globalThis.fetch(url + path)).text()
+  assert.match(await get(''), /<grapevine-dashboard>/)
+  assert.match(await get('main.js'), /grapevine-dashboard/)
+  assert.match(await get('metrics'), /^grapevine_joined 1$/m)
+}
+
+async function use(network) {
+  const ada = await start('ada', [], network)
+  const bob = await start('bob', [`127.0.0.1:${ada.gossip.address.port}`], network)
+
+  const update = first(bob.gossip.updates$, ({ key }) => key === 'greeting')
+  ada.gossip.set('greeting', 'hello')
+  assert.equal((await update).value, 'hello')
+
+  ada.messages.answer('double', (number) => 2 * number)
+  assert.equal(await firstValueFrom(bob.messages.request('ada', 'double', 21)), 42)
+
+  ada.presence.track('lobby', 'ada', {})
+  await first(bob.presence.list$('lobby'), ({ size }) => size === 1)
+
+  ada.flags.set('beta', true)
+  await ada.flags.replicated()
+  assert.equal(bob.flags.get('beta'), true)
+
+  let runs = 0
+  await Promise.all([ada, bob].map(({ jobs }) => jobs.once('count', () => void runs++)))
+  assert.equal(runs, 1)
+
+  await openDashboard(ada.gossip)
+
+  const left = first(bob.gossip.membership$, ({ kind }) => kind === 'left')
+  await ada.gossip.leave()
+  await left
+  await bob.gossip.leave()
+}
+
+// No top-level `await`, which a CommonJS bundle cannot contain.
+for (const [name, network] of Object.entries(networks)) {
+  use(network).catch((error) => {
+    console.error(`${name}:`, error)
+    process.exit(1)
+  })
+}

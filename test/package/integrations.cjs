@@ -1,0 +1,23 @@
+// Prints the result of loading each entry point that needs another package. The paths are literal, so that a bundler finds them.
+const entryPoints = {
+  core: () => require('grapevine-rx'),
+  inspector: () => require('grapevine-rx/inspector'),
+  nestjs: () => require('grapevine-rx/nestjs'),
+  'nestjs/microservices': () => require('grapevine-rx/nestjs/microservices'),
+  'nestjs/socket.io': () => require('grapevine-rx/nestjs/socket.io'),
+  next: () => require('grapevine-rx/next'),
+  opentelemetry: () => require('grapevine-rx/opentelemetry'),
+  'socket.io': () => require('grapevine-rx/socket.io'),
+}
+
+const resultOf = (load) => {
+  try {
+    load()
+    return 'loads'
+  } catch ({ code, message }) {
+    return `${code}: ${message}`
+  }
+}
+
+const [, , name] = process.argv
+console.log(resultOf(entryPoints[name]))
