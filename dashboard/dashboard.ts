@@ -1,10 +1,17 @@
-import { Component, computed, inject } from '@angular/core'
+import { Component, computed, effect, inject } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
+import type { Span } from '../src/integrations/inspector/history/series.js'
+import { Charts } from './charts.js'
 import { Events } from './events.js'
-import { MeasurementHistory } from './measurements.js'
+import { formatSecond } from './format.js'
+import { History } from './history.js'
+import { Jobs } from './jobs.js'
 import { Members } from './members.js'
-import { PhiChart } from './phi-chart.js'
-import { Ring } from './ring.js'
+import { NodeDetails } from './node-details.js'
+import { NodeMap } from './node-map.js'
+import { Summary } from './summary.js'
+import { SharedValues, ValueList } from './values.js'
+import { View } from './view.js'
 
 const connectionTexts = {
   connecting: 'Connecting',
@@ -13,64 +20,97 @@ const connectionTexts = {
   denied: 'Access denied; reload to log in',
 }
 
-/** The whole page. */
+const statusTexts = {
+  idle: 'This node has not been started.',
+  joining: 'This node has not joined the cluster yet, so it may not know all members.',
+  joined: '',
+  draining: 'This node drains, and may stop soon. Its history ends with it.',
+  stopped: 'This node has stopped.',
+}
+
+const spans: readonly { readonly span: Span; readonly label: string }[] = [
+  { span: '5m', label: '5 min' },
+  { span: '1h', label: '1 h' },
+  { span: '24h', label: '24 h' },
+]
+
+/** The whole page: the overview, or the page of one member. */
 @Component({
   selector: 'grapevine-dashboard',
-  imports: [Events, Members, PhiChart, Ring],
+  imports: [Charts, Events, Jobs, Members, NodeDetails, NodeMap, SharedValues, Summary, ValueList],
   template: `
+    @let node = connection() === 'denied' ? undefined : history.latest();
     <header>
-      <h1>{{ latest()?.node ?? 'grapevine-rx' }}</h1>
-      <p role="status" class="connection" [class]="cluster.connection()">{{ connection() }}</p>
-      <dl>
-        @for (figure of figures(); track figure.name) {
-          <div [class]="figure.mark">
-            <dt>{{ figure.name }}</dt>
-            <dd>{{ figure.value }}</dd>
-          </div>
-        }
-      </dl>
+      <h1>
+        <a [href]="view.linkTo('node', undefined)">{{ node?.cluster ?? 'grapevine-rx' }}</a>
+      </h1>
+      @if (node?.name; as name) {
+        <p class="quiet">
+          as seen by <a [href]="view.linkTo('node', name)">{{ name }}</a>
+        </p>
+      }
+      <p role="status" class="pill" [class]="connection()"><i class="mark"></i>{{ connectionTexts[connection()] }}</p>
+      @if (node) {
+        <nav aria-label="Span of the charts">
+          @for (each of spans; track each.span) {
+            <a [href]="view.linkTo('span', each.span)" [attr.aria-current]="each.span === view.span()">{{
+              each.label
+            }}</a>
+          }
+        </nav>
+      }
     </header>
-    <main [class.outdated]="cluster.connection() === 'lost'">
-      <section aria-labelledby="ring">
-        <h2 id="ring">Cluster</h2>
-        <cluster-ring />
-      </section>
-      <section aria-labelledby="phi">
-        <h2 id="phi">Suspicion (phi)</h2>
-        <phi-chart />
-      </section>
-      <section aria-labelledby="events" class="events">
-        <h2 id="events">Events</h2>
-        <event-list />
-      </section>
-      <section aria-labelledby="members" class="wide">
-        <h2 id="members">Members</h2>
-        <member-table />
-      </section>
-    </main>
+    @if (node) {
+      <main>
+        @if (connection() === 'lost') {
+          <p class="note wide error">This page shows the state at {{ formatSecond(node.at) }}.</p>
+        } @else if (statusTexts[node.status]; as text) {
+          <p class="note wide warning">{{ text }}</p>
+        }
+        @if (view.peer(); as name) {
+          <a class="wide back" [href]="view.linkTo('node', undefined)">← All nodes</a>
+          <node-details class="panel" [name]="name" />
+          <event-list class="panel" />
+          <history-charts class="panel" />
+          <div class="wide pair">
+            <job-table class="panel" />
+            <section class="panel">
+              <h2>Values</h2>
+              <value-list heading="Published by this member" [entries]="entries()" />
+            </section>
+          </div>
+        } @else {
+          <cluster-summary class="wide" />
+          <node-map class="panel" />
+          <event-list class="panel" />
+          <history-charts class="panel" />
+          <div class="wide pair">
+            <job-table class="panel" />
+            <shared-values class="panel" />
+          </div>
+          <member-table class="panel wide" />
+        }
+      </main>
+    }
   `,
 })
 export class Dashboard {
-  readonly cluster = injectCluster()
-  readonly history = inject(MeasurementHistory).all
-  readonly latest = computed(() => this.history().at(-1))
-  readonly connection = computed(() => connectionTexts[this.cluster.connection()])
+  readonly history = inject(History)
+  readonly view = inject(View)
+  readonly connectionTexts = connectionTexts
+  readonly statusTexts = statusTexts
+  readonly spans = spans
+  readonly formatSecond = formatSecond
+  readonly #cluster = injectCluster()
 
-  readonly figures = computed(() => {
-    const members = [...this.cluster.members().values()]
-    const count = (status: string): number => members.filter((member) => member.status === status).length
-    const { limitPerSecond = Infinity, waitingKeys = 0 } = this.latest()?.pressure ?? {}
-    const failed = count('failed')
-    return [
-      { name: 'alive', value: count('alive'), mark: '' },
-      { name: 'failed', value: failed, mark: failed > 0 ? 'bad' : '' },
-      { name: 'left', value: count('left'), mark: '' },
-      {
-        name: 'write limit',
-        value: Number.isFinite(limitPerSecond) ? `${Math.round(limitPerSecond)}/s` : 'none',
-        mark: '',
-      },
-      { name: 'waiting keys', value: waitingKeys, mark: waitingKeys > 0 ? 'bad' : '' },
-    ]
-  })
+  /** The page is live only while both of its streams are. */
+  readonly connection = computed(() =>
+    this.history.connection() === 'open' ? this.#cluster.connection() : this.history.connection(),
+  )
+  readonly entries = computed(() => this.#cluster.entries(this.view.peer() ?? '')())
+
+  constructor() {
+    const cluster = computed(() => this.history.latest()?.cluster)
+    effect(() => (document.title = [this.view.peer(), cluster(), 'grapevine-rx'].filter(Boolean).join(' · ')))
+  }
 }

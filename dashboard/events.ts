@@ -1,39 +1,151 @@
-import { Component, computed } from '@angular/core'
-import { injectCluster } from '../src/integrations/angular/index.js'
-import { explainFailure } from '../src/core/events.js'
+import { Component, computed, inject, linkedSignal, signal } from '@angular/core'
+import type { LoggedEvent } from '../src/integrations/inspector/history/message.js'
+import { formatCount, formatTime } from './format.js'
+import { History } from './history.js'
+import { NodeLink } from './nodes.js'
+import { View } from './view.js'
 
-/** What happened to members, latest first. */
+/** Events of one kind share a row while they follow each other this closely, as in a partition or a deploy. */
+const burstGapMs = 30_000
+const minBurstSize = 3
+const rowsPerPage = 50
+
+const statusTexts: Readonly<Record<string, string>> = {
+  joining: 'This node started',
+  joined: 'This node joined',
+  draining: 'This node began to drain',
+  stopped: 'This node stopped',
+}
+
+export const isProblem = ({ kind, severity = 'info' }: LoggedEvent): boolean => kind === 'failed' || severity !== 'info'
+
+/** When an event happened last. */
+export const lastAtOf = ({ at, repeated }: LoggedEvent): number => repeated?.lastAt ?? at
+
+/** One event, or a burst. */
+interface Row {
+  /** The oldest event. */
+  readonly first: LoggedEvent
+  readonly events: LoggedEvent[]
+}
+
+/** A diagnostic counts from its last time, so that a problem which goes on stays at the top. A failure counts from the first. */
+const rowAt = ({ first, events }: Row): number => (first.severity ? Math.max(...events.map(lastAtOf)) : first.at)
+
+/** Membership events and diagnostics, latest first. On the page of a member, those about it. */
 @Component({
   selector: 'event-list',
+  imports: [NodeLink],
   template: `
-    <ol aria-live="polite" tabindex="0">
-      @for (event of events(); track event.at + event.peer + event.kind) {
-        <li>
-          <time>{{ timeOf(event.at) }}</time>
-          <b [class]="event.kind">{{ event.peer }} {{ event.kind }}</b>
-          @if (event.kind === 'failed') {
-            <p>{{ explain(event) }}</p>
+    <div class="heading">
+      <h2>Events and diagnostics</h2>
+      <label><input type="checkbox" (change)="onlyProblems.set(box.checked)" #box /> Only problems</label>
+    </div>
+    <ol tabindex="0" aria-label="Events and diagnostics">
+      @for (row of rows().slice(0, limit()); track row.first.id) {
+        @let event = row.first;
+        <li
+          [class]="event.severity ?? event.kind"
+          (pointerenter)="view.cursorAt.set(rowAt(row))"
+          (pointerleave)="view.cursorAt.set(undefined)"
+        >
+          <i class="mark"></i>
+          <time>{{ timeOf(rowAt(row)) }}</time>
+          <b>
+            @if (event.kind === 'status') {
+              {{ statusTexts[event.text ?? ''] }}
+            } @else if (event.severity) {
+              {{ event.kind }} <small>{{ event.severity }}</small>
+            } @else if (row.events.length > 1) {
+              {{ peersOf(row).length }} {{ peersOf(row).length > 1 ? 'nodes' : 'node' }} {{ event.kind }}
+            } @else {
+              <node-link [name]="event.peer ?? ''" /> {{ event.kind }}
+            }
+          </b>
+          @if (event.text && event.kind !== 'status') {
+            <p>{{ row.events.length > 1 ? 'The first: ' : '' }}{{ event.text }}</p>
+          }
+          @if (totalsOf(row); as totals) {
+            <p>{{ totals }}</p>
+          }
+          @if (row.events.length > 1 || (event.severity && event.peer && event.peer !== view.peer())) {
+            @let peers = peersOf(row);
+            @let shown = expanded() === event.id ? peers : peers.slice(0, 3);
+            <p class="peers">
+              @for (peer of shown; track peer) {
+                <node-link [name]="peer" />
+              }
+              @if (shown.length < peers.length) {
+                <button type="button" (click)="expanded.set(event.id)">{{ peers.length - shown.length }} more</button>
+              }
+            </p>
           }
         </li>
       } @empty {
-        <li>Nothing has happened since this page was opened</li>
+        <li class="quiet empty">Nothing since {{ timeOf(history.node().recordedSince) }}.</li>
+      }
+      @if (rows().length > limit()) {
+        <li class="empty">
+          <button type="button" (click)="limit.set(limit() + ${rowsPerPage})">Show older ones</button>
+        </li>
       }
     </ol>
   `,
 })
 export class Events {
-  readonly #cluster = injectCluster()
-  /** With the last failure of each member: people open this page after something has failed. */
-  readonly events = computed(() => {
-    const seen = this.#cluster.events()
-    const earlier = [...this.#cluster.members().values()]
-      .flatMap(({ lastFailure }) => lastFailure ?? [])
-      .filter((failure) => !seen.some(({ peer, at }) => peer === failure.peer && at === failure.at))
-    return [...earlier, ...seen].reverse().sort((one, other) => other.at - one.at)
+  readonly history = inject(History)
+  readonly view = inject(View)
+  readonly statusTexts = statusTexts
+  readonly rowAt = rowAt
+  readonly onlyProblems = signal(false)
+  /** The row that shows all its peers. */
+  readonly expanded = signal('')
+  readonly limit = linkedSignal({ source: this.view.peer, computation: () => rowsPerPage })
+  readonly #ownName = computed(() => this.history.node().name)
+
+  readonly rows = computed(() => {
+    const open = this.view.peer()
+    const isAboutOpen = ({ peer = this.#ownName() }: LoggedEvent): boolean => open === undefined || peer === open
+    const events = this.history
+      .events()
+      .filter((event) => isAboutOpen(event) && (!this.onlyProblems() || isProblem(event)))
+    return rowsOf(events.sort((one, other) => one.at - other.at)).reverse()
   })
-  readonly explain = explainFailure
 
   timeOf(at: number): string {
-    return new Date(at).toLocaleTimeString()
+    return formatTime(at, this.history.node().at)
   }
+
+  peersOf({ events }: Row): readonly string[] {
+    return [...new Set(events.flatMap(({ peer }) => peer ?? []))]
+  }
+
+  /** Empty for something that happened once. */
+  totalsOf({ first, events }: Row): string {
+    const times = events.reduce((sum, { repeated }) => sum + (repeated?.times ?? 1), 0)
+    if (times === 1 || (first.severity === undefined && times === this.peersOf({ first, events }).length)) return ''
+    const lost = events.reduce((sum, { lostMessages = 0 }) => sum + lostMessages, 0)
+    const when = first.severity ? `since ${this.timeOf(first.at)}` : `until ${this.timeOf(events.at(-1)?.at ?? 0)}`
+    return `${formatCount(times)} times ${when}${lost > 0 ? `, ${formatCount(lost)} messages in all` : ''}.`
+  }
+}
+
+/** Takes and returns the oldest first. */
+const rowsOf = (events: readonly LoggedEvent[]): Row[] => {
+  const bursts: Row[] = []
+  const latestOfKind = new Map<string, Row>()
+  for (const event of events) {
+    const burst = event.kind === 'status' ? undefined : latestOfKind.get(event.kind)
+    if (burst !== undefined && event.at - (burst.events.at(-1)?.at ?? 0) <= burstGapMs) burst.events.push(event)
+    else {
+      const row = { first: event, events: [event] }
+      bursts.push(row)
+      latestOfKind.set(event.kind, row)
+    }
+  }
+  return bursts
+    .flatMap((row) =>
+      row.events.length >= minBurstSize ? row : row.events.map((first) => ({ first, events: [first] })),
+    )
+    .sort((one, other) => rowAt(one) - rowAt(other))
 }

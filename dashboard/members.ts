@@ -1,109 +1,107 @@
 import { Component, computed, inject, signal, untracked } from '@angular/core'
-import { injectCluster, type MemberView } from '../src/integrations/angular/index.js'
-import { byName } from './by-name.js'
-import { MeasurementHistory } from './measurements.js'
-import { Selection } from './selection.js'
+import { injectCluster } from '../src/integrations/angular/index.js'
+import { formatDuration } from './format.js'
+import { byUrgency, type Node, Nodes } from './nodes.js'
+import { type Entry, firstEntries } from './values.js'
+import { View } from './view.js'
 
-/** Failed members come first. */
-const rank = { failed: 0, alive: 1, left: 2 }
+/** A row shows at most this many values. The search and the page of the member have the others. */
+const maxValues = 4
+const rowsPerPage = 50
 
-/** A row shows at most this many values. The search finds the others. */
-const maxValues = 20
-
-/** All members with their first values, with a search. */
+/** The members with their first values, the most urgent first, with a search. */
 @Component({
   selector: 'member-table',
   template: `
-    <input
-      type="search"
-      aria-label="Search"
-      placeholder="Search names and values"
-      (input)="search.set(field.value)"
-      #field
-    />
-    <div class="scroll" tabindex="0" role="region" aria-label="Members">
-      <table>
-        <thead>
-          <tr>
-            <th scope="col">Name</th>
-            <th scope="col">Status</th>
-            <th scope="col">Address</th>
-            <th scope="col" class="number">Phi</th>
-            <th scope="col">Values</th>
-          </tr>
-        </thead>
-        <tbody>
-          @for (row of rows(); track row.name) {
-            <tr [class.selected]="selection.name() === row.name">
-              <th scope="row">
-                <button
-                  type="button"
-                  [attr.aria-pressed]="selection.name() === row.name"
-                  (click)="selection.toggle(row.name)"
-                >
-                  {{ row.name }}
-                </button>
-              </th>
-              <td [class]="row.status">{{ row.status }}</td>
-              <td>{{ row.address }}</td>
-              <td class="number">{{ phi()[row.name]?.toFixed(1) }}</td>
-              <td class="values">
-                @for (value of row.values; track $index) {
-                  <code>{{ value }}</code>
-                }
-                @if (row.values.length < row.valueCount) {
-                  <span>{{ row.values.length }} of {{ row.valueCount }} values</span>
-                }
-              </td>
-            </tr>
-          } @empty {
-            <tr>
-              <td colspan="5">{{ search() === '' ? 'No members yet' : 'No member matches' }}</td>
-            </tr>
-          }
-        </tbody>
-      </table>
+    <div class="heading">
+      <h2>Members</h2>
+      <input
+        type="search"
+        aria-label="Search members"
+        placeholder="Search names, roles and values"
+        (input)="search.set(field.value.toLowerCase())"
+        #field
+      />
     </div>
+    <table>
+      <thead>
+        <tr>
+          <th scope="col">Name</th>
+          <th scope="col">Status</th>
+          <th scope="col" class="optional">Roles</th>
+          <th scope="col" class="optional">Address</th>
+          <th scope="col" class="optional number">Phi</th>
+          <th scope="col" class="optional number">Lag</th>
+          <th scope="col" class="values">Values</th>
+        </tr>
+      </thead>
+      <tbody>
+        @for (row of rows().slice(0, limit()); track row.node.name) {
+          @let node = row.node;
+          <tr>
+            <th scope="row">
+              <a [href]="view.linkTo('node', node.name)">{{ node.name }}</a>
+            </th>
+            <td [class]="node.condition"><i class="mark"></i>{{ node.summary }}</td>
+            <td class="optional">{{ node.roles.join(', ') }}</td>
+            <td class="optional">{{ node.address }}</td>
+            <td class="optional number">{{ node.phi?.toFixed(1) }}</td>
+            <td class="optional number">{{ node.lagMs > 0 ? formatDuration(node.lagMs) : '' }}</td>
+            <td class="values">
+              @let values = row.values();
+              @for (value of values.first; track value.key) {
+                <code>{{ value.key }}: {{ value.text }}</code>
+              }
+              @if (values.first.length < values.count) {
+                <span class="quiet">{{ values.first.length }} of {{ values.count }} values</span>
+              }
+            </td>
+          </tr>
+        } @empty {
+          <tr>
+            <td colspan="7" class="quiet">{{ search() === '' ? 'No members yet.' : 'No member matches.' }}</td>
+          </tr>
+        }
+      </tbody>
+    </table>
+    @if (rows().length > limit()) {
+      <button type="button" (click)="limit.set(rows().length)">Show all {{ rows().length }}</button>
+    }
   `,
 })
 export class Members {
-  readonly selection = inject(Selection)
+  readonly view = inject(View)
   readonly search = signal('')
+  readonly limit = signal(rowsPerPage)
+  readonly formatDuration = formatDuration
   readonly #cluster = injectCluster()
-  readonly #history = inject(MeasurementHistory).all
-  readonly phi = computed(() => this.#history().at(-1)?.phi ?? {})
+  readonly #nodes = inject(Nodes)
 
-  readonly #members = computed(() =>
-    [...this.#cluster.members().values()]
-      .sort((one, other) => rank[one.status] - rank[other.status] || byName(one, other))
-      .map((member) => ({ member, entries: this.#cluster.entries(member.name) })),
-  )
-
-  /** Without a search, a row follows each change, and reads only the values that it shows. */
-  readonly #liveRows = computed(() =>
-    this.#members().map(({ member, entries }) => computed(() => rowOf(member, entries(), ''))),
-  )
-
-  /** A search may have to read all values, so it runs once for each measurement, not for each change. */
-  readonly #foundRows = computed(() => {
-    const wanted = this.search().toLowerCase()
-    this.#history()
-    return this.#members().flatMap(({ member, entries }) => {
-      const isFound = [member.name, member.status, member.address].some((text) => text.toLowerCase().includes(wanted))
-      const row = rowOf(member, untracked(entries), isFound ? '' : wanted)
-      return isFound || row.values.length > 0 ? [row] : []
-    })
+  /**
+   * A row follows each change of its member, and reads only the values that it shows. A search may have to read all values, so it
+   * runs only when the nodes change, which is about once a second.
+   */
+  readonly rows = computed(() => {
+    const wanted = this.search()
+    return this.#nodes
+      .all()
+      .toSorted(byUrgency)
+      .flatMap((node): Row[] => {
+        const entries = this.#cluster.entries(node.name)
+        const valuesWith = (text: string) => ({
+          first: firstEntries(entries(), text, maxValues),
+          count: entries().size,
+        })
+        const texts = [node.name, node.status, node.condition, node.address, ...node.roles]
+        if (texts.some((text) => text.toLowerCase().includes(wanted)))
+          return [{ node, values: computed(() => valuesWith('')) }]
+        const found = untracked(() => valuesWith(wanted))
+        return found.first.length > 0 ? [{ node, values: () => found }] : []
+      })
   })
-
-  readonly rows = computed(() => (this.search() === '' ? this.#liveRows().map((row) => row()) : this.#foundRows()))
 }
 
-/** A member with its first values that contain `wanted`. */
-const rowOf = ({ name, status, address }: MemberView, entries: ReadonlyMap<string, unknown>, wanted: string) => {
-  const values: string[] = []
-  for (const [key, value] of entries) {
-    const text = `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`
-    if (text.toLowerCase().includes(wanted) && values.push(text) === maxValues) break
-  }
-  return { name, status, address, values, valueCount: entries.size }
+interface Row {
+  readonly node: Node
+  readonly values: () => { readonly first: readonly Entry[]; readonly count: number }
 }

@@ -1,4 +1,5 @@
 import type { Parts } from './parts.js'
+import type { PeerName } from './protocol/message.js'
 
 /** Figures for monitoring. Counts and sums only rise while the node runs. */
 export interface Stats {
@@ -12,6 +13,8 @@ export interface Stats {
   readonly stalenessMs: number
   /** The longest time for which this node has been waiting for writes of a live peer that it has heard of. */
   readonly replicationLagMs: number
+  /** That time for each live peer whose writes this node waits for. */
+  readonly lagMsByPeer: ReadonlyMap<PeerName, number>
   /** The size of the state of all peers, which `maxStateBytes` limits. */
   readonly stateBytes: number
   /** The keys that have a value, of this node and all peers. Keys of namespaces count, too. */
@@ -24,6 +27,7 @@ export const statsBeforeStart: Stats = {
   pauseSumMs: 0,
   stalenessMs: 0,
   replicationLagMs: 0,
+  lagMsByPeer: new Map(),
   stateBytes: 0,
   keys: 0,
 }
@@ -51,12 +55,14 @@ export class StatsCollector {
     const { now, roundTrips } = context
     const { timedOut, unreachable } = exchange.initiator.pending
     const oldestMs = [...peers.live].reduce((ms, peer) => Math.min(ms, peer.lastArrivalMs), now.monotonicMs)
+    const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))
     return {
       exchanges: { answered: roundTrips.count, timedOut, unreachable },
       roundTripSumMs: roundTrips.sumMs,
       pauseSumMs: this.#pauseSumMs,
       stalenessMs: now.monotonicMs - oldestMs,
-      replicationLagMs: peers.behind().reduce((ms, peer) => Math.max(ms, peer.lagMs(now.monotonicMs)), 0),
+      replicationLagMs: Math.max(0, ...lagMsByPeer.values()),
+      lagMsByPeer,
       stateBytes: peers.bytes,
       keys: [context.own, ...peers.all()].reduce((sum, { entries }) => sum + entries.valueCount, 0),
     }

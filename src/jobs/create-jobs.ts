@@ -3,7 +3,7 @@ import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.
 import { didYouMean } from '../lib/options.js'
 import { show } from '../lib/show.js'
 import { Job, type JobContext, type JobDefinition } from './job.js'
-import { createRecords } from './progress.js'
+import { createRecords, statusesOf$ } from './progress.js'
 import { Timetable } from './timetable.js'
 import type { JobEvent, JobOptions, Jobs, JobsOptions, JobWork, OnceOptions, ScheduleOptions } from './types.js'
 
@@ -57,6 +57,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
 
   return {
     runs$: events.asObservable(),
+    statuses$: statusesOf$(records),
 
     schedule: (name, expression, work, options = {}) => {
       checkOptions('schedule', options, [...commonOptions, 'timezone', 'catchUpMs'])

@@ -12,7 +12,9 @@ export type {
   JobRun,
   Jobs,
   JobsOptions,
+  JobStatus,
   JobWork,
+  LastRun,
   OnceOptions,
   ScheduleOptions,
 } from './types.js'

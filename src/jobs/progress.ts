@@ -1,8 +1,10 @@
 import * as t from 'io-ts'
+import { concat, defer, filter, map, type Observable } from 'rxjs'
 import type { Gossip } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { createSharedMap, type SharedMap } from '../shared-map/index.js'
 import type { Timetable } from './timetable.js'
+import type { JobStatus } from './types.js'
 
 const unixMs = t.refinement(t.number, (ms) => !Number.isNaN(new Date(ms).getTime()), 'Unix ms')
 
@@ -45,6 +47,29 @@ export const createRecords = <V extends object>(gossip: Gossip<V>, file: string 
     }
   })
   return records
+}
+
+/** The status of each job, and then each change. */
+export const statusesOf$ = (records: Records): Observable<JobStatus> => {
+  const changes$ = records.changes$.pipe(
+    filter((change) => change.kind === 'set'),
+    map(({ key, value }) => statusOf(key, value)),
+  )
+  const current$ = defer(() => Array.from(records.entries(), ([key, record]) => statusOf(key, record)))
+  return concat(current$, changes$)
+}
+
+/** A key is `schedule:NAME` or `once:NAME`. */
+const statusOf = (key: string, { atMs, attempt, node, state, error, nextMs }: RunRecord): JobStatus => {
+  const kind = key.startsWith('once:') ? 'once' : 'schedule'
+  const scheduledAt = kind === 'once' ? undefined : new Date(atMs)
+  return {
+    name: key.slice(kind.length + 1),
+    kind,
+    lastRun:
+      attempt === 0 ? undefined : { scheduledAt, attempt, node, state: state === 'open' ? 'running' : state, error },
+    nextRunAt: nextMs === undefined ? undefined : new Date(nextMs),
+  }
 }
 
 /** How far the cluster has come with one job. */

@@ -24,6 +24,38 @@ export interface Jobs {
   once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
   /** The start and the end of each attempt on this node. No replay. Completes when the node stops. */
   readonly runs$: Observable<JobEvent>
+  /**
+   * How far the cluster has come with its jobs, also with those that only other nodes have registered. A new subscriber gets the status
+   * of each job, and then each change. Completes when the node stops.
+   *
+   * @example jobs.statuses$.pipe(filter(({ lastRun }) => lastRun?.state === 'failed')).subscribe(alert)
+   */
+  readonly statuses$: Observable<JobStatus>
+}
+
+/** What the cluster remembers of a job. */
+export interface JobStatus {
+  readonly name: string
+  /** The method that registered the job. */
+  readonly kind: 'schedule' | 'once'
+  /** The latest attempt on any node; `undefined` before the first. */
+  readonly lastRun: LastRun | undefined
+  /** The time of the run after that; `undefined` if there is none. It is in the past while the run waits, or no node has the job. */
+  readonly nextRunAt: Date | undefined
+}
+
+/** The latest attempt at a job. */
+export interface LastRun {
+  /** `undefined` for `once`. */
+  readonly scheduledAt: Date | undefined
+  /** Starts at 1. */
+  readonly attempt: number
+  /** The name of the node that made the attempt. */
+  readonly node: string
+  /** If that node dies, the state stays `running` until another node takes over. A run that the lock refused is `completed`. */
+  readonly state: 'running' | 'completed' | 'failed'
+  /** Why the run failed, in at most 500 characters. */
+  readonly error: string | undefined
 }
 
 /** The work of a job. It ends when it returns, when its promise settles, or when its Observable ends. */

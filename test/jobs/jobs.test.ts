@@ -1,5 +1,5 @@
 import { ConfigError, LifecycleError } from 'grapevine-rx'
-import { createJobs, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { createJobs, type JobStatus, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
 import { Timetable } from '../../src/jobs/timetable.js'
@@ -16,6 +16,20 @@ test('a scheduled job starts and completes on time in a marble test', () => {
       c: { kind: 'completed', name: 'report' },
     })
   })
+})
+
+test('statuses$ tells a node without the job about its runs, and a late subscriber about the last one', () => {
+  const cluster = new SimulatedCluster()
+  const [a, b] = cluster.startMany(['a', 'b'])
+  const { statuses$ } = createJobs(b)
+  const [early, late] = [[] as JobStatus[], [] as JobStatus[]]
+  statuses$.subscribe((status) => early.push(status))
+  createJobs(a).schedule('report', '*/5 * * * * *', nothing)
+  cluster.advanceBy(6000)
+  statuses$.subscribe((status) => late.push(status))
+  expect(early.map(({ lastRun }) => lastRun?.state)).toEqual([undefined, 'running', 'completed'])
+  const lastRun = { scheduledAt: new Date('2026-01-01T00:00:05Z'), attempt: 1, node: 'a:7000', state: 'completed' }
+  expect(late).toEqual([{ name: 'report', kind: 'schedule', lastRun, nextRunAt: new Date('2026-01-01T00:00:10Z') }])
 })
 
 describe('registration', () => {

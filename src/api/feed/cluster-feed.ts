@@ -24,8 +24,8 @@ import { type PresenceFeedOptions, presencePart$ } from './presence.js'
  * contains all members with all their values, which suits a dashboard for operators.
  */
 export interface ClusterFeedOptions<V extends object, M = unknown> {
-  /** Sends the members with their addresses and events, and their values under these keys. */
-  readonly keys?: readonly (keyof V & string)[] | undefined
+  /** Sends the members with their addresses and events, and their values under these keys, or under all. */
+  readonly keys?: readonly (keyof V & string)[] | 'all' | undefined
   /** Sends shared maps, under the names that the browser uses. */
   readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
   /** Sends the lists of presence topics. */
@@ -71,7 +71,7 @@ export function clusterFeed<V extends object, M = unknown>(
   return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence))).pipe(
     switchMap((presencePart) => {
       const parts = [
-        hasMembers ? membersPart(gossip as Source<V>, keys) : undefined,
+        hasMembers ? membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys) : undefined,
         maps && mapsPart(maps),
         presencePart,
       ]

@@ -7,9 +7,10 @@ import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
+import { History } from './history/history.js'
 import { accessOf } from './http/access.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
-import { checkAccess, type InspectorOptions } from './options.js'
+import { checkAccess, checkShown, type InspectorOptions } from './options.js'
 import { register } from './prometheus.js'
 import { answer } from './http/routes.js'
 
@@ -32,7 +33,7 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
 /**
  * Serves the state of a node over HTTP, until the node stops:
  *
- * - `GET /`: a dashboard for browsers
+ * - `GET /`: a dashboard for browsers, with the history since this call, of at most 24 hours
  * - `GET /metrics` for Prometheus
  * - `GET /health/live` and `GET /health/ready`, without a token
  * - `GET /events`: the `clusterFeed` as server-sent events
@@ -40,27 +41,30 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  *
  * Start it before the node, and orchestrators see the node join.
  *
- * @throws `ConfigError` without a token on an address that other machines reach, or if the registry has these metrics already;
- *   `BindError` if the port is in use; `LifecycleError` if the node has stopped.
- * @example const inspector = await inspect(gossip, { port: 9100 })
+ * @throws `ConfigError` without a token on an address that other machines reach, for invalid `maps` or `jobs`, or if the registry has these
+ *   metrics already; `BindError` if the port is in use; `LifecycleError` if the node has stopped.
+ * @example const inspector = await inspect(gossip, { port: 9100, jobs, maps: { flags: { from: flags } } })
  */
 export async function inspect<V extends object>(
   gossip: Gossip<V>,
-  { port = 0, host = '127.0.0.1', token, registry = new Registry() }: InspectorOptions = {},
+  { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs }: InspectorOptions = {},
 ): Promise<Inspector> {
   checkAccess(host, token)
+  checkShown({ maps, jobs })
   refuseStopped(gossip.status)
   const node = gossip as unknown as Gossip
   const closing = new Subject<void>()
   const limits = new InboundLimits(connectionLimits)
+  const history = new History(node, { maps, jobs })
   const server = createServer((request, response) => {
     if (accessOf(request, token) !== 'none') limits.prove(request.socket)
     // Otherwise the timeout could end the connection of a health check during a later request.
     else response.setHeader('connection', 'close')
-    void answer({ gossip: node, registry, token, closing$: closing }, request, response)
+    void answer({ gossip: node, registry, token, maps, history, closing$: closing }, request, response)
   }).on('connection', (socket) => limits.add(socket))
   const { metrics, close: stopCounting } = nodeMetrics(node)
   const ended = new Subscription(stopCounting)
+  ended.add(() => history.close())
   try {
     ended.add(register(metrics, registry))
     await listen(server, port, host)

@@ -1,8 +1,11 @@
 import type { Registry } from 'prom-client'
+import { isObservable } from 'rxjs'
+import type { MapFeedOptions } from '../../index.js'
+import type { Jobs } from '../../jobs/index.js'
 import { ConfigError } from '../../lib/errors.js'
 import { isLoopback } from '../../lib/hosts.js'
 
-/** Where the inspector listens, and who may use it. */
+/** Where the inspector listens, who may use it, and what it shows. */
 export interface InspectorOptions {
   /** Default 0: any free port. */
   readonly port?: number | undefined
@@ -18,6 +21,19 @@ export interface InspectorOptions {
    * them together.
    */
   readonly registry?: Registry | undefined
+  /**
+   * The shared maps to show, by name, as for `clusterFeed`. `keys` limits a map to some of its keys.
+   *
+   * @defaultValue None, because a map may hold secrets.
+   * @example { flags: { from: flags }, settings: { from: settings, keys: ['region'] } }
+   */
+  readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
+  /**
+   * The result of `createJobs`. The dashboard then shows the last runs of the jobs of all nodes, with the messages of their errors.
+   *
+   * @defaultValue No jobs are shown.
+   */
+  readonly jobs?: Pick<Jobs, 'statuses$'> | undefined
 }
 
 /** Printable ASCII without spaces, which every client can send in a header. */
@@ -35,5 +51,16 @@ export const checkAccess = (host: string, token: string | undefined): void => {
     throw new ConfigError(
       `the "token" of the inspector is too short, or contains a space or a letter outside ASCII: it needs ${advice}`,
     )
+  }
+}
+
+/** Throws a `ConfigError` now for what would otherwise fail when somebody opens the dashboard, which may be during an incident. */
+export const checkShown = ({ maps = {}, jobs }: Pick<InspectorOptions, 'maps' | 'jobs'>): void => {
+  for (const [name, map] of Object.entries<Partial<MapFeedOptions> | undefined>(maps)) {
+    if (isObservable(map?.from?.changes$)) continue
+    throw new ConfigError(`option "maps.${name}" must be { from: map }, with a result of createSharedMap`)
+  }
+  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
+    throw new ConfigError('option "jobs" must be the result of createJobs')
   }
 }

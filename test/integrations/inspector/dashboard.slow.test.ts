@@ -5,6 +5,7 @@ import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 import { startBrowser } from '../../support/browser.js'
+import { afterIncident } from './incident.js'
 
 let browser: Browser
 beforeAll(async () => {
@@ -14,9 +15,9 @@ beforeAll(async () => {
 afterAll(() => browser.close(), 60_000)
 
 /** Errors include violations of the Content-Security-Policy. A lost connection is no error here. */
-const open = async (url: string): Promise<{ page: Page; errors: string[] }> => {
-  const page = await browser.newPage({ viewport: { width: 360, height: 740 } })
-  page.setDefaultTimeout(30_000)
+const open = async (url: string, width = 360): Promise<{ page: Page; errors: string[] }> => {
+  const page = await browser.newPage({ viewport: { width, height: 740 }, timezoneId: 'UTC' })
+  page.setDefaultTimeout(60_000)
   const errors: string[] = []
   page.on('pageerror', (error) => errors.push(error.message))
   page.on('console', (message) => {
@@ -50,10 +51,10 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   const { page, errors } = await open(inspector.url)
 
   await page
-    .getByRole('row', { name: /bob alive/ })
+    .getByRole('row', { name: /bob healthy/ })
     .getByText('load: 0.5')
     .waitFor()
-  await page.getByText('Highest now: bob').waitFor()
+  await page.getByRole('figure', { name: /Suspicion \(phi\) bob max \d/ }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 
   const background = () => page.evaluate('getComputedStyle(document.documentElement).backgroundColor')
@@ -63,17 +64,17 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
 
   await page.getByRole('searchbox').focus()
   await page.keyboard.type('bob')
-  await page.getByRole('button', { name: 'ada' }).waitFor({ state: 'detached' })
-  await page.keyboard.press('Tab') // the table, which scrolls
+  await page.getByRole('row', { name: /^ada/ }).waitFor({ state: 'detached' })
   await page.keyboard.press('Tab')
   await page.keyboard.press('Enter')
-  await page.getByRole('button', { name: 'bob', pressed: true }).waitFor()
+  await page.getByRole('heading', { name: 'bob' }).waitFor()
 
   await bob.stop()
-  const reason = page.getByText(/It was silent for .* ada could not connect/)
+  const reason = page.locator('event-list').getByText(/It was silent for .* ada could not connect/)
   await reason.waitFor()
   await page.reload() // a page that opens after the failure shows it, too
   await reason.waitFor()
+  await page.getByRole('link', { name: 'All nodes' }).click()
   await page.getByRole('row', { name: /bob failed/ }).waitFor()
 
   await inspector.close()
@@ -81,6 +82,47 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   await inspect(ada, { port: Number(new URL(inspector.url).port) })
   await page.getByText('Live', { exact: true }).waitFor()
   expect(errors).toEqual([])
+  await page.close()
+}, 240_000)
+
+it('a dashboard that opens after an incident shows what happened, in the overview and on the page of a node', async () => {
+  const { cluster, inspector, names } = await afterIncident(12, 60_000)
+  const time = setInterval(() => cluster.advanceBy(1000), 1000).unref()
+  const { page, errors } = await open(inspector.url, 1300)
+  /** Waits until a part of the page has this text. */
+  const shows = (part: string, hasText: string | RegExp) => page.locator(part).filter({ hasText }).waitFor()
+
+  await shows('h1', 'orders')
+  await shows('node-map .group', /api.*orders…x2k4p\s*failed/)
+  await shows('node-map .group', /web.*web-0\s*recovered/)
+  await shows('node-map .group', /worker.*ip-10-0-3-20\s*draining/)
+  await shows('event-list', /messages-lost.*lost 12 messages.*orders…x2k4p failed.*web-0 recovered.*web-0 failed/)
+  await shows('cluster-summary div', /Lost messages\s*12/)
+  await shows('time-chart.large', /orders…x2k4p\s*max \d+.*web-0\s*max \d.*threshold\s*3/)
+  await shows('job-table tr', /sync-prices.*Failed 00:01:00: Error: the supplier/)
+  await shows('shared-values', /max-basket-items\s*50/)
+  expect(await page.content()).not.toMatch(/payment-key|sk-live/)
+
+  await page.locator('event-list li', { hasText: 'orders…x2k4p failed' }).hover()
+  await shows('time-chart.large .cursor', /00:02:2\d/)
+  await page.getByLabel('Only problems').check()
+  await page.locator('event-list li', { hasText: 'recovered' }).waitFor({ state: 'detached' })
+
+  await page.locator('node-map').getByTitle(names.crashed).click()
+  await shows('node-details', /orders-7d9f8c6b5-x2k4p.*10\.0\.3\.18:9000.*Lost messages\s*12.*could not connect/)
+  await shows('value-list', /version\s*2\.14\.0/)
+  expect(await page.locator('event-list').textContent()).not.toContain('web-0 failed')
+  await page.getByRole('link', { name: '24 h' }).click()
+  await page.reload()
+  await shows('nav [aria-current=true]', '24 h')
+  await shows('node-details', names.crashed)
+
+  await page.getByRole('link', { name: 'All nodes' }).click()
+  cluster.crash(names.hung)
+  await shows('node-map .group', /web-0\s*failed/)
+  expect(errors).toEqual([])
+  clearInterval(time)
+  await inspector.close()
   await page.close()
 }, 240_000)
 
@@ -93,12 +135,12 @@ it('the dashboard stays responsive with 300 peers', async () => {
   nodes.forEach((node, i) => node.set('load', i))
   cluster.introduce()
   const time = setInterval(() => {
-    // The cluster runs in virtual time, five times slower than the clock: the inspector needs this process, too.
-    cluster.advanceBy(50)
+    cluster.advanceBy(250)
     nodes[Math.floor(cluster.random() * nodes.length)]!.set('load', cluster.random())
   }, 250).unref()
   const inspector = await inspect(nodes[0]!)
   const { page, errors } = await open(inspector.url)
+  await page.getByRole('button', { name: 'Show all 301' }).click()
   await page.getByRole('row').nth(301).waitFor()
 
   expect(await busyShareOf(page)).toBeLessThan(0.2)
@@ -116,7 +158,7 @@ it('the dashboard shows the first values of a state of 20 MB behind a login, fin
   const token = 'a-token-of-more-than-sixteen-letters'
   const inspector = await inspect(ada, { token })
   const { page, errors } = await open(inspector.url.replace('//', `//operator:${token}@`))
-  await page.getByText(`20 of ${count} values`).waitFor({ timeout: 120_000 })
+  await page.getByText(`4 of ${count} values`).waitFor({ timeout: 120_000 })
 
   let changes = 0
   const writer = setInterval(() => ada.set('a-counter', ++changes), 50).unref()

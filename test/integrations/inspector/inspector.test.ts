@@ -12,7 +12,9 @@ import {
   LifecycleError,
 } from '../../../src/index.js'
 import { inspect, type Inspector, type InspectorOptions } from '../../../src/integrations/inspector/index.js'
+import { createSharedMap } from '../../../src/shared-map/index.js'
 import { unhandledDuring } from '../../support/unhandled.js'
+import { firstMessageOf } from './first-message.js'
 
 const token = 'a-token-for-tests'
 const bearer = { authorization: `Bearer ${token}` }
@@ -132,6 +134,29 @@ it('/events streams the members and their values until the inspector closes', as
   while (!(await chunks.next()).done); // closing ends the stream
 })
 
+it('/events has the values of members, and of shared maps only those that the option "maps" names', async () => {
+  const { gossip, inspector: plain } = await inspected()
+  const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
+  gossip.set('load', 0.5)
+  flags.set('beta', true)
+  flags.set('secret-flag', true)
+  secrets.set('password', 'secret')
+  const withFlags = await inspect(gossip, { maps: { flags: { from: flags, keys: ['beta'] } } })
+  const read = ({ url }: Inspector) => firstMessageOf<ClusterFeedMessage>(`${url}events`)
+  const messages = [await read(plain), await read(withFlags)]
+  expect(messages.map(({ maps }) => maps)).toMatchObject([undefined, [{ name: 'flags', set: [['beta', true]] }]])
+  expect(messages[1]!.values).toMatchObject([{ set: [['load', 0.5]] }])
+  expect(JSON.stringify(messages)).not.toContain('secret')
+})
+
+it('/history needs the token, and ends when the inspector closes', async () => {
+  const { inspector } = await inspected({ token })
+  expect((await fetch(`${inspector.url}history`)).status).toBe(401)
+  const response = await fetch(`${inspector.url}history`, { headers: login })
+  await inspector.close()
+  expect(await response.text()).toContain('"cluster":"inspector"')
+})
+
 describe('a client of the inspector', () => {
   it('sets and deletes values, and lets the node leave', async () => {
     const { gossip, inspector } = await inspected({ token })
@@ -192,6 +217,13 @@ describe('inspect refuses', () => {
     await expect(inspect(gossip, { host: '0.0.0.0' })).rejects.toThrow(ConfigError)
     await expect(inspect(gossip, { host: '0.0.0.0', token: '' })).rejects.toThrow('too short')
     await expect(inspect(gossip, { host: '0.0.0.0', token })).resolves.toHaveProperty('url')
+  })
+
+  it('a shared map without "from", and jobs that are none', async () => {
+    const gossip = create('ada')
+    const flags = createSharedMap(gossip, 'flags')
+    await expect(inspect(gossip, { maps: { flags: flags as never } })).rejects.toThrow('must be { from: map }')
+    await expect(inspect(gossip, { jobs: true as never })).rejects.toThrow('must be the result of createJobs')
   })
 
   it('a port in use, and removes its metrics from the registry', async () => {

@@ -52,6 +52,7 @@ const nest11 = [
   '@nestjs/terminus@11.1.1',
   'fast-write-atomic@0.4.0',
   'nssocket@0.6.0',
+  'prom-client@15.1.3',
   'socket.io-client@4.8.4',
 ]
 
@@ -70,7 +71,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'fast-write-atomic', 'socket.io*'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'fast-write-atomic', 'socket.io*', 'prom-client'],
     })
   }, 240_000)
 
@@ -93,6 +94,16 @@ describe.each([11, 12])('NestJS %i', (major) => {
       afterStart: [],
       online: ['ada'],
       answer: [42],
+    })
+  })
+
+  it('InspectorModule shows the jobs and only the named maps and keys, and closes with the application', async () => {
+    expect(await observe('inspectedApplication')).toEqual({
+      maps: [
+        ['flags', 'a', 'b'],
+        ['settings', 'a'],
+      ],
+      jobs: [['import', 'completed']],
     })
   })
 

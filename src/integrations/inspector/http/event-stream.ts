@@ -1,7 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { defer, ignoreElements, map, merge, type Observable, sampleTime, tap, withLatestFrom } from 'rxjs'
-import type { Gossip } from '../../../index.js'
-import type { Measurements } from './measurements.js'
+import { map, type Observable } from 'rxjs'
 
 /**
  * A browser that falls behind by more than this and the largest message is disconnected. It connects again and then gets the current
@@ -25,30 +23,3 @@ export const sendEvents = (response: ServerResponse, messages$: Observable<objec
   })
   response.on('close', () => subscription.unsubscribe())
 }
-
-const intervalMs = 1000
-
-/** Measures a node each second while the stream has a subscriber. */
-export function measure(gossip: Gossip): Observable<Measurements> {
-  return defer(() => {
-    const contacted = new Set<string>()
-    const rounds$ = gossip.rounds$.pipe(
-      tap(({ contacts }) => contacts.forEach(({ peer }) => peer !== undefined && contacted.add(peer))),
-      ignoreElements(),
-    )
-    const measurements$ = gossip.phi$.pipe(
-      sampleTime(intervalMs),
-      withLatestFrom(gossip.pressure$),
-      map(([phi, pressure]) => {
-        const message = { node: gossip.name, at: Date.now(), phi: rounded(phi), pressure, contacted: [...contacted] }
-        contacted.clear()
-        return message
-      }),
-    )
-    return merge(rounds$, measurements$)
-  })
-}
-
-/** Two decimals are more than a chart shows, and keep the messages short. */
-const rounded = (phis: ReadonlyMap<string, number>): Record<string, number> =>
-  Object.fromEntries([...phis].map(([name, phi]) => [name, Math.round(phi * 100) / 100]))

@@ -2,10 +2,12 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Registry } from 'prom-client'
 import { type Observable, takeUntil } from 'rxjs'
 import { clusterFeed, type Gossip } from '../../../index.js'
+import type { History } from '../history/history.js'
+import type { InspectorOptions } from '../options.js'
 import { type Access, authorize } from './access.js'
 import { deleteValue, RequestError, setValue } from './commands.js'
 import { sendDashboard } from './dashboard.js'
-import { measure, sendEvents } from './event-stream.js'
+import { sendEvents } from './event-stream.js'
 import { messageOf } from '../../../lib/show.js'
 
 /** The state that all routes share. */
@@ -13,6 +15,8 @@ export interface Inspected {
   readonly gossip: Gossip
   readonly registry: Registry
   readonly token: string | undefined
+  readonly maps: InspectorOptions['maps']
+  readonly history: History
   /** Ends the open event streams. */
   readonly closing$: Observable<void>
 }
@@ -67,14 +71,14 @@ const routes: readonly Route[] = [
     method: 'GET',
     path: /^\/events$/,
     needs: 'read',
-    answer: ({ gossip, closing$ }, { response }) =>
-      sendEvents(response, clusterFeed(gossip, { endsAt: 'stopped' }).pipe(takeUntil(closing$))),
+    answer: ({ gossip, maps, closing$ }, { response }) =>
+      sendEvents(response, clusterFeed(gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$))),
   },
   {
     method: 'GET',
-    path: /^\/measurements$/,
+    path: /^\/history$/,
     needs: 'read',
-    answer: ({ gossip, closing$ }, { response }) => sendEvents(response, measure(gossip).pipe(takeUntil(closing$))),
+    answer: ({ history }, { response }) => sendEvents(response, history.messages$),
   },
   {
     method: 'PUT',

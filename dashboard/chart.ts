@@ -1,0 +1,194 @@
+import { Component, computed, inject, input } from '@angular/core'
+import type { Sample } from '../src/integrations/inspector/history/series.js'
+import { formatCount, formatMinute, formatSecond } from './format.js'
+import { View } from './view.js'
+
+/** One figure over time. */
+export interface Line {
+  readonly label: string
+  /** A class of the style sheet. */
+  readonly color: string
+  /** `undefined` leaves a gap. */
+  readonly read: (sample: Sample) => number | undefined
+  readonly hasBars?: boolean
+  /** The label links to the page of this peer. */
+  readonly peer?: string
+}
+
+/** What a chart shows. */
+export interface ChartOptions {
+  readonly title: string
+  readonly lines: readonly Line[]
+  /** What the legend says about each line, unless the pointer is at a time. */
+  readonly summary: 'now' | 'peak' | 'sum'
+  readonly format?: (value: number) => string
+  /** The scale reaches at least this far, so that a quiet cluster looks quiet. */
+  readonly minTop: number
+  /** Lets the scale begin just below the lowest value, so that one node of 300 makes a difference. */
+  readonly isZoomed?: boolean
+  /** Draws a dashed line and fixes the scale. Higher values are drawn at the top. */
+  readonly threshold?: number
+}
+
+const minuteMs = 60_000
+const tickStepsMs = [0.25, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720].map((minutes) => minutes * minuteMs)
+
+/** A chart of the samples in the view. Positions are percentages, so it fits any width without being drawn again. */
+@Component({
+  selector: 'time-chart',
+  template: `
+    <figure>
+      <figcaption>
+        <h3>{{ options().title }}</h3>
+        <ul class="legend">
+          @for (line of legend(); track line.label) {
+            <li [class]="line.color">
+              <i class="stroke"></i>
+              @if (line.peer; as peer) {
+                <a [href]="view.linkTo('node', peer)" [title]="peer">{{ line.label }}</a>
+              } @else {
+                {{ line.label }}
+              }
+              <b>{{ line.value }}</b>
+            </li>
+          }
+          @if (options().threshold; as threshold) {
+            <li class="failed">
+              <i class="stroke dashed"></i> threshold <b>{{ threshold }}</b>
+            </li>
+          }
+        </ul>
+      </figcaption>
+      <div class="plot" aria-hidden="true" (pointermove)="point($event, plot)" (pointerleave)="unpoint()" #plot>
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+          @for (path of paths(); track $index) {
+            <path [class]="path.color" [class.bars]="path.hasBars" [attr.d]="path.d" />
+          }
+        </svg>
+        <span class="top">{{ format(top()) }}{{ options().threshold ? '+' : '' }}</span>
+        <span class="bottom">{{ bottom() }}</span>
+        @if (options().threshold; as threshold) {
+          <div class="threshold" [style.top.%]="y(threshold)">
+            <span class="top">{{ threshold }}</span>
+          </div>
+        }
+        @for (tick of ticks(); track tick.at) {
+          <span class="tick" [style.left.%]="x(tick.at)">{{ tick.label }}</span>
+        }
+        @if (pointed(); as sample) {
+          <div class="cursor" [style.left.%]="x(sample.at)">
+            <span>{{ formatSecond(sample.at) }}</span>
+          </div>
+        }
+      </div>
+    </figure>
+  `,
+})
+export class Chart {
+  readonly options = input.required<ChartOptions>()
+  readonly maxTicks = input(3)
+  readonly view = inject(View)
+  readonly formatSecond = formatSecond
+
+  /** For each line, its value in each sample. */
+  readonly #values = computed(() => this.options().lines.map((line) => this.view.samples().map(line.read)))
+
+  readonly top = computed(() => {
+    const { minTop, threshold, isZoomed } = this.options()
+    const highest = Math.max(minTop, ...this.#values().flatMap(known))
+    if (isZoomed) return highest + 1
+    return threshold ? minTop : roundUp(highest)
+  })
+
+  readonly bottom = computed(() =>
+    this.options().isZoomed ? Math.max(0, Math.min(this.top(), ...this.#values().flatMap(known)) - 1) : 0,
+  )
+
+  /** The last line lies below the others. */
+  readonly paths = computed(() =>
+    this.options()
+      .lines.map(({ color, hasBars = false }, i) => ({
+        color,
+        hasBars,
+        d: this.#pathOf(this.#values()[i] ?? [], hasBars),
+      }))
+      .reverse(),
+  )
+
+  /** The sample that contains the time under the pointer. */
+  readonly pointed = computed(() => {
+    const cursorAt = this.view.cursorAt()
+    if (cursorAt === undefined || cursorAt < this.view.period().from) return undefined
+    return this.view.samples().find(({ at }) => at >= cursorAt)
+  })
+
+  readonly legend = computed(() => {
+    const { lines, summary } = this.options()
+    const pointed = this.pointed()
+    return lines.map((line, i) => {
+      const values = known(this.#values()[i] ?? [])
+      const value = pointed ? line.read(pointed) : summaries[summary](values)
+      const prefix = summary === 'peak' && pointed === undefined ? 'max ' : ''
+      return { ...line, value: value === undefined ? '–' : prefix + this.format(value) }
+    })
+  })
+
+  /** At round times of the reader's zone, and not so close to an edge that a label would stick out. */
+  readonly ticks = computed(() => {
+    const { from, to } = this.view.period()
+    const stepMs = tickStepsMs.find((ms) => (to - from) / ms <= this.maxTicks()) ?? to - from
+    const offsetMs = new Date(to).getTimezoneOffset() * minuteMs
+    const first = Math.ceil((from - offsetMs) / stepMs) * stepMs + offsetMs
+    return Array.from({ length: this.maxTicks() }, (_, i) => first + i * stepMs)
+      .filter((at) => this.x(at) > 3 && this.x(at) < 96)
+      .map((at) => ({ at, label: stepMs < minuteMs ? formatSecond(at) : formatMinute(at) }))
+  })
+
+  format(value: number): string {
+    return (this.options().format ?? formatCount)(value)
+  }
+
+  x(at: number): number {
+    const { from, to } = this.view.period()
+    return (100 * (at - from)) / (to - from)
+  }
+
+  y(value: number): number {
+    return 100 * (1 - Math.min(1, (value - this.bottom()) / (this.top() - this.bottom())))
+  }
+
+  point({ clientX }: PointerEvent, plot: HTMLElement): void {
+    const { from, to } = this.view.period()
+    const { left, width } = plot.getBoundingClientRect()
+    this.view.cursorAt.set(from + ((clientX - left) / width) * (to - from))
+  }
+
+  unpoint(): void {
+    this.view.cursorAt.set(undefined)
+  }
+
+  #pathOf(values: readonly (number | undefined)[], hasBars: boolean): string {
+    const parts = this.view.samples().map(({ at }, i) => {
+      const value = values[i]
+      if (value === undefined || (hasBars && value === 0)) return ''
+      const point = `${this.x(at).toFixed(2)} ${this.y(value).toFixed(1)}`
+      if (hasBars) return `M${point}V100`
+      return values[i - 1] === undefined ? `M${point}h0` : `L${point}` // `h0` makes a single point visible
+    })
+    return parts.join('')
+  }
+}
+
+const known = (values: readonly (number | undefined)[]): number[] => values.filter((value) => value !== undefined)
+
+const summaries: Record<ChartOptions['summary'], (values: readonly number[]) => number | undefined> = {
+  now: (values) => values.at(-1),
+  peak: (values) => (values.length === 0 ? undefined : Math.max(...values)),
+  sum: (values) => values.reduce((sum, value) => sum + value, 0),
+}
+
+/** The next round number. */
+const roundUp = (value: number): number => {
+  const unit = 10 ** Math.floor(Math.log10(value))
+  return unit * ([1, 2, 3, 4, 5, 6, 8].find((factor) => factor * unit >= value) ?? 10)
+}

@@ -1,0 +1,156 @@
+import { Component, computed, inject } from '@angular/core'
+import { type ByPeer, highest, peersPerSample } from '../src/integrations/inspector/history/series.js'
+import { Chart, type ChartOptions, type Line } from './chart.js'
+import { formatDuration } from './format.js'
+import { History } from './history.js'
+import { Nodes, notableLagMs } from './nodes.js'
+import { View } from './view.js'
+
+/** The style sheet has this many colors for peers. */
+const maxNamedPeers = 4
+
+const members: ChartOptions = {
+  title: 'Members',
+  summary: 'now',
+  minTop: 1,
+  isZoomed: true,
+  lines: [{ label: 'alive', color: 'healthy', read: ({ alive }) => alive }],
+}
+
+const ofThisNode: readonly ChartOptions[] = [
+  {
+    title: 'Messages per second',
+    summary: 'now',
+    minTop: 10,
+    lines: [
+      { label: 'sent', color: 'color-0', read: ({ sent, durationMs }) => (1000 * sent) / durationMs },
+      { label: 'received', color: 'color-2', read: ({ received, durationMs }) => (1000 * received) / durationMs },
+    ],
+  },
+  {
+    title: 'Lost messages',
+    summary: 'sum',
+    minTop: 10,
+    lines: [
+      { label: 'given up', color: 'failed', hasBars: true, read: ({ lost }) => lost },
+      { label: 'missed', color: 'color-1', hasBars: true, read: ({ missed }) => missed },
+    ],
+  },
+  {
+    title: 'Pauses of this process',
+    summary: 'sum',
+    minTop: 1000,
+    format: formatDuration,
+    lines: [{ label: 'blocked', color: 'color-1', hasBars: true, read: ({ pauseMs }) => pauseMs }],
+  },
+  {
+    title: 'Writes that wait',
+    summary: 'peak',
+    minTop: 10,
+    lines: [{ label: 'keys', color: 'color-0', read: ({ waitingKeys }) => waitingKeys }],
+  },
+]
+
+/** The charts of the overview, or those about the member whose page is open. */
+@Component({
+  selector: 'history-charts',
+  imports: [Chart],
+  template: `
+    @if (!isOwnPage()) {
+      <time-chart class="large" [options]="phi()" [maxTicks]="5" />
+      <p class="quiet">
+        Phi rises while a peer is silent. A peer above the threshold fails only if it does not answer probes.
+        @if (hasGaps()) {
+          The history keeps the ${peersPerSample} highest values of each moment, so the chart has gaps.
+        }
+      </p>
+    }
+    <div class="small-charts">
+      @for (options of others(); track options.title) {
+        <time-chart [options]="options" />
+      }
+    </div>
+  `,
+})
+export class Charts {
+  readonly #history = inject(History)
+  readonly #nodes = inject(Nodes)
+  readonly #view = inject(View)
+
+  readonly isOwnPage = computed(
+    () => this.#view.peer() !== undefined && this.#view.peer() === this.#history.node().name,
+  )
+  readonly hasGaps = computed(
+    () => this.#view.peer() !== undefined && this.#view.samples().some(({ phi }) => phi.length === peersPerSample),
+  )
+
+  readonly phi = computed((): ChartOptions => {
+    const { suspectPhi } = this.#history.node()
+    return {
+      title: 'Suspicion (phi)',
+      summary: 'peak',
+      minTop: 3 * suspectPhi,
+      threshold: suspectPhi,
+      lines: this.#phiLines(suspectPhi),
+    }
+  })
+
+  readonly others = computed((): readonly ChartOptions[] => {
+    if (this.isOwnPage()) return ofThisNode
+    const open = this.#view.peer()
+    const isWanted = (peer: string): boolean => open === undefined || peer === open
+    const lag: ChartOptions = {
+      title: 'Replication lag',
+      summary: 'peak',
+      minTop: notableLagMs,
+      format: formatDuration,
+      lines: [
+        {
+          label: open === undefined ? 'all peers' : 'this peer',
+          color: 'color-0',
+          read: ({ lagMs }) => valueOf(lagMs, isWanted) ?? 0,
+        },
+      ],
+    }
+    return open === undefined ? [members, lag, ...ofThisNode] : [lag]
+  })
+
+  /**
+   * The open peer, or each of a few peers. Of many, only those that reached the threshold have a name. They get bars, because the history
+   * has their phi only while it is among the highest.
+   */
+  #phiLines(suspectPhi: number): readonly Line[] {
+    const peaks = highest(this.#view.samples().flatMap(({ phi }) => phi))
+    const lineOf = (peer: string, i: number): Line => ({
+      peer,
+      label: this.#nodes.labelOf(peer),
+      color: `color-${i}`,
+      read: ({ phi }) => valueOf(phi, (name) => name === peer),
+    })
+    const open = this.#view.peer()
+    if (open !== undefined) return [{ ...lineOf(open, 0), hasBars: this.hasGaps() }]
+    if (peaks.length <= maxNamedPeers)
+      return peaks
+        .map(([peer]) => peer)
+        .sort()
+        .map(lineOf)
+
+    const suspected = peaks.filter(([, peak]) => peak >= suspectPhi).slice(0, maxNamedPeers)
+    const named = suspected.map(([peer]) => peer).sort()
+    const barsOf = (peer: string, i: number): Line => ({
+      ...lineOf(peer, i),
+      hasBars: true,
+      read: ({ phi }) => valueOf(phi, (name, value) => name === peer && value >= suspectPhi),
+    })
+    const others: Line = {
+      label: named.length > 0 ? 'all others' : 'all peers',
+      color: 'others',
+      read: ({ phi }) => valueOf(phi, (name, value) => !named.includes(name) || value < suspectPhi),
+    }
+    return [...named.map(barsOf), others]
+  }
+}
+
+/** The highest value of the wanted peers. */
+const valueOf = (values: ByPeer, isWanted: (peer: string, value: number) => boolean): number | undefined =>
+  values.find(([peer, value]) => isWanted(peer, value))?.[1]

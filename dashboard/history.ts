@@ -1,0 +1,56 @@
+import { DestroyRef, inject, Injectable, signal } from '@angular/core'
+import { type ConnectionState, serverSentEvents } from '../src/integrations/angular/server-sent-events.js'
+import type {
+  Changes,
+  HistoryMessage,
+  LoggedEvent,
+  LoggedJob,
+  NodeView,
+} from '../src/integrations/inspector/history/message.js'
+import { addSample, emptySeries } from '../src/integrations/inspector/history/series.js'
+
+/** The inspector sends a message each second. */
+const silenceMs = 10_000
+
+/** The page's copy of what the inspector has recorded. It stays when the connection is lost. */
+@Injectable({ providedIn: 'root' })
+export class History {
+  readonly connection = signal<ConnectionState>('connecting')
+  /** `undefined` until the first message. */
+  readonly latest = signal<NodeView | undefined>(undefined)
+  readonly series = signal(emptySeries)
+  readonly events = signal<readonly LoggedEvent[]>([])
+  readonly jobs = signal<readonly LoggedJob[]>([])
+
+  constructor() {
+    const onEnd = (state: ConnectionState): void => this.connection.set(state)
+    const messages$ = serverSentEvents<HistoryMessage>('history', { silenceMs, onEnd })
+    const subscription = messages$.subscribe((message) => this.#receive(message))
+    inject(DestroyRef).onDestroy(() => subscription.unsubscribe())
+  }
+
+  /** The inspected node. The parts of the page exist only once it is known. */
+  node(): NodeView {
+    const node = this.latest()
+    if (node === undefined) throw new Error('no message of the inspector has arrived yet')
+    return node
+  }
+
+  #receive({ node, series, sample, events, jobs }: HistoryMessage): void {
+    this.connection.set('open')
+    this.latest.set(node)
+    if (series !== undefined) {
+      this.series.set(series)
+      this.events.set([])
+      this.jobs.set([])
+    }
+    if (sample !== undefined) this.series.update((known) => addSample(known, sample))
+    this.events.update((known) => applyChanges(known, events))
+    this.jobs.update((known) => applyChanges(known, jobs))
+  }
+}
+
+const applyChanges = <T extends { id: string }>(known: readonly T[], { set, deleted }: Changes<T>): readonly T[] => {
+  const outdated = new Set([...deleted, ...set.map(({ id }) => id)])
+  return outdated.size === 0 ? known : [...known.filter(({ id }) => !outdated.has(id)), ...set]
+}

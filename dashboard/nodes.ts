@@ -1,0 +1,75 @@
+import { Component, computed, inject, Injectable, input } from '@angular/core'
+import { injectCluster, type MemberView } from '../src/integrations/angular/index.js'
+import { byName, formatDistance, formatDuration } from './format.js'
+import { History } from './history.js'
+import { labelsOf } from './labels.js'
+import { View } from './view.js'
+
+/** What an operator needs to know about a member, the most urgent first. */
+export const conditions = ['failed', 'silent', 'behind', 'draining', 'recovered', 'healthy', 'left'] as const
+export type Condition = (typeof conditions)[number]
+
+/** A shorter lag is normal while a peer writes. */
+export const notableLagMs = 5000
+
+/** A member, with what the inspected node has just measured. */
+export interface Node extends MemberView {
+  readonly condition: Condition
+  /** The condition in a few words, with its time. */
+  readonly summary: string
+  readonly phi: number | undefined
+  readonly lagMs: number
+}
+
+/** The members, as all parts of the page show them. */
+@Injectable({ providedIn: 'root' })
+export class Nodes {
+  readonly #members = injectCluster().members
+  readonly #history = inject(History)
+  readonly #view = inject(View)
+  readonly #sorted = computed(() => [...this.#members().values()].sort(byName))
+
+  /** In the order of their names. */
+  readonly all = computed(() => {
+    const { at: now, suspectPhi, ...measured } = this.#history.node()
+    const [phis, lags] = [new Map(measured.phi), new Map(measured.lagMs)]
+    const { from } = this.#view.period()
+    return this.#sorted().map((member): Node => {
+      const { name, status, since, isDraining, lastFailure } = member
+      const [phi, lagMs] = [status === 'alive' ? phis.get(name) : undefined, lags.get(name) ?? 0]
+      const describe = (): [Condition, string] => {
+        if (status !== 'alive') return [status, `${status} ${formatDistance(since, now)}`]
+        if (phi !== undefined && phi >= suspectPhi) return ['silent', `silent, phi ${phi.toFixed(1)}`]
+        if (lagMs >= notableLagMs) return ['behind', `${formatDuration(lagMs)} behind`]
+        if (isDraining) return ['draining', 'draining']
+        if (lastFailure && lastFailure.at >= from) return ['recovered', `recovered ${formatDistance(since, now)}`]
+        return ['healthy', name === measured.name ? 'this node' : 'healthy']
+      }
+      const [condition, summary] = describe()
+      return { ...member, condition, summary, phi, lagMs }
+    })
+  })
+
+  /** Also for the forgotten peers that events still name. */
+  readonly #labels = computed(() =>
+    labelsOf([...this.#members().keys(), ...this.#history.events().flatMap(({ peer }) => peer ?? [])]),
+  )
+
+  labelOf(name: string): string {
+    return this.#labels().get(name) ?? name
+  }
+}
+
+export const byUrgency = (one: Node, other: Node): number =>
+  conditions.indexOf(one.condition) - conditions.indexOf(other.condition)
+
+/** The label of a node, as a link to its page. */
+@Component({
+  selector: 'node-link',
+  template: `<a [href]="view.linkTo('node', name())" [title]="name()">{{ nodes.labelOf(name()) }}</a>`,
+})
+export class NodeLink {
+  readonly name = input.required<string>()
+  readonly view = inject(View)
+  readonly nodes = inject(Nodes)
+}

@@ -1,0 +1,76 @@
+import { Component, computed, inject } from '@angular/core'
+import { isProblem, lastAtOf } from './events.js'
+import { formatBytes, formatCount, formatDistance, formatDuration } from './format.js'
+import { History } from './history.js'
+import { type Node, Nodes, notableLagMs } from './nodes.js'
+import { View } from './view.js'
+
+/** The figures that say whether something is wrong now, or was wrong in the span of the charts. */
+@Component({
+  selector: 'cluster-summary',
+  template: `
+    <dl>
+      @for (figure of figures(); track figure.name) {
+        <div [class]="figure.mark">
+          <dt>{{ figure.name }}</dt>
+          <dd class="figure">{{ figure.value }}</dd>
+          <dd>{{ figure.note }}</dd>
+        </div>
+      }
+    </dl>
+  `,
+})
+export class Summary {
+  readonly #history = inject(History)
+  readonly #nodes = inject(Nodes)
+  readonly #view = inject(View)
+
+  readonly figures = computed(() => {
+    const { at: now, lagMs, keys, stateBytes, maxStateBytes, recordedSince } = this.#history.node()
+    const { from } = this.#view.period()
+    const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
+    const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
+    const failed = count(({ status }) => status === 'failed')
+    const problems = this.#history.events().filter(isProblem)
+    const lastFailureAt = Math.max(...problems.filter(({ kind }) => kind === 'failed').map(({ at }) => at))
+    const diagnostics = problems.filter((event) => event.severity !== undefined && lastAtOf(event) >= from)
+    const hasErrors = diagnostics.some(({ severity }) => severity === 'error')
+    const [slowest, longestLagMs] = lagMs.reduce((one, other) => (other[1] > one[1] ? other : one), ['', 0])
+    const lost = this.#view.samples().reduce((sum, sample) => sum + sample.lost + sample.missed, 0)
+    return [
+      {
+        name: 'Alive',
+        value: count(({ status }) => status === 'alive'),
+        note: `${count(({ isDraining }) => isDraining)} draining`,
+        mark: '',
+      },
+      {
+        name: 'Failed',
+        value: failed,
+        note: lastFailureAt > 0 ? `last failure ${formatDistance(lastFailureAt, now)}` : 'no failure seen',
+        mark: failed > 0 ? 'error' : '',
+      },
+      {
+        name: 'Warnings and errors',
+        value: diagnostics.length,
+        note: inSpan,
+        mark: hasErrors ? 'error' : warningIf(diagnostics.length > 0),
+      },
+      {
+        name: 'Replication lag',
+        value: formatDuration(longestLagMs),
+        note: longestLagMs > 0 ? `behind ${this.#nodes.labelOf(slowest)}` : 'no known write is missing',
+        mark: warningIf(longestLagMs >= notableLagMs),
+      },
+      { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: warningIf(lost > 0) },
+      {
+        name: 'Keys',
+        value: formatCount(keys),
+        note: `${formatBytes(stateBytes)} of ${formatBytes(maxStateBytes)}`,
+        mark: warningIf(stateBytes > 0.9 * maxStateBytes),
+      },
+    ]
+  })
+}
+
+const warningIf = (condition: boolean): string => (condition ? 'warning' : '')

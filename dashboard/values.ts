@@ -1,0 +1,98 @@
+import { Component, computed, inject, Injector, input, runInInjectionContext, signal, untracked } from '@angular/core'
+import { injectSharedMap } from '../src/integrations/angular/index.js'
+import { History } from './history.js'
+
+/** A list shows at most this many values. The search finds the others. */
+const maxValues = 100
+/** The page shows the beginning of a longer value. */
+const maxTextLength = 500
+
+/** A value as text. */
+export interface Entry {
+  readonly key: string
+  readonly text: string
+}
+
+/** The first entries that contain `wanted`, which is in lower case. Without a search, it reads no others. */
+export const firstEntries = (entries: ReadonlyMap<string, unknown>, wanted: string, count: number): Entry[] => {
+  const found: Entry[] = []
+  for (const [key, value] of entries) {
+    const text = typeof value === 'string' ? value : JSON.stringify(value)
+    if (wanted !== '' && !`${key}: ${text}`.toLowerCase().includes(wanted)) continue
+    if (found.push({ key, text: text.length > maxTextLength ? `${text.slice(0, maxTextLength)}…` : text }) === count)
+      break
+  }
+  return found
+}
+
+/** The first values of a map, with a search. */
+@Component({
+  selector: 'value-list',
+  template: `
+    <div class="heading">
+      <h3>{{ heading() }} · {{ entries().size }} {{ entries().size === 1 ? 'key' : 'keys' }}</h3>
+      @if (entries().size > 10 || search() !== '') {
+        <input
+          type="search"
+          placeholder="Search"
+          [attr.aria-label]="'Search ' + heading()"
+          (input)="search.set(field.value.toLowerCase())"
+          #field
+        />
+      }
+    </div>
+    <dl class="scroll" tabindex="0">
+      @for (entry of shown(); track entry.key) {
+        <dt>{{ entry.key }}</dt>
+        <dd>{{ entry.text }}</dd>
+      }
+    </dl>
+    @if (shown().length === ${maxValues} && entries().size > ${maxValues}) {
+      <p class="quiet">These are the first ${maxValues}. The search finds the others.</p>
+    } @else if (shown().length === 0 && search() !== '') {
+      <p class="quiet">No value matches.</p>
+    }
+  `,
+})
+export class ValueList {
+  readonly heading = input.required<string>()
+  readonly entries = input.required<ReadonlyMap<string, unknown>>()
+  readonly search = signal('')
+  readonly #history = inject(History)
+
+  /** A search may have to read all values, so it runs once a second, not for each change. */
+  readonly shown = computed(() => {
+    if (this.search() === '') return firstEntries(this.entries(), '', maxValues)
+    this.#history.latest()
+    return firstEntries(untracked(this.entries), this.search(), maxValues)
+  })
+}
+
+/** The shared maps that the inspector may show. */
+@Component({
+  selector: 'shared-values',
+  imports: [ValueList],
+  template: `
+    <h2>Shared values</h2>
+    @for (map of maps(); track map.name) {
+      <value-list [heading]="map.name" [entries]="map.entries()" />
+    } @empty {
+      <p class="quiet">
+        Shared maps are hidden, because they may hold secrets. To see one here, name it in the option
+        <code>maps</code> of the inspector.
+      </p>
+    }
+  `,
+})
+export class SharedValues {
+  readonly #history = inject(History)
+  readonly #injector = inject(Injector)
+  readonly #names = computed(() => this.#history.node().maps, { equal: (a, b) => a.join('/') === b.join('/') })
+
+  readonly maps = computed(() =>
+    this.#names().map((name) => ({
+      name,
+      entries: runInInjectionContext(this.#injector, () => injectSharedMap(name)),
+    })),
+  )
+}

@@ -1,0 +1,62 @@
+import { computed, inject, Injectable, signal, untracked } from '@angular/core'
+import { type Span, spansMs } from '../src/integrations/inspector/history/series.js'
+import { History } from './history.js'
+
+/** What the reader looks at. The node and the span are in the address, so links and the back button work. */
+@Injectable({ providedIn: 'root' })
+export class View {
+  readonly #history = inject(History)
+  readonly #parameters = signal(readAddress())
+
+  /** The time under the pointer, which all charts mark. */
+  readonly cursorAt = signal<number | undefined>(undefined)
+  /** The member whose page is open; `undefined` for the overview. */
+  readonly peer = computed(() => this.#parameters().get('node') ?? undefined)
+
+  readonly span = computed(() => {
+    const span = this.#parameters().get('span') ?? ''
+    return Object.hasOwn(spansMs, span) ? (span as Span) : this.#firstSpan()
+  })
+
+  /** The times at the edges of the charts. A young history gets more of the width. */
+  readonly period = computed(() => {
+    const { at, recordedSince } = this.#history.node()
+    const spanMs = spansMs[this.span()]
+    return { from: Math.max(at - spanMs, Math.min(recordedSince, at - spanMs / 5)), to: at }
+  })
+
+  readonly samples = computed(() => {
+    const { from, to } = this.period()
+    return this.#history.series()[this.span()].filter(({ at }) => at >= from && at <= to)
+  })
+
+  /** An hour, unless the history is much shorter or the last failure is older. It is chosen once, so that the charts do not jump. */
+  readonly #firstSpan = computed(() =>
+    untracked((): Span => {
+      const { at, recordedSince } = this.#history.node()
+      if (at - recordedSince < spansMs['5m']) return '5m'
+      const failures = this.#history.events().filter(({ kind }) => kind === 'failed')
+      const ageMs = at - Math.max(...failures.map((failure) => failure.at))
+      return ageMs > spansMs['1h'] && ageMs < spansMs['24h'] ? '24h' : '1h'
+    }),
+  )
+
+  constructor() {
+    addEventListener('hashchange', () => {
+      const before = this.peer()
+      this.#parameters.set(readAddress())
+      this.cursorAt.set(undefined)
+      if (this.peer() !== before) scrollTo(0, 0)
+    })
+  }
+
+  /** The address of this view with one change. */
+  linkTo(name: 'node' | 'span', value: string | undefined): string {
+    const parameters = new URLSearchParams(this.#parameters())
+    if (value === undefined) parameters.delete(name)
+    else parameters.set(name, value)
+    return `#${parameters.toString()}`
+  }
+}
+
+const readAddress = (): URLSearchParams => new URLSearchParams(location.hash.slice(1))

@@ -1,0 +1,23 @@
+// Takes the picture of the dashboard for the README: a simulated cluster after an incident, behind a real inspector.
+// Needs Chromium and pngquant on the PATH, and looks best with the font Inter (Debian: apt install chromium pngquant fonts-inter).
+import { execFileSync } from 'node:child_process'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterIncident } from '../test/integrations/inspector/incident.ts'
+import { startBrowser } from '../test/support/browser.ts'
+
+const file = join(import.meta.dirname, '../docs/images/dashboard.png')
+
+const { inspector } = await afterIncident(12, 60_000)
+const browser = await startBrowser()
+try {
+  const page = await browser.newPage({ viewport: { width: 1200, height: 800 }, locale: 'en-GB', timezoneId: 'UTC' })
+  await page.goto(inspector.url)
+  await page.getByText('Live', { exact: true }).waitFor()
+  // The picture ends above the table of members.
+  const { y: height } = await page.locator('member-table').boundingBox()
+  const input = await page.screenshot({ fullPage: true, clip: { x: 0, y: 0, width: 1200, height } })
+  writeFileSync(file, execFileSync('pngquant', ['--nofs', '-'], { input }))
+} finally {
+  await Promise.all([browser.close(), inspector.close()])
+}

@@ -1,0 +1,160 @@
+import { defer, EMPTY, interval, map, merge, type Observable, of, Subject, type Subscription, tap } from 'rxjs'
+import type { GossipInstance } from '../../../api/gossip.js'
+import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../../index.js'
+import type { InspectorOptions } from '../options.js'
+import { EventLog } from './event-log.js'
+import { JobLog } from './job-log.js'
+import type { Changes, HistoryMessage, NodeView } from './message.js'
+import { addSample, type ByPeer, emptySeries, highest, type Sample } from './series.js'
+
+const sampleIntervalMs = 1000
+
+/**
+ * Records what a node sees, so that a page which is opened after an incident can show it. The memory is bounded. The work depends on
+ * the number of peers, and not on the size of the state or the rate of writes.
+ */
+export class History {
+  readonly #events = new EventLog()
+  readonly #jobs = new JobLog()
+  readonly #samples = new Subject<Sample>()
+  readonly #recording: Subscription
+  readonly #clock: ReturnType<Gossip['namespace']>['clock']
+  readonly #startedAt: number
+  #series = emptySeries
+  #phi: PhiSample = new Map()
+  #waitingKeys = 0
+  /** What has happened since the last sample. */
+  #period = newPeriod()
+  /** The counters at the last sample. */
+  #totals: Totals
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly shown: Pick<InspectorOptions, 'jobs' | 'maps'>,
+  ) {
+    const { scheduler, clock } = gossip.namespace('inspector')
+    this.#clock = clock
+    this.#startedAt = this.#now()
+    this.#totals = this.#readTotals()
+    for (const { lastFailure } of gossip.peers.values()) if (lastFailure) this.#events.addMembership(lastFailure)
+    const earlierStatus = gossip.status
+    this.#recording = merge(
+      gossip.status$.pipe(tap((status) => status !== earlierStatus && this.#events.addStatus(status, this.#now()))),
+      gossip.membership$.pipe(tap((event) => this.#events.addMembership(event))),
+      // A peer often fails between two readings of phi.
+      gossip.failures$.pipe(tap(({ peer, phi }) => this.#addPhi(peer, phi))),
+      gossip.phi$.pipe(tap((phi) => this.#addPhis(phi))),
+      gossip.diagnostics$.pipe(tap((diagnostic) => this.#addDiagnostic(diagnostic))),
+      gossip.pressure$.pipe(tap(({ waitingKeys }) => this.#addWaitingKeys(waitingKeys))),
+      shown.jobs?.statuses$.pipe(tap((status) => this.#jobs.add(status))) ?? EMPTY,
+      interval(sampleIntervalMs, scheduler).pipe(tap(() => this.#endPeriod())),
+    ).subscribe()
+  }
+
+  /** The whole history, and then the changes of each second. Cold. Completes with `close`. */
+  readonly messages$: Observable<HistoryMessage> = defer(() => {
+    const [eventChanges, jobChanges] = [changesOf(() => this.#events.all), changesOf(() => this.#jobs.all)]
+    return merge(of({ series: this.#series }), this.#samples.pipe(map((sample) => ({ sample })))).pipe(
+      map((figures) => ({ node: this.#view(), ...figures, events: eventChanges(), jobs: jobChanges() })),
+    )
+  })
+
+  close(): void {
+    this.#recording.unsubscribe()
+    this.#samples.complete()
+  }
+
+  #addPhis(phis: PhiSample): void {
+    this.#phi = phis
+    phis.forEach((phi, peer) => this.#addPhi(peer, phi))
+  }
+
+  #addPhi(peer: string, phi: number): void {
+    const peaks = this.#period.phi
+    peaks.set(peer, Math.max(phi, peaks.get(peer) ?? 0))
+  }
+
+  #addDiagnostic(diagnostic: Diagnostic): void {
+    const { kind, count = 0 } = diagnostic
+    this.#events.addDiagnostic(diagnostic, this.#now())
+    if (kind === 'messages-lost') this.#period.lost += count
+    if (kind === 'messages-missed') this.#period.missed += count
+  }
+
+  #addWaitingKeys(count: number): void {
+    this.#waitingKeys = count
+    this.#period.waitingKeys = Math.max(this.#period.waitingKeys, count)
+  }
+
+  #endPeriod(): void {
+    const [before, totals, { phi, ...counts }] = [this.#totals, this.#readTotals(), this.#period]
+    this.#totals = totals
+    this.#period = { ...newPeriod(), waitingKeys: this.#waitingKeys }
+    const sample: Sample = {
+      at: this.#now(),
+      durationMs: Math.round(totals.monotonicMs - before.monotonicMs),
+      phi: rounded(highest([...phi]), 2),
+      lagMs: rounded(highest([...this.gossip.stats.lagMsByPeer]), 0),
+      alive: [...this.gossip.members.values()].filter(({ status }) => status === 'alive').length,
+      sent: totals.sent - before.sent,
+      received: totals.received - before.received,
+      pauseMs: Math.round(totals.pauseMs - before.pauseMs),
+      ...counts,
+    }
+    this.#series = addSample(this.#series, sample)
+    this.#samples.next(sample)
+  }
+
+  #readTotals(): Totals {
+    const { traffic, stats } = this.gossip
+    const { monotonicMs } = this.#clock()
+    return { monotonicMs, sent: traffic.sent.messages, received: traffic.received.messages, pauseMs: stats.pauseSumMs }
+  }
+
+  #view(): NodeView {
+    const { gossip, shown } = this
+    const { config, node } = gossip as GossipInstance<AnyValues>
+    const { cluster, suspectPhi, maxStateBytes } = config.settings
+    const { lagMsByPeer, keys, stateBytes } = gossip.stats
+    return {
+      at: this.#now(),
+      recordedSince: this.#startedAt,
+      cluster,
+      name: node?.own.name ?? config.name,
+      status: gossip.status.kind,
+      suspectPhi,
+      phi: rounded([...this.#phi], 2),
+      lagMs: rounded([...lagMsByPeer], 0),
+      keys,
+      stateBytes,
+      maxStateBytes,
+      maps: Object.keys(shown.maps ?? {}),
+      hasJobs: shown.jobs !== undefined,
+    }
+  }
+
+  #now(): number {
+    return Math.round(this.#clock().wallMs)
+  }
+}
+
+type Totals = Readonly<Record<'monotonicMs' | 'sent' | 'received' | 'pauseMs', number>>
+
+const newPeriod = () => ({ phi: new Map<string, number>(), lost: 0, missed: 0, waitingKeys: 0 })
+
+/** More decimals than a chart shows would only make the messages longer. */
+const rounded = (values: ByPeer, decimals: number): ByPeer =>
+  values.map(([peer, value]) => [peer, Number(value.toFixed(decimals))])
+
+/** Returns a function that tells how a list has changed since its previous call. It compares the items by identity. */
+const changesOf = <T extends { readonly id: string }>(read: () => readonly T[]): (() => Changes<T>) => {
+  let known = new Map<string, T>()
+  return () => {
+    const [before, items] = [known, read()]
+    known = new Map(items.map((item) => [item.id, item]))
+    return {
+      set: items.filter((item) => before.get(item.id) !== item),
+      deleted: [...before.keys()].filter((id) => !known.has(id)),
+    }
+  }
+}

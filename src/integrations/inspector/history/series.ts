@@ -1,0 +1,76 @@
+// The figures behind the charts. Browsers get this file, too: they continue the series that the inspector has sent.
+
+/** A number for each of some peers. */
+export type ByPeer = readonly (readonly [peer: string, value: number])[]
+
+/** What a node has measured in a period. Two periods merge into their worst values, so a short incident shows in a whole day. */
+export interface Sample {
+  /** The end of the period, in Unix ms. */
+  readonly at: number
+  readonly durationMs: number
+  /** The highest phi of the peers with the highest ones. */
+  readonly phi: ByPeer
+  /** The longest replication lag of the peers with the longest ones. */
+  readonly lagMs: ByPeer
+  /** The fewest live members, this node included. */
+  readonly alive: number
+  /** The most keys whose write waited because of congestion. */
+  readonly waitingKeys: number
+  /** Messages between this node and others: gossip, and those of the application. */
+  readonly sent: number
+  readonly received: number
+  /** Messages of the application that this node gave up. */
+  readonly lost: number
+  /** Messages of the application that did not reach this node. */
+  readonly missed: number
+  /** The time for which this process was blocked or suspended. */
+  readonly pauseMs: number
+}
+
+/** How far the series reach back. Each has the same number of samples, so the longer ones are coarser. */
+export const spansMs = { '5m': 300_000, '1h': 3_600_000, '24h': 86_400_000 } as const
+export type Span = keyof typeof spansMs
+export const samplesPerSpan = 300
+
+/** A sample names at most this many peers, so the size of the series does not depend on that of the cluster. */
+export const peersPerSample = 8
+
+/** For each span its samples, oldest first. */
+export type Series = Readonly<Record<Span, readonly Sample[]>>
+
+export const emptySeries: Series = { '5m': [], '1h': [], '24h': [] }
+
+export const addSample = (series: Series, sample: Sample): Series => {
+  const addTo = (span: Span): readonly Sample[] => {
+    const stepOf = ({ at }: Sample): number => Math.floor(at / (spansMs[span] / samplesPerSpan))
+    const samples = series[span]
+    const last = samples.at(-1)
+    return last !== undefined && stepOf(last) === stepOf(sample)
+      ? samples.with(-1, merge(last, sample))
+      : [...samples.slice(1 - samplesPerSpan), sample]
+  }
+  return { '5m': addTo('5m'), '1h': addTo('1h'), '24h': addTo('24h') }
+}
+
+const merge = (a: Sample, b: Sample): Sample => ({
+  at: b.at,
+  durationMs: a.durationMs + b.durationMs,
+  phi: highest([...a.phi, ...b.phi]),
+  lagMs: highest([...a.lagMs, ...b.lagMs]),
+  alive: Math.min(a.alive, b.alive),
+  waitingKeys: Math.max(a.waitingKeys, b.waitingKeys),
+  sent: a.sent + b.sent,
+  received: a.received + b.received,
+  lost: a.lost + b.lost,
+  missed: a.missed + b.missed,
+  pauseMs: a.pauseMs + b.pauseMs,
+})
+
+/** The peers with the highest values, each with its highest one, in descending order. */
+export const highest = (values: ByPeer): ByPeer => {
+  const peaks = new Map<string, number>()
+  for (const [peer, value] of values.toSorted(([, a], [, b]) => b - a)) {
+    if (!peaks.has(peer) && peaks.set(peer, value).size === peersPerSample) break
+  }
+  return [...peaks]
+}

@@ -1,0 +1,71 @@
+/**
+ * The inspector as a NestJS module: `grapevine-rx/nestjs/inspector`. Needs the package `prom-client`.
+ *
+ * @see docs/guides/nestjs.md
+ * @module
+ */
+import { type DynamicModule, type FactoryProvider, Module } from '@nestjs/common'
+import type { Gossip, MapFeedOptions } from '../../../index.js'
+import type { Jobs } from '../../../jobs/index.js'
+import { inspect, type InspectorOptions } from '../../inspector/index.js'
+import type { GossipModuleAsyncOptions } from '../options.js'
+import { GossipService, JobsService } from '../services.js'
+import { sharedMapToken } from '../shared-map.module.js'
+
+/** The options of `inspect` that say where it listens and who may use it. */
+export type InspectorServerOptions = Omit<InspectorOptions, 'maps' | 'jobs'>
+
+/** The options of `InspectorModule.forRoot`. */
+export interface InspectorModuleOptions extends InspectorServerOptions {
+  /**
+   * The maps of `SharedMapModule` to show: each by its name, or with the `keys` that may be shown.
+   *
+   * @defaultValue None, because a map may hold secrets.
+   * @example ['flags', { name: 'settings', keys: ['region'] }]
+   */
+  readonly maps?: readonly (string | ({ readonly name: string } & Pick<MapFeedOptions, 'keys'>))[] | undefined
+}
+
+/** Options that depend on other providers, a configuration service for example. */
+export interface InspectorModuleAsyncOptions
+  extends Pick<GossipModuleAsyncOptions, 'imports' | 'inject'>, Pick<InspectorModuleOptions, 'maps'> {
+  // eslint-disable-next-line @typescript-eslint/no-explicit-any -- Nest injects these, and the factory declares their types
+  readonly useFactory: (...dependencies: any[]) => InspectorServerOptions | Promise<InspectorServerOptions>
+}
+
+/** The injection token of the running `Inspector`. */
+export const inspectorToken = 'Inspector'
+
+const optionsToken = Symbol('InspectorModuleOptions')
+
+/**
+ * Serves the dashboard, metrics and health checks of the node on a port of their own, until the node stops. The dashboard shows the
+ * jobs, too. The port opens with the module, so it also answers while a provider waits for a cluster that the node cannot join.
+ *
+ * @example imports: [GossipModule.forRoot(options), InspectorModule.forRoot({ port: 9100, maps: ['flags'] })]
+ */
+@Module({})
+export class InspectorModule {
+  static forRoot({ maps, ...options }: InspectorModuleOptions = {}): DynamicModule {
+    return InspectorModule.forRootAsync({ maps, useFactory: () => options })
+  }
+
+  static forRootAsync({
+    imports = [],
+    inject = [],
+    useFactory,
+    maps = [],
+  }: InspectorModuleAsyncOptions): DynamicModule {
+    const shown = maps.map((map) => (typeof map === 'string' ? { name: map } : map))
+    const inspector: FactoryProvider = {
+      provide: inspectorToken,
+      inject: [optionsToken, GossipService, JobsService, ...shown.map(({ name }) => sharedMapToken(name))],
+      useFactory: (options: InspectorServerOptions, gossip: Gossip, jobs: Jobs, ...from: MapFeedOptions['from'][]) => {
+        const entries = shown.map(({ name, keys }, i) => [name, { from: from[i], keys } as MapFeedOptions] as const)
+        return inspect(gossip, { ...options, jobs, maps: Object.fromEntries(entries) })
+      },
+    }
+    const providers = [{ provide: optionsToken, inject, useFactory }, inspector]
+    return { module: InspectorModule, imports, providers, exports: [inspectorToken] }
+  }
+}

@@ -1,0 +1,208 @@
+import fc from 'fast-check'
+import * as t from 'io-ts'
+import { labelsOf } from '../../../dashboard/labels.js'
+import { History } from '../../../src/integrations/inspector/history/history.js'
+import type { HistoryMessage } from '../../../src/integrations/inspector/history/message.js'
+import { addSample, emptySeries, type Sample } from '../../../src/integrations/inspector/history/series.js'
+import { createJobs } from '../../../src/jobs/index.js'
+import { createSharedMap } from '../../../src/shared-map/index.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
+
+/** The messages that a page gets from now on. */
+const open = (history: History): HistoryMessage[] => {
+  const messages: HistoryMessage[] = []
+  history.messages$.subscribe((message) => messages.push(message))
+  return messages
+}
+const snapshotOf = (history: History): HistoryMessage => open(history)[0]!
+
+const inspected = () => {
+  const cluster = new SimulatedCluster({ encode: true })
+  const [ada, bob] = ['ada', 'bob'].map((name) => cluster.start(name, { options: { name } }))
+  const jobs = createJobs(ada!)
+  const history = new History(ada!, { jobs })
+  cluster.advanceBy(3000)
+  return { cluster, ada: ada!, bob: bob!, jobs, history, reporter: ada!.namespace('test') }
+}
+
+describe('the history of the inspector', () => {
+  it('shows a failure that has ended before the page opens: its evidence, its phi and the missing member', () => {
+    const { cluster, history } = inspected()
+    cluster.pause('bob')
+    cluster.advanceBy(15_000)
+    cluster.resume('bob')
+    cluster.advanceBy(5000)
+    const { node, events, series } = snapshotOf(history)
+    expect(node).toMatchObject({
+      cluster: 'simulation',
+      name: 'ada',
+      suspectPhi: 3,
+      phi: [['bob', expect.any(Number)]],
+    })
+    expect(events.set.filter(({ peer }) => peer === 'bob')).toMatchObject([
+      { kind: 'joined' },
+      { kind: 'failed', text: expect.stringContaining('did not answer the probes of ada') as string },
+      { kind: 'recovered' },
+    ])
+    const [day] = series!['24h']
+    expect(day).toMatchObject({ alive: 1, durationMs: 23_000, sent: cluster.gossip('ada').traffic.sent.messages })
+    expect(day!.phi[0]![1]).toBeGreaterThan(3)
+  })
+
+  it('shows a failure from before the start of the inspector', () => {
+    const { cluster, ada } = inspected()
+    cluster.crash('bob')
+    cluster.advanceBy(5000)
+    expect(snapshotOf(new History(ada, {})).events.set).toMatchObject([{ kind: 'failed', peer: 'bob' }])
+  })
+
+  it('works before the node has started, and then records its status', () => {
+    const cluster = new SimulatedCluster()
+    const history = new History(cluster.prepare('ada'), {})
+    cluster.advanceBy(1000)
+    expect(snapshotOf(history).node).toMatchObject({ name: undefined, status: 'idle' })
+    cluster.run('ada')
+    cluster.advanceBy(1000)
+    expect(snapshotOf(history).events.set.map(({ text }) => text)).toEqual(['joined'])
+  })
+
+  it('names the peer whose writes the node waits for', () => {
+    const cluster = new SimulatedCluster()
+    const ada = cluster.start('ada', { options: { limits: { maxStateBytes: 1024 } } })
+    cluster.start('bob').set('large', 'x'.repeat(4000))
+    const history = new History(ada, {})
+    cluster.advanceBy(10_000)
+    const { node, series } = snapshotOf(history)
+    expect(node.lagMs).toEqual([['bob:7000', ada.stats.replicationLagMs]])
+    expect(series!['24h'][0]!.lagMs[0]![1]).toBeGreaterThan(5000)
+  })
+
+  it('counts a repeated diagnostic in one entry, and sends an open page only what has changed', () => {
+    const { cluster, history, reporter } = inspected()
+    const messages = open(history)
+    for (const count of [5, 7]) {
+      reporter.report({ kind: 'messages-lost', peer: 'bob', count, message: `lost ${count}` })
+      cluster.advanceBy(1000)
+    }
+    cluster.advanceBy(1000)
+    expect(messages.slice(1)).toMatchObject([
+      { sample: { lost: 5 }, events: { set: [{ text: 'lost 5', severity: 'warning' }] } },
+      { sample: { lost: 7 }, events: { set: [{ text: 'lost 7', repeated: { times: 2 }, lostMessages: 12 }] } },
+      { sample: { lost: 0 }, events: { set: [] } },
+    ])
+    expect(messages[2]!.events.set[0]!.id).toBe(messages[1]!.events.set[0]!.id)
+  })
+
+  it('keeps a failure through a flood of diagnostics, and stays small', () => {
+    const { cluster, history, reporter } = inspected()
+    cluster.crash('bob')
+    cluster.advanceBy(5000)
+    const messages = open(history)
+    for (let i = 0; i < 2000; i++) {
+      reporter.report({ kind: 'transport', address: `10.0.0.1:${i}`, message: 'x'.repeat(5000) })
+      if (i % 1000 === 999) cluster.advanceBy(1000)
+    }
+    const { events } = snapshotOf(history)
+    expect(events.set.filter(({ kind }) => kind === 'failed')).toHaveLength(1)
+    expect(events.set.filter(({ kind }) => kind === 'transport')).toHaveLength(30)
+    expect(JSON.stringify(events).length).toBeLessThan(40_000)
+    expect(messages.at(-1)!.events.deleted).toHaveLength(30)
+  })
+
+  it('quotes neither keys of a shared map nor errors of jobs in its diagnostics', () => {
+    const { cluster, ada, bob, jobs, history } = inspected()
+    const reported: string[] = []
+    ada.diagnostics$.subscribe(({ message }) => reported.push(message))
+    createSharedMap(ada, 'sessions', { schema: t.number })
+    createSharedMap(bob, 'sessions').set('secret-session', 'text')
+    jobs.schedule('report', '*/2 * * * * *', () => {
+      throw new Error('secret-password')
+    })
+    cluster.advanceBy(3000)
+    expect(reported.join()).toMatch(/secret-session.*secret-password/s)
+    const { events } = snapshotOf(history)
+    expect(events.set.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['value-refused', 'job-failed']))
+    expect(JSON.stringify(events)).not.toContain('secret')
+  })
+
+  it('keeps the last ten runs of a job on another node, and its last failure', () => {
+    const { cluster, bob, history } = inspected()
+    let runs = 0
+    createJobs(bob).schedule('report', '* * * * * *', () => {
+      if (++runs === 1) throw new Error('no paper')
+    })
+    cluster.advanceBy(13_900)
+    expect(snapshotOf(history).jobs.set).toMatchObject([
+      {
+        name: 'report',
+        runs: Array<object>(10).fill({ node: 'bob', state: 'completed' }),
+        lastFailure: { error: 'Error: no paper' },
+        nextRunAt: Date.UTC(2026, 0, 1, 0, 0, 17),
+      },
+    ])
+  })
+
+  it('shows the attempt of a crashed node as interrupted', () => {
+    const { cluster, bob, jobs, history } = inspected()
+    createJobs(bob)
+      .once('import', () => new Promise(() => undefined))
+      .catch(() => undefined)
+    cluster.advanceBy(2000)
+    void jobs.once('import', () => undefined)
+    cluster.crash('bob')
+    cluster.advanceBy(8000)
+    expect(snapshotOf(history).jobs.set[0]!.runs).toMatchObject([
+      { node: 'bob', attempt: 1, state: 'interrupted' },
+      { node: 'ada', attempt: 2, state: 'completed' },
+    ])
+  })
+})
+
+test('the series keep a short peak for a day, in 300 samples of at most 8 peers each', () => {
+  const quiet = { durationMs: 60_000, lagMs: [], alive: 9, waitingKeys: 0, sent: 1, received: 1, lost: 0, missed: 0 }
+  const sampleAt = (minute: number): Sample => ({
+    ...quiet,
+    at: minute * 60_000,
+    pauseMs: 0,
+    phi: [0, 1, 2].map((i) => [`pod-${minute}-${i}`, minute === 600 ? 20 : 1]),
+  })
+  const series = Array.from({ length: 30 * 60 }, (_, minute) => sampleAt(minute)).reduce(addSample, emptySeries)
+  expect(Object.values(series).map(({ length }) => length)).toEqual([300, 300, 300])
+  expect(Math.max(...series['24h'].map(({ phi }) => phi.length))).toBe(8)
+  expect(series['24h'].flatMap(({ phi }) => phi)).toContainEqual(['pod-600-0', 20])
+})
+
+describe('the label of a node', () => {
+  it.each([
+    ['orders-7d9f8c6b5-x2k4p', 'orders…x2k4p'],
+    ['orders-7d9f8c6b5-x2k4p:9000', 'orders…x2k4p:9000'],
+    ['payment-gateway-worker-7d9f8c6b5-x2k4p', 'payment-gateway-worker…x2k4p'],
+    ['web-0', 'web-0'],
+    ['web-0.web.shop.svc.cluster.local', 'web-0'],
+    ['customer-notification-dispatcher-12', 'customer-not…ion-dispatcher-12'],
+    ['ip-10-0-3-17.ec2.internal', 'ip-10-0-3-17'],
+    ['192.168.100.200:49152', '192.168.100.200:49152'],
+    ['api-3f2a9c1e-8b7d-4e6f-a5c4-1d2e3f4a5b6c', 'api-3f2a9c1e…'],
+  ])('%s is %s', (name, label) => {
+    expect(labelsOf([name]).get(name)).toBe(label)
+  })
+
+  it('leaves out a port that all nodes have', () => {
+    expect([...labelsOf(['10.0.3.17:9000', '10.0.3.18:9000']).values()]).toEqual(['10.0.3.17', '10.0.3.18'])
+  })
+
+  it('differs from that of every other node', () => {
+    const parts = fc.constantFrom(
+      'web',
+      '-0',
+      '-7d9f8c6b5',
+      '-6c8b7d9f4',
+      '-x2k4p',
+      '.eu.internal',
+      '.us.internal',
+      ':9000',
+    )
+    const names = fc.uniqueArray(fc.array(parts, { minLength: 1, maxLength: 5 }).map((each) => each.join('')))
+    fc.assert(fc.property(names, (all) => new Set(labelsOf(all).values()).size === all.length))
+  })
+})

@@ -1,0 +1,87 @@
+// A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
+import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
+import { createJobs } from '../../../src/jobs/index.js'
+import { createMessages } from '../../../src/messages/index.js'
+import { createSharedMap } from '../../../src/shared-map/index.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
+
+/** The cluster after the incident. Its time stands still until the caller advances it. */
+export interface Incident {
+  readonly cluster: SimulatedCluster
+  readonly inspector: Inspector
+  /** The inspected node; the one that crashed; the one that hung and recovered; the one that drains. */
+  readonly names: Readonly<Record<'inspected' | 'crashed' | 'hung' | 'draining', string>>
+}
+
+/**
+ * Runs `size` nodes, at least 3, with messages, jobs and shared maps. One node hangs for a while, one crashes, and one
+ * begins to drain. Of three nodes, the same one hangs and drains.
+ *
+ * @param phaseMs The time between these steps. The whole run takes four phases.
+ */
+export const afterIncident = async (size: number, phaseMs: number): Promise<Incident> => {
+  // A large cluster gossips less often, to save CPU time. Only encoded messages count as traffic.
+  const intervalMs = size > 100 ? 5000 : 1000
+  const tuning = { roundIntervalMs: intervalMs, heartbeatIntervalMs: intervalMs }
+  const cluster = new SimulatedCluster({
+    seed: 3,
+    link: { latencyMs: 2, jitterMs: 2 },
+    encode: size < 20,
+    options: { tuning },
+  })
+  const all = Array.from({ length: size }, (_, i) => nameOf(i, cluster.random))
+  const [inspected, crashed, hung, draining = hung] = all as [string, string, string, string?]
+  for (const [i, name] of all.entries()) {
+    const options = { cluster: 'orders', name, roles: [roleOf(i)], host: `10.0.${3 + (i >> 7)}.${17 + (i % 128)}` }
+    const node = cluster.start(name, { options: { ...options, port: 9000 } })
+    node.set('version', '2.14.0')
+    node.set('load', Math.round(cluster.random() * 100) / 100)
+  }
+  cluster.introduce()
+  const gossip = cluster.gossip(inspected)
+  const own = await startApplication(cluster, inspected)
+  const other = await startApplication(cluster, crashed)
+  await startApplication(cluster, hung)
+  cluster.advanceBy(5000)
+  own.flags.set('checkout-v2', true)
+  own.flags.set('max-basket-items', 50)
+  other.flags.set('banner', { text: 'Free shipping', regions: ['eu'] })
+  own.secrets.set('payment-key', 'sk-live-1234')
+  const inspector = await inspect(gossip, { jobs: own.jobs, maps: { flags: { from: own.flags } } })
+
+  cluster.advanceBy(phaseMs)
+  cluster.pause(hung)
+  cluster.advanceBy(15_000)
+  cluster.resume(hung)
+  cluster.advanceBy(phaseMs)
+  cluster.crash(crashed)
+  for (let i = 0; i < 12; i++) own.messages.send(crashed, 'order', { id: i })
+  cluster.advanceBy(2 * phaseMs)
+  void cluster.gossip(draining).drain()
+  cluster.advanceBy(3000)
+  return { cluster, inspector, names: { inspected, crashed, hung, draining } }
+}
+
+const startApplication = async (cluster: SimulatedCluster, name: string) => {
+  const gossip = cluster.gossip(name)
+  const jobs = createJobs(gossip)
+  jobs.schedule('expire-baskets', '*/20 * * * * *', () => undefined)
+  jobs.schedule('sync-prices', '*/30 * * * * *', ({ scheduledAt }) => {
+    if (scheduledAt.getUTCMinutes() % 4 === 1 && scheduledAt.getUTCSeconds() === 0)
+      throw new Error('the supplier answers with status 503')
+  })
+  jobs.schedule('daily-report', '0 3 * * *', () => undefined)
+  const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
+  return { jobs, flags, secrets, messages: await createMessages(gossip) }
+}
+
+const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')
+
+/** Names as a Deployment, a StatefulSet and EC2 give them. */
+const nameOf = (i: number, random: () => number): string => {
+  if (roleOf(i) === 'web') return `web-${(i - 2) / 6}`
+  if (roleOf(i) === 'worker') return `ip-10-0-${3 + (i >> 7)}-${17 + (i % 128)}.ec2.internal`
+  const letters = 'bcdfghjklmnpqrstvwxz2456789'
+  const suffix = Array.from({ length: 5 }, () => letters[Math.floor(random() * letters.length)]).join('')
+  return `orders-7d9f8c6b5-${i === 1 ? 'x2k4p' : suffix}`
+}
