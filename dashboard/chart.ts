@@ -45,7 +45,7 @@ const tickStepsMs = [0.25, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 240, 360, 720].map
             <li [class]="line.color">
               <i class="stroke"></i>
               @if (line.peer; as peer) {
-                <a [href]="view.linkTo('node', peer)" [title]="peer">{{ line.label }}</a>
+                <a [href]="view.linkTo('node', peer)" [title]="peer">{{ line.label }}</a>&ngsp;
               } @else {
                 {{ line.label }}
               }

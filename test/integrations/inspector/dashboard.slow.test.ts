@@ -14,6 +14,13 @@ beforeAll(async () => {
 }, 300_000)
 afterAll(() => browser.close(), 60_000)
 
+/** What a test has left running. After a failure it would slow down the next test. */
+let timer: NodeJS.Timeout | undefined
+afterEach(async () => {
+  clearInterval(timer)
+  await Promise.all(browser.contexts().map((context) => context.close()))
+}, 60_000)
+
 /** Errors include violations of the Content-Security-Policy. A lost connection is no error here. */
 const open = async (url: string, width = 360): Promise<{ page: Page; errors: string[] }> => {
   const page = await browser.newPage({ viewport: { width, height: 740 }, timezoneId: 'UTC' })
@@ -54,7 +61,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
     .getByRole('row', { name: /bob healthy/ })
     .getByText('load: 0.5')
     .waitFor()
-  await page.getByRole('figure', { name: /Suspicion \(phi\) bob max \d/ }).waitFor()
+  await page.locator('time-chart', { hasText: /Suspicion.*bob\s+max \d/ }).waitFor()
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(360)
 
   const background = () => page.evaluate('getComputedStyle(document.documentElement).backgroundColor')
@@ -82,12 +89,11 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   await inspect(ada, { port: Number(new URL(inspector.url).port) })
   await page.getByText('Live', { exact: true }).waitFor()
   expect(errors).toEqual([])
-  await page.close()
 }, 240_000)
 
 it('a dashboard that opens after an incident shows what happened, in the overview and on the page of a node', async () => {
   const { cluster, inspector, names } = await afterIncident(12, 60_000)
-  const time = setInterval(() => cluster.advanceBy(1000), 1000).unref()
+  timer = setInterval(() => cluster.advanceBy(1000), 1000)
   const { page, errors } = await open(inspector.url, 1300)
   /** Waits until a part of the page has this text. */
   const shows = (part: string, hasText: string | RegExp) => page.locator(part).filter({ hasText }).waitFor()
@@ -121,9 +127,7 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   cluster.crash(names.hung)
   await shows('node-map .group', /web-0\s*failed/)
   expect(errors).toEqual([])
-  clearInterval(time)
   await inspector.close()
-  await page.close()
 }, 240_000)
 
 it('the dashboard stays responsive with 300 peers', async () => {
@@ -134,10 +138,10 @@ it('the dashboard stays responsive with 300 peers', async () => {
   const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
   nodes.forEach((node, i) => node.set('load', i))
   cluster.introduce()
-  const time = setInterval(() => {
+  timer = setInterval(() => {
     cluster.advanceBy(250)
     nodes[Math.floor(cluster.random() * nodes.length)]!.set('load', cluster.random())
-  }, 250).unref()
+  }, 250)
   const inspector = await inspect(nodes[0]!)
   const { page, errors } = await open(inspector.url)
   await page.getByRole('button', { name: 'Show all 301' }).click()
@@ -145,9 +149,7 @@ it('the dashboard stays responsive with 300 peers', async () => {
 
   expect(await busyShareOf(page)).toBeLessThan(0.2)
   expect(errors).toEqual([])
-  clearInterval(time)
   await inspector.close()
-  await page.close()
 }, 240_000)
 
 it('the dashboard shows the first values of a state of 20 MB behind a login, finds the others, and stays responsive', async () => {
@@ -161,14 +163,13 @@ it('the dashboard shows the first values of a state of 20 MB behind a login, fin
   await page.getByText(`4 of ${count} values`).waitFor({ timeout: 120_000 })
 
   let changes = 0
-  const writer = setInterval(() => ada.set('a-counter', ++changes), 50).unref()
+  timer = setInterval(() => ada.set('a-counter', ++changes), 50)
   expect(await busyShareOf(page)).toBeLessThan(0.2)
-  clearInterval(writer)
+  clearInterval(timer)
   await page.getByText(`a-counter: ${changes}`).waitFor()
 
   await page.getByRole('searchbox').fill('user-19999')
   await page.getByText('user-19999: xxx').waitFor()
   expect(errors).toEqual([])
   await inspector.close()
-  await page.close()
 }, 240_000)
