@@ -138,14 +138,17 @@ it('the dashboard stays responsive with 300 peers', async () => {
   const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
   nodes.forEach((node, i) => node.set('load', i))
   cluster.introduce()
+  // The cluster runs five times slower than the clock, because the inspector needs this process, too. Only the inspected node keeps
+  // up, so the page gets a sample each second.
+  cluster.time('node-0').drift(5)
   timer = setInterval(() => {
-    cluster.advanceBy(250)
+    cluster.advanceBy(50)
     nodes[Math.floor(cluster.random() * nodes.length)]!.set('load', cluster.random())
   }, 250)
   const inspector = await inspect(nodes[0]!)
   const { page, errors } = await open(inspector.url)
   await page.getByRole('button', { name: 'Show all 301' }).click()
-  await page.getByRole('row').nth(301).waitFor()
+  await page.locator('member-table tr').nth(301).waitFor()
 
   expect(await busyShareOf(page)).toBeLessThan(0.2)
   expect(errors).toEqual([])

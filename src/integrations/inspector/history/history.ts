@@ -113,7 +113,7 @@ export class History {
 
   #view(): NodeView {
     const { gossip, shown } = this
-    const { config, node } = gossip as GossipInstance<AnyValues>
+    const { config, node } = gossip as Gossip & Pick<GossipInstance<AnyValues>, 'config' | 'node'>
     const { cluster, suspectPhi, maxStateBytes } = config.settings
     const { lagMsByPeer, keys, stateBytes } = gossip.stats
     return {
