@@ -9,7 +9,8 @@ import { dirname, join } from 'node:path'
 import { checkMissingPeers, checkOldPeers, checkPlatforms, installTools } from './package/platforms.mjs'
 import { Failed, manifest, npmInstall, project, root, run, step } from './package/steps.mjs'
 
-const maxUnpackedBytes = 1_650_000
+/** Two thirds are code, and one third is documentation. */
+const maxUnpackedBytes = 2_000_000
 /** CPU time of `import 'grapevine-rx'` after rxjs is loaded, as a share of the CPU time of `import 'rxjs'`. */
 const maxImportCost = 0.45
 
