@@ -21,6 +21,8 @@ const dayMs = 86_400_000
 const samples = 28
 /** The traffic of a sample is that of so many steps. A step lasts `replacementMs`. */
 const measuredSteps = 10
+/** V8 adds about 4 MB of compiled code to the heap during so many steps. Another cluster takes them first, so that both ends have that code. */
+const compilingSteps = 3000
 const warmUpSteps = 100
 const idleMs = 600_000
 const podCount = 3
@@ -31,13 +33,15 @@ const crashOneIn = 10
 
 /** Runs three simulated nodes. The first stays for the whole time, and the other two are replaced in turn. */
 export const soakSimulated = async (days: number): Promise<Result> => {
-  await Soak.start().then((other) => other.steps(warmUpSteps)) // the heap then contains the compiled code for replacements
+  const steps = (days * dayMs) / replacementMs
+  progress('warming up')
+  await Soak.start().then((other) => other.steps(Math.min(steps, compilingSteps)))
   const soak = await Soak.start()
   await soak.steps(warmUpSteps, { replaces: false })
   const before = await soak.idle()
   const during: Sample[] = []
   while (during.length < samples) {
-    await soak.steps(Math.ceil((days * dayMs) / replacementMs / samples) - measuredSteps)
+    await soak.steps(Math.ceil(steps / samples) - measuredSteps)
     progress(`day ${((days * (during.length + 1)) / samples).toFixed(2)} of ${days}`)
     during.push(await soak.sample(() => soak.steps(measuredSteps)))
   }
