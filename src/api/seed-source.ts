@@ -45,20 +45,18 @@ export interface SeedSourceContext {
  * An empty list does not replace an earlier one, because a registry that has restarted knows nobody for a while. As the first list
  * it counts, so that `bootstrap` lets a node found a cluster that is registered only when it is ready.
  */
-export function listsOf(source: SeedSource, context: SeedSourceContext): Observable<readonly SeedAddress[]> {
+export function listsOf(seedSource: SeedSource, context: SeedSourceContext): Observable<readonly SeedAddress[]> {
   const { scheduler, hasJoined } = context
-  const subject = nameOf(source)
+  const subject = nameOf(seedSource)
   let hasList = false
   const report = (problem: string): void => {
     const consequence = hasList ? 'the node keeps its last seeds' : 'the node waits for seeds'
     context.report({ kind: 'seeds', message: `${subject} ${problem}; ${consequence}` })
   }
   const later = { delay: () => timer(hasJoined() ? joinedIntervalMs : joiningIntervalMs, scheduler) }
-  const answers$ = isObservable(source)
-    ? guarded(source, context).pipe(throwIfEmpty(() => new Error('it completed without a list')))
-    : answerOf(typeof source === 'function' ? source : (signal) => lookUpSrv(source, signal), scheduler).pipe(
-        repeat(later),
-      )
+  const answers$ = isObservable(seedSource)
+    ? guarded(seedSource, context).pipe(throwIfEmpty(() => new Error('it completed without a list')))
+    : answerOf(seedSource, scheduler).pipe(repeat(later))
   const usable = (answer: unknown): readonly SeedAddress[] | undefined => {
     try {
       const seeds = validated(answer, context)
@@ -78,9 +76,9 @@ export function listsOf(source: SeedSource, context: SeedSourceContext): Observa
   )
 }
 
-const nameOf = (source: SeedSource): string => {
-  if (isObservable(source)) return 'the stream of "seeds"'
-  return typeof source === 'function' ? 'the function "seeds"' : `the SRV lookup of ${source.name}`
+const nameOf = (seedSource: SeedSource): string => {
+  if (isObservable(seedSource)) return 'the stream of "seeds"'
+  return typeof seedSource === 'function' ? 'the function "seeds"' : `the SRV lookup of ${seedSource.name}`
 }
 
 const validated = (answer: unknown, { config, advertised }: SeedSourceContext): readonly SeedAddress[] => {
@@ -90,15 +88,17 @@ const validated = (answer: unknown, { config, advertised }: SeedSourceContext): 
   return parsed.right
 }
 
-/** Calls the function once. Its signal aborts when the node no longer waits for the answer. */
-function answerOf(ask: (signal: AbortSignal) => unknown, scheduler: SchedulerLike): Observable<unknown> {
+/** Asks the source once. The signal aborts when the node no longer waits for the answer. */
+function answerOf(asked: Exclude<SeedSource, Observable<unknown>>, scheduler: SchedulerLike): Observable<unknown> {
+  const ask = typeof asked === 'function' ? asked : (signal: AbortSignal) => lookUpSrv(asked, signal)
   const noAnswer$ = throwError(() => new Error(`no answer within ${answerTimeoutMs / 1000} s`))
-  return new Observable((subscriber) => {
+  const answer$ = new Observable((subscriber) => {
     const waiting = new AbortController()
     // The function may also throw, or return no promise.
     defer(async () => await ask(waiting.signal)).subscribe(subscriber)
     return () => waiting.abort()
-  }).pipe(timeout({ first: answerTimeoutMs, scheduler, with: () => noAnswer$ }))
+  })
+  return answer$.pipe(timeout({ first: answerTimeoutMs, scheduler, with: () => noAnswer$ }))
 }
 
 /** Reports an error in the application's teardown, which would otherwise stop the node. */

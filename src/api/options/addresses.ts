@@ -1,5 +1,5 @@
 import { isIP, isIPv6 } from 'node:net'
-import { type Either, isLeft, left, map, right } from 'fp-ts/lib/Either.js'
+import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import { isObservable, type Observable } from 'rxjs'
 import {
   type Address,
@@ -57,14 +57,20 @@ const unsetFault = (option: string, given: unknown, host: string | undefined): s
 /** Gives lists of seeds while the node runs. The lists are not checked yet. */
 export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
 
-/** The fixed seeds or the source that the option `seeds` names, or the error message for an invalid option. */
-export const parseSeedsOption = (
-  option: AllOptions['seeds'] = [],
-): Either<string, { readonly seeds: readonly SeedAddress[]; readonly seedSource: SeedSource | undefined }> => {
-  if (isObservable(option) || typeof option === 'function') return right({ seeds: [], seedSource: option })
-  const [only, ...others] = textsOf(option) ?? []
+/** Where a node gets its seeds. */
+export interface Seeding {
+  /** The fixed seeds. Empty if there is a source. */
+  readonly seeds: readonly SeedAddress[]
+  readonly seedSource: SeedSource | undefined
+}
+
+/** Reads the option `seeds`, or returns the error message for an invalid one. */
+export const parseSeedsOption = (seeds: AllOptions['seeds'] = []): Either<string, Seeding> => {
+  if (isObservable(seeds) || typeof seeds === 'function') return right({ seeds: [], seedSource: seeds })
+  const [only, ...others] = textsOf(seeds) ?? []
   if (!isSrv(only) || others.length > 0) {
-    return map((seeds: readonly SeedAddress[]) => ({ seeds, seedSource: undefined }))(parseSeeds(option))
+    const parsed = parseSeeds(seeds)
+    return isLeft(parsed) ? parsed : right({ seeds: parsed.right, seedSource: undefined })
   }
   const seedSource = parseSrv(only)
   if (seedSource === undefined) {

@@ -1,25 +1,21 @@
 import { getOrElseW } from 'fp-ts/lib/Either.js'
 import { isObservable, type Observable, of } from 'rxjs'
-import type { SeedAddress } from '../../core/lib/address.js'
 import type { Settings } from '../../core/settings.js'
 import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit } from './options.js'
 import type { AllOptions, Limits, Tuning } from './options.js'
-import { type Advertised, hostOf, parseAdvertised, parseSeedsOption, type SeedSource } from './addresses.js'
+import { type Advertised, hostOf, parseAdvertised, parseSeedsOption, type Seeding } from './addresses.js'
 import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
 /** The validated options, with defaults. */
-export interface Config {
+export interface Config extends Seeding {
   /** The address to listen on, and the ports of which the first free one is taken. */
   readonly host: string
   readonly ports: readonly number[]
   readonly advertise: Advertised | undefined
   readonly name: string | undefined
-  /** The fixed seeds. Empty if there is a source. */
-  readonly seeds: readonly SeedAddress[]
-  readonly seedSource: SeedSource | undefined
   readonly roles: readonly string[]
   readonly settings: Settings
   readonly roundJitterMs: number
@@ -52,7 +48,7 @@ const withoutUndefined = <T extends object>(object: T) =>
     readonly [K in keyof T]?: NonNullable<T[K]>
   }
 
-const noSeeds = { seeds: [], seedSource: undefined }
+const noSeeds: Seeding = { seeds: [], seedSource: undefined }
 
 const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
   host: hostOf(all),

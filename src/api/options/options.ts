@@ -53,7 +53,7 @@ export interface AllOptions<S extends Schema = Schema> {
    * @example seeds: process.env.SEEDS // '10.0.0.1:9000,10.0.0.2:9000-9003' or 'srv:orders.service.consul'
    * @see docs/guides/networks.md
    */
-  readonly seeds?: SeedList | SeedFunction | Observable<SeedList> | undefined // eslint-disable-line rxjs-x/finnish -- usually a list
+  readonly seeds?: SeedList | SeedFunction | Observable<SeedList> | undefined
   /**
    * Replaces the rule by which a node founds a cluster. Use it if the seed is a load balancer, in which a node cannot recognise itself.
    *
