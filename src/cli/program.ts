@@ -2,7 +2,7 @@ import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
 import { generateKey } from '../network/security/key.js'
 import { type AddCommand, type CommandEnvironment, UsageError } from './command.js'
-import { leave, set } from './commands/admin.js'
+import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'
 import { get, members, watch, why } from './commands/inspect.js'
 import { map } from './commands/map.js'
@@ -24,7 +24,7 @@ const key: AddCommand = (program, { stdout }) =>
 
 const commandGroups = {
   'Look into a running cluster, from any machine that reaches a node:': [members, watch, get, map, owner, why, top],
-  'Change a cluster:': [set, leave, agent],
+  'Change a cluster:': [set, remove, leave, agent],
   'Prepare a cluster:': [key, simulate],
 }
 

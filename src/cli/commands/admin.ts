@@ -1,7 +1,15 @@
 import type { Command } from 'commander'
-import { type AddCommand, integerIn, parseAssignment, readSecret, UsageError } from '../command.js'
+import {
+  type AddCommand,
+  type CommandEnvironment,
+  integerIn,
+  parseAssignment,
+  readSecret,
+  UsageError,
+} from '../command.js'
 
-const timeoutMs = 5000
+/** Longer than the 10 s for which a node waits until its peers hold a write to a shared map. */
+const timeoutMs = 15_000
 
 interface AdminFlags {
   readonly admin: string
@@ -15,23 +23,53 @@ const adminCommand = (program: Command, nameAndArguments: string): Command =>
     .requiredOption('--admin <url>', "address of the node's inspector (required)")
     .option('--token <file>', 'file with its token (default: $INSPECTOR_TOKEN)')
 
-export const set: AddCommand = (program) =>
-  adminCommand(program, 'set <key=value>')
-    .summary('let a node publish a value, through its inspector')
-    .description('Lets a node publish a value, given as JSON or text.')
+interface WriteFlags extends AdminFlags {
+  readonly map?: string
+}
+
+const writeCommand = (program: Command, nameAndArguments: string): Command =>
+  adminCommand(program, nameAndArguments).option(
+    '--map <name>',
+    'change this shared map instead of the values of the node, and wait until its peers hold the write',
+  )
+
+export const set: AddCommand = (program, environment) =>
+  writeCommand(program, 'set <key=value>')
+    .summary('write a value of a node or of a shared map, through an inspector')
+    .description('Lets a node write a value, given as JSON or text. The node checks it against its schema.')
     .option('--ttl-ms <ms>', 'let the value expire after this time', integerIn(1, Number.MAX_SAFE_INTEGER))
-    .action(async (assignment: string, { ttlMs, ...flags }: AdminFlags & { readonly ttlMs?: number }) => {
+    .addHelpText('after', '\nExample:\n  grapevine-rx set beta=false --map flags --admin http://10.0.0.1:9100')
+    .action(async (assignment: string, { ttlMs, ...flags }: WriteFlags & { readonly ttlMs?: number }) => {
       const [key, value] = parseAssignment(assignment)
       const query = ttlMs === undefined ? '' : `?ttlMs=${ttlMs}`
-      await call(flags, 'PUT', `values/${encodeURIComponent(key)}${query}`, JSON.stringify(value))
+      printHolders(await call(flags, 'PUT', pathOf(key, flags) + query, JSON.stringify(value)), environment)
     })
+
+export const remove: AddCommand = (program, environment) =>
+  writeCommand(program, 'delete <key>')
+    .summary('delete a value of a node or of a shared map, through an inspector')
+    .description('Lets a node delete a value. It is no error if there is none.')
+    .action(async (key: string, flags: WriteFlags) => {
+      printHolders(await call(flags, 'DELETE', pathOf(key, flags), null), environment)
+    })
+
+const pathOf = (key: string, { map }: WriteFlags): string =>
+  (map === undefined ? ['values', key] : ['maps', map, key]).map(encodeURIComponent).join('/')
+
+const printHolders = (peers: number | undefined, { stdout, stderr }: CommandEnvironment): void => {
+  if (peers === 0) stderr.write('warning: only this node holds the write, because no live peer has the map\n')
+  else if (peers !== undefined) stdout.write(`the node and ${peers} peer${peers === 1 ? '' : 's'} hold the write\n`)
+}
 
 export const leave: AddCommand = (program) =>
   adminCommand(program, 'leave')
     .summary('let a node leave, through its inspector')
     .description('Lets a node leave its cluster. To join again, its process must restart.')
-    .action((flags: AdminFlags) => call(flags, 'POST', 'leave', null))
+    .action(async (flags: AdminFlags) => {
+      await call(flags, 'POST', 'leave', null)
+    })
 
+/** After a write to a shared map, returns how many peers hold it. */
 const call = async ({ admin, token }: AdminFlags, method: string, path: string, body: string | null) => {
   if (!/^https?:\/\//.test(admin) || !URL.canParse(admin)) {
     throw new UsageError('--admin needs the URL of an inspector, such as http://10.0.0.1:9100')
@@ -47,11 +85,14 @@ const call = async ({ admin, token }: AdminFlags, method: string, path: string, 
     signal: AbortSignal.timeout(timeoutMs),
   }).catch((error: unknown) => {
     const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException }
-    throw new Error(`no inspector answers at ${admin} (${cause?.code ?? name})`)
+    const mayHaveArrived = name === 'TimeoutError' || cause?.code === 'UND_ERR_SOCKET' || cause?.code === 'ECONNRESET'
+    const doubt = mayHaveArrived ? '; the node may have carried out the command' : ''
+    throw new Error(`no inspector answers at ${admin} (${cause?.code ?? name})${doubt}`)
   })
-  if (response.status === 204) return
-  const answer = (await response.json().catch(() => null)) as { error?: unknown } | null
+  if (response.status === 204) return undefined
+  const answer = (await response.json().catch(() => null)) as { error?: unknown; peers?: unknown } | null
+  if (response.ok && typeof answer?.peers === 'number') return answer.peers
   if (response.status === 401) throw new Error(`${admin} does not accept the token`)
   if (typeof answer?.error !== 'string') throw new Error(`${admin} is no inspector (HTTP status ${response.status})`)
-  throw new Error(`${admin} refuses: ${answer.error.replace(/\p{Cc}/gu, ' ')}`)
+  throw new Error(`${admin} ${response.status < 500 ? 'refuses' : 'reports'}: ${answer.error.replace(/\p{Cc}/gu, ' ')}`)
 }

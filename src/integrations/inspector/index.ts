@@ -5,4 +5,4 @@
  * @module
  */
 export { inspect, type Inspector } from './inspect.js'
-export type { InspectorOptions } from './options.js'
+export type { InspectedMap, InspectorOptions } from './options.js'

@@ -38,6 +38,7 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  * - `GET /health/live` and `GET /health/ready`, without a token
  * - `GET /events`: the `clusterFeed` as server-sent events
  * - `PUT /values/KEY` with JSON (`?ttlMs=` lets it expire), `DELETE /values/KEY`, `POST /leave`, with the token
+ * - `PUT /maps/NAME/KEY` and `DELETE /maps/NAME/KEY` for a shared map in `maps`, with the token
  *
  * Start it before the node, and orchestrators see the node join.
  *

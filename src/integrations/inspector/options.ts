@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client'
 import { isObservable } from 'rxjs'
-import type { MapFeedOptions } from '../../index.js'
+import type { Expiry, MapFeedOptions } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import { ConfigError } from '../../lib/errors.js'
 import { isLoopback } from '../../lib/hosts.js'
@@ -22,18 +22,30 @@ export interface InspectorOptions {
    */
   readonly registry?: Registry | undefined
   /**
-   * The shared maps to show, by name, as for `clusterFeed`. `keys` limits a map to some of its keys.
+   * The shared maps to show, by name, as for `clusterFeed`. Requests with the token may also change them. `keys` limits both to some
+   * keys of a map.
    *
    * @defaultValue None, because a map may hold secrets.
    * @example { flags: { from: flags }, settings: { from: settings, keys: ['region'] } }
    */
-  readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
+  readonly maps?: Readonly<Record<string, InspectedMap>> | undefined
   /**
    * The result of `createJobs`. The dashboard then shows the last runs of the jobs of all nodes, with the messages of their errors.
    *
    * @defaultValue No jobs are shown.
    */
   readonly jobs?: Pick<Jobs, 'statuses$'> | undefined
+}
+
+/** A shared map in the option `maps` of an inspector. */
+export interface InspectedMap extends MapFeedOptions {
+  /** The result of `createSharedMap`. */
+  readonly from: MapFeedOptions['from'] & {
+    readonly isReady: boolean
+    set(key: never, value: never, expiry?: Expiry): void
+    delete(key: never): void
+    replicated(): Promise<number>
+  }
 }
 
 /** Printable ASCII without spaces, which every client can send in a header. */

@@ -5,9 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
-import { filter, firstValueFrom } from 'rxjs'
+import { filter, firstValueFrom, merge, NEVER, Subject, takeUntil } from 'rxjs'
+import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createGossip, type Gossip, udpTransport } from '../../../src/index.js'
+import { createGossip, type Gossip, nssocketTransport, type Transport, udpTransport } from '../../../src/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -301,9 +302,81 @@ test('set and leave change a node through its inspector', async () => {
   await expectSentence(['set', `${'k'.repeat(600)}=1`, ...flags], 'refuses')
   expect((await run(['set', 'commit=12e4567', ...flags])).status).toBe(0)
   expect(ada.get('commit')).toBe('12e4567')
+  expect(await run(['delete', 'commit', ...flags])).toEqual({ status: 0, out: '', err: '' })
+  expect(ada.get('commit')).toBeUndefined()
   await expectSentence(['leave', '--admin', url, '--token', fileWith('wrong', 'no')], 'does not accept the token')
   expect((await run(['leave', ...flags])).status).toBe(0)
   expect(ada.status.kind).toBe('stopped')
+})
+
+describe('set and delete with --map', () => {
+  const token = 'a-token-for-tests'
+  const schema = { beta: z.boolean(), 'a/b': z.string(), secret: z.string() }
+  const inspectFlags = async (gossip: Gossip) => {
+    const shared = createSharedMap(gossip, 'flags', { schema })
+    const { url } = await inspect(gossip, { token, maps: { flags: { from: shared, keys: ['beta', 'a/b', 'bta'] } } })
+    return { shared, url, flags: ['--map', 'flags', '--admin', url, '--token', fileWith('token', token)] }
+  }
+  /** ada has the inspector, and knows that bob has the map. */
+  const twoHolders = async (options?: object) => {
+    const ada = await startNode('ada', options)
+    const tcp = nssocketTransport()
+    const hang = new Subject<void>()
+    const transport: Transport = {
+      listen: (codec, bind) => tcp.listen(codec, bind),
+      send: (to, message, route) => tcp.send(to, message, route),
+      close: (flushMs) => tcp.close(flushMs),
+      problems$: tcp.problems$,
+      received$: merge(tcp.received$.pipe(takeUntil(hang)), NEVER),
+    }
+    const bob = createGossip({ cluster: 'shop', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] }, { transport })
+    running.push(bob)
+    await bob.start()
+    const ofBob = createSharedMap(bob, 'flags', { schema })
+    const inspected = await inspectFlags(ada)
+    inspected.shared.set('beta', false)
+    await inspected.shared.replicated({ peers: 1 })
+    return { ada, ofBob, stopReceiving: () => hang.next(), ...inspected }
+  }
+
+  test('end when the peers hold the write, and no member sees the command', async () => {
+    const { ada, ofBob, flags } = await twoHolders()
+    const done = { status: 0, out: 'the node and 1 peer hold the write\n', err: '' }
+    expect(await run(['set', 'a/b=hello', ...flags])).toEqual(done)
+    expect(ofBob.get('a/b')).toBe('hello')
+    expect(await run(['delete', 'a/b', ...flags])).toEqual(done)
+    expect(ofBob.get('a/b')).toBeUndefined()
+    const expiry = firstValueFrom(ofBob.changes$.pipe(filter(({ kind }) => kind === 'expired')))
+    await run(['set', 'beta=true', '--ttl-ms', '500', ...flags])
+    expect(await expiry).toMatchObject({ key: 'beta' })
+    expect([...ada.members.keys()]).toEqual(['ada', 'bob'])
+  })
+
+  test('fail if a live peer does not confirm the write', async () => {
+    const { flags, stopReceiving } = await twoHolders({ pauseToleranceMs: 60_000 })
+    stopReceiving()
+    await expectSentence(['set', 'beta=true', ...flags], '0 of 1 peers hold them after 10000 ms')
+  })
+
+  test('warn if no peer has the map', async () => {
+    const { flags } = await inspectFlags(await startNode('ada'))
+    const warning = expect.stringContaining('only this node holds the write') as string
+    expect(await run(['set', 'beta=true', ...flags])).toEqual({ status: 0, out: '', err: warning })
+  })
+
+  test('write nothing that the schema or the inspector excludes, without the token, or before the map is ready', async () => {
+    const { shared, url, flags } = await inspectFlags(await startNode('ada'))
+    await expectSentence(['set', 'beta=yes', ...flags], 'cannot set "beta" in the shared map "flags"')
+    await expectSentence(['set', 'bta=true', ...flags], 'is not in the schema')
+    await expectSentence(['set', 'secret=x', ...flags], 'excludes "secret"')
+    await expectSentence(['delete', 'secret', ...flags], 'excludes "secret"')
+    await expectSentence(['set', 'beta=true', ...flags, '--map', 'constructor'], 'no map "constructor"; it has "flags"')
+    const headers = { authorization: `Basic ${btoa(`user:${token}`)}` }
+    expect((await fetch(`${url}maps/flags/beta`, { method: 'PUT', body: 'true', headers })).status).toBe(401)
+    const joining = await inspectFlags(await startNode('bob', { seeds: ['127.0.0.1:1'] }))
+    await expectSentence(['set', 'beta=true', ...joining.flags], 'is not ready')
+    expect([...shared.entries(), ...joining.shared.entries()]).toEqual([])
+  })
 })
 
 describe('a command explains a problem', () => {

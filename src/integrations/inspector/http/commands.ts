@@ -1,8 +1,9 @@
 import type { IncomingMessage } from 'node:http'
-import type { Gossip } from '../../../index.js'
-import { UnknownKeyError, ValueError } from '../../../lib/errors.js'
+import { type Expiry, GossipError, UnknownKeyError, ValueError } from '../../../index.js'
+import { show } from '../../../lib/show.js'
+import type { InspectedMap, InspectorOptions } from '../options.js'
 
-/** A request that the client has to change. */
+/** A request that the client has to change or to repeat. */
 export class RequestError extends Error {
   constructor(
     readonly status: number,
@@ -15,18 +16,48 @@ export class RequestError extends Error {
 /** No value of a node is longer: the option `maxEntryBytes` is at most this. */
 const maxValueBytes = 4 * 1024 * 1024
 
-/** Publishes the JSON in the body of a request. `?ttlMs=` lets the value expire. */
-export const setValue = async (gossip: Gossip, key: string, ttlMs: string | null, body: IncomingMessage) => {
-  const value = parse(await textOf(body))
-  orBadRequest(() => gossip.set(key, value as never, ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }))
+/** The values of a node, or a shared map. */
+type Values = Pick<InspectedMap['from'], 'set' | 'delete'>
+
+/** Writes the JSON in the body of a PUT request, or deletes the key. `?ttlMs=` lets the value expire. */
+export const write = async (values: Values, key: string, request: IncomingMessage, url: URL): Promise<void> => {
+  if (request.method === 'DELETE') {
+    orBadRequest(() => values.delete(key as never))
+    return
+  }
+  const value = parse(await textOf(request))
+  const ttlMs = url.searchParams.get('ttlMs')
+  const expiry: Expiry | undefined = ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }
+  orBadRequest(() => values.set(key as never, value as never, expiry))
 }
 
-export const deleteValue = (gossip: Gossip, key: string): void => orBadRequest(() => gossip.delete(key))
+/** Returns the shared map if a request may change this key of it now. */
+export const writableMap = (maps: InspectorOptions['maps'] = {}, name: string, key: string): InspectedMap['from'] => {
+  const map = Object.hasOwn(maps, name) ? maps[name] : undefined
+  if (map === undefined) {
+    const known = Object.keys(maps).map(show).join(', ') || 'none'
+    throw new RequestError(404, `the option "maps" of the inspector has no map ${show(name)}; it has ${known}`)
+  }
+  const { from, keys = () => true } = map
+  if (!(typeof keys === 'function' ? keys(key) : keys.includes(key))) {
+    throw new RequestError(403, `the option "maps.${name}.keys" of the inspector excludes ${show(key)}`)
+  }
+  // The write would lose against an entry with a later time that this node has not received yet.
+  if (!from.isReady) throw new RequestError(503, `the shared map ${show(name)} is not ready here; ask another node`)
+  return from
+}
+
+/** Waits until the peers hold the writes of a map, and returns their number. */
+export const holdersOf = (map: InspectedMap['from']): Promise<number> =>
+  map.replicated().catch((cause: unknown) => {
+    if (!(cause instanceof GossipError)) throw cause
+    throw new RequestError(504, `${cause.message}; the write is not undone, and may still spread`)
+  })
 
 /** Answers a write that the node refuses with status 400. */
-const orBadRequest = (write: () => void): void => {
+const orBadRequest = (change: () => void): void => {
   try {
-    write()
+    change()
   } catch (cause) {
     if (cause instanceof ValueError || cause instanceof UnknownKeyError) throw new RequestError(400, cause.message)
     throw cause

@@ -5,7 +5,7 @@ import { clusterFeed, type Gossip } from '../../../index.js'
 import type { History } from '../history/history.js'
 import type { InspectorOptions } from '../options.js'
 import { type Access, authorize } from './access.js'
-import { deleteValue, RequestError, setValue } from './commands.js'
+import { holdersOf, RequestError, writableMap, write } from './commands.js'
 import { sendDashboard } from './dashboard.js'
 import { sendEvents } from './event-stream.js'
 import { messageOf } from '../../../lib/show.js'
@@ -32,8 +32,8 @@ interface Exchange {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly url: URL
-  /** The last part of the path. */
-  readonly key: string
+  /** The variable parts of the path. */
+  readonly parts: readonly string[]
 }
 
 const routes: readonly Route[] = [
@@ -41,7 +41,7 @@ const routes: readonly Route[] = [
     method: 'GET',
     path: /^\/(|main\.js|style\.css)$/,
     needs: 'read',
-    answer: (_, { response, key }) => sendDashboard(response, key === '' ? 'index.html' : key),
+    answer: (_, { response, parts: [file = ''] }) => sendDashboard(response, file || 'index.html'),
   },
   {
     method: 'GET',
@@ -80,24 +80,27 @@ const routes: readonly Route[] = [
     needs: 'read',
     answer: ({ history }, { response }) => sendEvents(response, history.messages$),
   },
-  {
-    method: 'PUT',
-    path: /^\/values\/([^/]+)$/,
-    needs: 'write',
-    answer: async ({ gossip }, { request, response, url, key }) => {
-      await setValue(gossip, key, url.searchParams.get('ttlMs'), request)
-      response.writeHead(204).end()
+  ...(['PUT', 'DELETE'] as const).flatMap((method): Route[] => [
+    {
+      method,
+      path: /^\/values\/([^/]+)$/,
+      needs: 'write',
+      answer: async ({ gossip }, { request, response, url, parts: [key = ''] }) => {
+        await write(gossip, key, request, url)
+        response.writeHead(204).end()
+      },
     },
-  },
-  {
-    method: 'DELETE',
-    path: /^\/values\/([^/]+)$/,
-    needs: 'write',
-    answer: ({ gossip }, { response, key }) => {
-      deleteValue(gossip, key)
-      response.writeHead(204).end()
+    {
+      method,
+      path: /^\/maps\/([^/]+)\/([^/]+)$/,
+      needs: 'write',
+      answer: async ({ maps }, { request, response, url, parts: [name = '', key = ''] }) => {
+        const map = writableMap(maps, name, key)
+        await write(map, key, request, url)
+        sendJson(response, 200, { peers: await holdersOf(map) })
+      },
     },
-  },
+  ]),
   {
     method: 'POST',
     path: /^\/leave$/,
@@ -118,9 +121,9 @@ export const answer = async (
   response.setHeader('cache-control', 'no-store')
   try {
     const url = new URL(request.url ?? '/', 'http://inspector')
-    const { route, key } = find(request.method, url.pathname)
+    const { route, parts } = find(request.method, url.pathname)
     authorize(route.needs, request, response, inspected.token)
-    await route.answer(inspected, { request, response, url, key })
+    await route.answer(inspected, { request, response, url, parts })
   } catch (error) {
     const [status, message] =
       error instanceof RequestError ? [error.status, error.message] : [500, `the inspector failed: ${messageOf(error)}`]
@@ -129,13 +132,16 @@ export const answer = async (
   }
 }
 
-const find = (method: string | undefined, path: string): { readonly route: Route; readonly key: string } => {
+const find = (
+  method: string | undefined,
+  path: string,
+): { readonly route: Route; readonly parts: readonly string[] } => {
   const matching = routes.filter((route) => route.path.test(path))
   if (matching.length === 0) throw new RequestError(404, `there is nothing at ${path}`)
   // Node leaves out the body of an answer to HEAD.
   const route = matching.find((candidate) => candidate.method === (method === 'HEAD' ? 'GET' : method))
   if (route === undefined) throw new RequestError(405, `use ${matching.map((other) => other.method).join(' or ')}`)
-  return { route, key: decode(route.path.exec(path)?.[1] ?? '') }
+  return { route, parts: route.path.exec(path)?.slice(1).map(decode) ?? [] }
 }
 
 const decode = (text: string): string => {

@@ -5,9 +5,9 @@
  * @module
  */
 import { type DynamicModule, type FactoryProvider, Module } from '@nestjs/common'
-import type { Gossip, MapFeedOptions } from '../../../index.js'
+import type { Gossip } from '../../../index.js'
 import type { Jobs } from '../../../jobs/index.js'
-import { inspect, type InspectorOptions } from '../../inspector/index.js'
+import { inspect, type InspectedMap, type InspectorOptions } from '../../inspector/index.js'
 import type { GossipModuleAsyncOptions } from '../options.js'
 import { GossipService, JobsService } from '../services.js'
 import { sharedMapToken } from '../shared-map.module.js'
@@ -18,12 +18,12 @@ export type InspectorServerOptions = Omit<InspectorOptions, 'maps' | 'jobs'>
 /** The options of `InspectorModule.forRoot`. */
 export interface InspectorModuleOptions extends InspectorServerOptions {
   /**
-   * The maps of `SharedMapModule` to show: each by its name, or with the `keys` that may be shown.
+   * The maps of `SharedMapModule` to show and to change: each by its name, or with the `keys` to which that is limited.
    *
    * @defaultValue None, because a map may hold secrets.
    * @example ['flags', { name: 'settings', keys: ['region'] }]
    */
-  readonly maps?: readonly (string | ({ readonly name: string } & Pick<MapFeedOptions, 'keys'>))[] | undefined
+  readonly maps?: readonly (string | ({ readonly name: string } & Pick<InspectedMap, 'keys'>))[] | undefined
 }
 
 /** Options that depend on other providers, a configuration service for example. */
@@ -60,8 +60,8 @@ export class InspectorModule {
     const inspector: FactoryProvider = {
       provide: inspectorToken,
       inject: [optionsToken, GossipService, JobsService, ...shown.map(({ name }) => sharedMapToken(name))],
-      useFactory: (options: InspectorServerOptions, gossip: Gossip, jobs: Jobs, ...from: MapFeedOptions['from'][]) => {
-        const entries = shown.map(({ name, keys }, i) => [name, { from: from[i], keys } as MapFeedOptions] as const)
+      useFactory: (options: InspectorServerOptions, gossip: Gossip, jobs: Jobs, ...from: InspectedMap['from'][]) => {
+        const entries = shown.map(({ name, keys }, i) => [name, { from: from[i], keys } as InspectedMap] as const)
         return inspect(gossip, { ...options, jobs, maps: Object.fromEntries(entries) })
       },
     }
