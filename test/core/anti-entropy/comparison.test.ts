@@ -4,7 +4,15 @@ import { Parts } from '../support/context.js'
 import { addressOf, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 
-const life = (ms: number) => ({ name: 'x', address: addressOf('x'), generation: generationAt(ms), heartbeat: 5 })
+const life = (ms: number) =>
+  ({
+    name: 'x',
+    address: addressOf('x'),
+    generation: generationAt(ms),
+    heartbeat: 5,
+    status: 'failed',
+    statusSinceMs: 0,
+  }) as const
 
 /** A positional digest, without any names. */
 const digestOf = (generation: number): DigestMessage => ({
