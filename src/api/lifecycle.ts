@@ -175,8 +175,8 @@ export class Lifecycle<V extends object> {
     this.#bound = bound
     this.#starting ??= Promise.resolve() // `start` has nothing left to do
     running
-      .effects$()
-      .pipe(tap((effect) => this.#carryOut(running, effect)))
+      .steps$()
+      .pipe(tap((effects) => effects.forEach((effect) => this.#carryOut(running, effect))))
       .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
     running.publishRoles()
     if (this.draining.hasBegun) running.command({ kind: 'drain' })

@@ -30,7 +30,7 @@ export class OwnValues<V extends object> {
   }
 
   set(key: string, value: unknown, expiry?: Expiry): void {
-    const json = this.values.encode(key, value)
+    const { json, bytes } = this.values.encode(key, value)
     const { wallMs } = this.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
     if (this.#exceedsMaxKeys(key)) {
@@ -40,7 +40,7 @@ export class OwnValues<V extends object> {
     }
     this.#beforeStart.delete(key)
     if (this.#running === undefined) this.#beforeStart.set(key, { value: json, expiresAt: wallMs + inMs })
-    else this.#running.command({ kind: 'set', key, value: json, expiresInMs: inMs })
+    else this.#running.command({ kind: 'set', key, value: json, expiresInMs: inMs, bytes })
   }
 
   delete(key: keyof V & string): void {

@@ -9,7 +9,7 @@ import { makeGeneration } from '../core/generation.js'
 import { GossipNode } from '../core/node.js'
 import { rolesKey } from '../core/state/member-entries.js'
 import type { Command, Effect, Input } from '../core/step.js'
-import { type LocalInput, protocol, type Stepper } from '../runtime/protocol.js'
+import { type LocalInput, type Stepper, steps } from '../runtime/protocol.js'
 import { gossipRounds, heartbeatTicks } from '../runtime/timers.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import type { TransportProblem } from '../network/transport/transport.js'
@@ -59,8 +59,8 @@ export class Running implements Stepper {
     if (config.keys !== undefined) this.#handshake = new Handshake(transport, this.node, config, clock)
   }
 
-  /** The effects of the node until `stop`. The subscriber must pass each one to `perform`. */
-  effects$(): Observable<Effect> {
+  /** The effects of each step until `stop`. The subscriber must pass each one to `perform`. */
+  steps$(): Observable<readonly Effect[]> {
     const { config, environment } = this
     const { transport, scheduler, clock, random } = environment
     const { heartbeatIntervalMs, roundIntervalMs } = config.settings
@@ -74,13 +74,13 @@ export class Running implements Stepper {
       rounds$: gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
       stop$: this.#stop.asObservable(),
     }
-    return protocol(this, sources, clock, scheduler)
+    return steps(this, sources, clock, scheduler)
   }
 
   command(command: Command): void {
-    const steps = this.#steps
+    const stepsBefore = this.#steps
     this.#commands.next(command)
-    const isQueued = this.#steps === steps
+    const isQueued = this.#steps === stepsBefore
     if (isQueued && 'key' in command) this.queued.put(command.key, command.kind === 'set' ? command.value : undefined)
   }
 

@@ -124,7 +124,7 @@ export class Streams<V extends object> {
   }
 
   #changeKey(change: KeyChange): void {
-    this.#keyChanges.next(change)
+    if (this.#keyChanges.observed) this.#keyChanges.next(change)
     this.#changesByKey.next(change.key, change)
   }
 }

@@ -31,8 +31,8 @@ export class TypedValues<V extends object> {
     this.#codecs = schema && new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
   }
 
-  /** The JSON of a value to be published. Throws typed errors that say what to change. */
-  encode(key: string, value: unknown): Json {
+  /** The JSON of a value to be published, and the size of its entry. Throws typed errors that say what to change. */
+  encode(key: string, value: unknown): { readonly json: Json; readonly bytes: number } {
     this.checkKey(key)
     const json = this.#toJson(key, value)
     const bytes = this.sizes.entry(key, json)
@@ -44,7 +44,7 @@ export class TypedValues<V extends object> {
         { limit: { name: 'maxEntryBytes', max: limit } },
       )
     }
-    return json
+    return { json, bytes }
   }
 
   /** Throws unless the key may be used. */
@@ -119,6 +119,6 @@ export class TypedValues<V extends object> {
 /** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
 const deepFreeze = <T extends Json>(json: T): T => {
   if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
-  for (const part of Object.values<Json>(json)) deepFreeze(part)
+  for (const part of Object.values<Json>(json)) if (typeof part === 'object') deepFreeze(part)
   return Object.freeze(json)
 }

@@ -213,9 +213,9 @@ export class GossipNode implements StateMachine {
     const { now, sizes } = this.#parts.context
     switch (command.kind) {
       case 'set': {
-        const { key, value, expiresInMs } = command
+        const { key, value, expiresInMs, bytes = sizes.entry(key, value) } = command
         const deadlineMs = now.monotonicMs + expiresInMs
-        return this.writes.write({ key, value, deadlineMs, bytes: sizes.entry(key, value) })
+        return this.writes.write({ key, value, deadlineMs, bytes })
       }
       case 'delete': {
         const { key } = command

@@ -25,7 +25,14 @@ export interface Channel {
 
 /** A checked command of the application. */
 export type Command =
-  | { readonly kind: 'set'; readonly key: string; readonly value: Json; readonly expiresInMs: number }
+  | {
+      readonly kind: 'set'
+      readonly key: string
+      readonly value: Json
+      readonly expiresInMs: number
+      /** The size of the entry, if the caller has measured it. */
+      readonly bytes?: number
+    }
   | { readonly kind: 'delete'; readonly key: string }
   | { readonly kind: 'drain' }
   | { readonly kind: 'leave' }

@@ -1,16 +1,16 @@
 import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import {
   asyncScheduler,
+  BehaviorSubject,
+  concatAll,
   EMPTY,
   endWith,
   filter,
   map,
   merge,
-  Observable,
-  type OperatorFunction,
+  type Observable,
   type SchedulerLike,
   share,
-  Subject,
   takeWhile,
 } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
@@ -59,6 +59,16 @@ export type Stepper = Pick<StateMachine, 'step' | 'nextWakeMs' | 'nextEvaluation
  */
 export function protocol(
   node: Stepper,
+  sources: ProtocolSources,
+  clock: Clock,
+  scheduler: SchedulerLike = asyncScheduler,
+): Observable<Effect> {
+  return steps(node, sources, clock, scheduler).pipe(concatAll(), share())
+}
+
+/** Like `protocol`, but cold, and with one emission for all effects of a step. A message may cause thousands of them. */
+export function steps(
+  node: Stepper,
   {
     commands$ = EMPTY,
     received$ = EMPTY,
@@ -69,15 +79,15 @@ export function protocol(
     stop$ = EMPTY,
   }: ProtocolSources,
   clock: Clock,
-  scheduler: SchedulerLike = asyncScheduler,
-): Observable<Effect> {
+  scheduler: SchedulerLike,
+): Observable<readonly Effect[]> {
   const monotonicMs = (): number => clock().monotonicMs
-  const nextWakeMs = new Subject<number>()
-  const nextEvaluationMs = new Subject<number>()
+  const nextWakeMs = new BehaviorSubject(Infinity)
+  const nextEvaluationMs = new BehaviorSubject(Infinity)
   const step = (input: Input): readonly Effect[] => {
     const effects = node.step(input, clock())
-    nextWakeMs.next(node.nextWakeMs)
-    nextEvaluationMs.next(node.nextEvaluationMs)
+    change(nextWakeMs, node.nextWakeMs)
+    change(nextEvaluationMs, node.nextEvaluationMs)
     return effects
   }
   const inputs$ = merge(
@@ -97,23 +107,13 @@ export function protocol(
   ).pipe(
     inOrder(),
     takeWhile((input) => input !== 'stop'),
-    expandEach(step),
-    share(),
+    map((input) => step(input)),
   )
 }
 
-/** Like `concatMap` for arrays. That operator subscribes to each array, which is a noticeable part of a write's cost. */
-function expandEach<T, U>(project: (value: T) => readonly U[]): OperatorFunction<T, U> {
-  return (source$) =>
-    new Observable<U>((subscriber) =>
-      source$.pipe(map((value) => project(value))).subscribe({
-        next: (values) => {
-          for (const value of values) subscriber.next(value)
-        },
-        error: (cause: unknown) => subscriber.error(cause),
-        complete: () => subscriber.complete(),
-      }),
-    )
+/** Most steps move no deadline, and an emission is a noticeable part of a write's cost. */
+const change = (deadlineMs: BehaviorSubject<number>, toMs: number): void => {
+  if (deadlineMs.getValue() !== toMs) deadlineMs.next(toMs)
 }
 
 /** The application's commands as inputs. Completes after `leave`, because a node must not write after its goodbye. */

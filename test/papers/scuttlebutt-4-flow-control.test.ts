@@ -6,23 +6,29 @@ describe('flow control (Scuttlebutt, section 4): the window of a sender', () => 
 
   it('doubles with each full answer that is quick, up to the size of a message', () => {
     const window = makeWindow()
-    const next = (wasFull: boolean): number => (window.measured(1, wasFull), window.bytes)
-    expect([false, true, true, true].map(next)).toEqual([16_384, 32_768, 65_536, 65_536])
+    const next = (): number => (window.measured(window.bytes, 100), window.bytes)
+    expect([next(), next(), next()]).toEqual([32_768, 65_536, 65_536])
+  })
+
+  it('grows after a short answer only as far as that answer proves the bandwidth', () => {
+    const window = makeWindow()
+    const next = (delayMs: number): number => (window.measured(2000, delayMs), window.bytes)
+    expect([40, 25, 1].map(next)).toEqual([16_384, 80 * 250 + 1024, 2 * (80 * 250 + 1024)])
   })
 
   it('shrinks to what a slow link carries within the target delay', () => {
     const window = makeWindow()
-    for (let i = 0; i < 3; i++) window.measured(window.bytes / 20, true) // 20 bytes per millisecond
+    for (let i = 0; i < 3; i++) window.measured(window.bytes, window.bytes / 20) // 20 bytes per millisecond
     expect(window.bytes).toBe(20 * 250 + 1024)
   })
 
   it('converges on the window of another sender that shares the link', () => {
     const windows = [makeWindow(), makeWindow()] as const
-    windows[0].measured(1, true)
-    windows[1].measured(10_000, true)
+    windows[0].measured(16_384, 1)
+    windows[1].measured(16_384, 10_000)
     for (let i = 0; i < 40; i++) {
       const delayMs = (windows[0].bytes + windows[1].bytes) / 50
-      for (const window of windows) window.measured(delayMs, true)
+      for (const window of windows) window.measured(window.bytes, delayMs)
     }
     expect(windows[0].bytes / windows[1].bytes).toBeCloseTo(1, 1)
   })

@@ -1,5 +1,5 @@
 import { Window } from '../flow-control/window.js'
-import type { Sender } from '../protocol/message.js'
+import type { Delta, Sender } from '../protocol/message.js'
 import type { Channel, Context } from '../step.js'
 import { initialWindowBytes, minPullTimeoutMs, minWindowBytes, promptPulls, pullRoundTrips } from '../tuning.js'
 
@@ -75,8 +75,9 @@ export class PullSource {
     return recentLoss.hasLost(now.monotonicMs) && !this.#wasWindowFull ? 2 : 1
   }
 
-  /** An awaited pull was answered. `isCut`: the answer has filled the window. */
-  answered(pull: number, isCut: boolean): void {
+  /** An awaited pull was answered with these deltas. */
+  answered(pull: number, deltas: readonly Delta[]): void {
+    const isCut = deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)
     const { now, roundTrips, recentLoss } = this.context
     const { first, sentMs } = this.#unanswered as Unanswered
     this.#unanswered = undefined
@@ -85,6 +86,9 @@ export class PullSource {
     if (pull !== first) return recentLoss.lost(now.monotonicMs)
     this.#roundTripMs = now.monotonicMs - sentMs
     if (this.#roundTripMs > roundTrips.timeoutMs) recentLoss.delayed(now.monotonicMs)
-    this.#window.measured(this.#roundTripMs, isCut)
+    this.#window.measured(isCut ? this.#window.bytes : entryBytesOf(deltas), this.#roundTripMs)
   }
 }
+
+const entryBytesOf = (deltas: readonly Delta[]): number =>
+  deltas.flatMap(({ entries }) => entries).reduce((sum, { bytes }) => sum + bytes, 0)

@@ -91,8 +91,7 @@ export class Pulls {
       return replica !== undefined && digestMaxVersion(replica) === want.asked?.version
     }
     if (asked.length > 0 && asked.every(isStuck)) return
-    const isCut = deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)
-    source.answered(pull, isCut)
+    source.answered(pull, deltas)
     for (const want of asked) want.asked = undefined
     // The peers that were served go to the end of the turns.
     for (const { name } of deltas) {

@@ -1,9 +1,9 @@
-import { deltaOf, packDelta } from '../anti-entropy/scuttle-depth.js'
+import { packDelta } from '../anti-entropy/scuttle-depth.js'
 import { Congestion } from '../flow-control/congestion.js'
 import type { WriteThrottle } from '../flow-control/write-throttle.js'
 import type { Generation } from '../generation.js'
 import { Backoff } from '../lib/pacing.js'
-import type { Delta, PeerName, PullMessage } from '../protocol/message.js'
+import type { Delta, PeerName, PullMessage, RumorMessage } from '../protocol/message.js'
 import { senderOf } from '../state/peer-state.js'
 import type { Replica } from '../state/replica.js'
 import type { Context } from '../step.js'
@@ -19,6 +19,13 @@ interface Target {
   /** Paces the announcements while the credit does not suffice. */
   readonly announcements: Backoff
   readonly congestion: Congestion
+}
+
+/** A message with one delta of this node, and the end and the size of that delta. */
+interface Push {
+  readonly message: RumorMessage
+  readonly toVersion: number
+  readonly bytes: number
 }
 
 /**
@@ -69,7 +76,13 @@ export class Pushes {
     if (peers.length === 0) this.#repeatsLeft = 0
     this.#notBeforeMs = now.monotonicMs + settings.rumorDelayMs
     this.#follow(peers)
-    for (const peer of peers) this.#pushTo(peer, this.#targets.get(peer.name) as Target)
+    // Most targets lack the same writes. They get the same message, so that it is packed and encoded once.
+    const pushes = new Map<number, Push | undefined>()
+    const pushSince = (version: number): Push | undefined => {
+      if (!pushes.has(version)) pushes.set(version, this.#pack(version))
+      return pushes.get(version)
+    }
+    for (const peer of peers) this.#pushTo(peer, this.#targets.get(peer.name) as Target, pushSince)
     this.#version = own.maxVersion
     this.#throttle()
   }
@@ -81,10 +94,10 @@ export class Pushes {
     for (const peer of peers) {
       let { sentVersion } = this.#targets.get(peer.name) as Target
       for (let i = 0; i < maxLastPushes && sentVersion < own.maxVersion; i++) {
-        const delta = this.#pack(sentVersion, Infinity)?.delta
-        if (delta === undefined) break
-        this.#send(peer, delta)
-        sentVersion = delta.toVersion
+        const push = this.#pack(sentVersion)
+        if (push === undefined) break
+        this.#send(peer, push)
+        sentVersion = push.toVersion
       }
     }
   }
@@ -127,35 +140,38 @@ export class Pushes {
     this.#targets = new Map(peers.map((peer) => [peer.name, targetOf(peer)]))
   }
 
-  #pushTo(peer: Replica, target: Target): void {
+  #pushTo(peer: Replica, target: Target, pushSince: (version: number) => Push | undefined): void {
     const { own, now, recentLoss } = this.context
     const { maxVersion } = own
     const isBehind = target.sentVersion < maxVersion
     if (isBehind && target.announcements.isActive(now.monotonicMs)) return
     const isLossy = recentLoss.needsRedundancy(now.monotonicMs)
-    const packed = isBehind ? this.#pack(target.sentVersion, target.creditBytes) : undefined
-    const fits = packed?.delta.toVersion === maxVersion
+    const writes = isBehind ? pushSince(target.sentVersion) : undefined
+    const fits = writes?.toVersion === maxVersion && writes.bytes <= target.creditBytes
     if (fits) {
       target.sentVersion = maxVersion
-      target.creditBytes -= packed.bytes
+      target.creditBytes -= writes.bytes
     } else if (isBehind && !isLossy) target.announcements.failed(now.monotonicMs)
-    const delta = fits ? packed.delta : deltaOf(own, maxVersion, maxVersion, [], now.monotonicMs)
-    this.#send(peer, delta)
-    if (isLossy) this.#send(peer, delta)
+    const push = fits ? writes : (pushSince(maxVersion) as Push)
+    this.#send(peer, push)
+    if (isLossy) this.#send(peer, push)
   }
 
-  #pack(fromVersion: number, maxBytes: number): ReturnType<typeof packDelta> {
+  /** Packs the writes after a version, as far as they fit into a message. Without writes it is an announcement. */
+  #pack(fromVersion: number): Push | undefined {
     const { own, settings, sizes, now } = this.context
-    const messageBytes = settings.maxMessageBytes - sizes.envelope(settings.cluster, senderOf(own), '')
-    const missing = { peer: own, fromVersion, isWholeMap: false }
-    return packDelta(missing, Math.min(maxBytes, messageBytes), sizes, now.monotonicMs)
+    const { cluster, maxMessageBytes } = settings
+    const sender = senderOf(own)
+    const budget = maxMessageBytes - sizes.envelope(cluster, sender, '')
+    const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget, sizes, now.monotonicMs)
+    if (packed === undefined) return undefined
+    const { delta, bytes } = packed
+    return { message: { type: 'rumor', cluster, sender, deltas: [delta] }, toVersion: delta.toVersion, bytes }
   }
 
-  #send(peer: Replica, delta: Delta): void {
-    const { own, settings, emit } = this.context
+  #send(peer: Replica, { message }: Push): void {
     const receiver = senderOf(peer)
-    const message = { type: 'rumor', cluster: settings.cluster, sender: senderOf(own), deltas: [delta] } as const
-    emit({ kind: 'send', to: receiver.address, receiver, message })
+    this.context.emit({ kind: 'send', to: receiver.address, receiver, message })
   }
 
   #throttle(): void {

@@ -21,9 +21,11 @@ export class Window {
     return this.#bytes
   }
 
-  /** An answer took `delayMs`. Only one that filled the window shows that the link carries more. */
-  measured(delayMs: number, wasFull: boolean): void {
-    const fitting = (this.#bytes * this.targetDelayMs) / delayMs + minWindowBytes
-    this.#bytes = Math.floor(Math.min(fitting, wasFull ? 2 * this.#bytes : this.#bytes, this.maxBytes))
+  /** An answer with so many bytes took `delayMs`. The window grows only as far as these bytes prove the bandwidth. */
+  measured(answerBytes: number, delayMs: number): void {
+    const fitting = (bytes: number): number => (bytes * this.targetDelayMs) / Math.max(1, delayMs) + minWindowBytes
+    const bytes = this.#bytes
+    const proven = Math.max(bytes, fitting(answerBytes))
+    this.#bytes = Math.floor(Math.min(proven, fitting(bytes), 2 * bytes, this.maxBytes))
   }
 }

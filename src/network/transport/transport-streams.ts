@@ -51,7 +51,7 @@ const resourceCodes: ReadonlySet<string | undefined> = new Set([
 /** Whether this process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
 export const isOutOfResources = ({ code }: NodeJS.ErrnoException): boolean => resourceCodes.has(code)
 
-/** DeresourceCodes received data. A codec must not throw; if one does, the message counts as invalid. */
+/** Decodes received data. A codec must not throw; if one does, the message counts as invalid. */
 export const decodeReceived = (codec: Codec, received: Either<WireError, Encoded>): Either<WireError, Message> => {
   try {
     return isLeft(received) ? received : codec.decode(received.right)

@@ -15,7 +15,7 @@ import { integer } from './scalars.js'
  */
 export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): TextCodec => ({
   maxMessageBytes,
-  encode,
+  encode: rememberingLast(encode),
   decode: (data) => {
     const json = parse(data, maxMessageBytes)
     return isLeft(json) ? json : decode(json.right)
@@ -28,6 +28,15 @@ export const messageBytes = (message: Message): number => Buffer.byteLength(enco
 const codecOf = (type: Message['type']) => messages[type] as t.Type<Message, unknown>
 
 const encode = (message: Message): string => JSON.stringify(codecOf(message.type).encode(message))
+
+/** A push goes to several peers in a row. */
+const rememberingLast = (encode: TextCodec['encode']): TextCodec['encode'] => {
+  let last: { readonly message: Message; readonly text: string } | undefined
+  return (message) => {
+    if (last?.message !== message) last = { message, text: encode(message) }
+    return last.text
+  }
+}
 
 const parse = (data: Encoded, maxBytes: number): Either<WireError, unknown> => {
   const text = typeof data === 'string' ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString()
