@@ -8,8 +8,8 @@ import { delta, row } from '../../core/support/make.js'
 const failedGraceMs = 60_000
 
 /** Three nodes of which the third has just been declared failed by the others. */
-const withOneDead = () => {
-  const lab = new Lab({ failedGraceMs })
+const withOneDead = (graceMs = failedGraceMs) => {
+  const lab = new Lab({ failedGraceMs: graceMs })
   const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
   lab.set(c, 'k', 1)
   lab.run(10_000)
@@ -34,12 +34,13 @@ describe('a dead peer', () => {
     expect(JSON.stringify(lab.sent.map(({ message }) => message))).not.toContain('"name":"c"')
   })
 
-  it('is still contacted in the second half of `failedGraceMs`', () => {
-    const { lab, c } = withOneDead()
-    lab.run(failedGraceMs * 0.6)
+  it('is still contacted, but rarely, when it is no longer gossiped', () => {
+    const { lab, c } = withOneDead(3_600_000)
+    lab.run(40_000)
     lab.dialled.clear()
-    lab.run(failedGraceMs * 0.3)
-    expect(lab.dialled.get(c.address)).toBeGreaterThan(5)
+    lab.run(120_000)
+    expect(lab.dialled.get(c.address)).toBeGreaterThan(15)
+    expect(lab.dialled.get(c.address)).toBeLessThan(45)
   })
 
   it('is hidden from new nodes, and they do not restart its grace time', () => {
