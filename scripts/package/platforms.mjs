@@ -60,6 +60,7 @@ export async function checkMissingPeers() {
     opentelemetry: /^loads/,
     inspector: missing('prom-client'),
     nestjs: missing('@nestjs/common'),
+    'nestjs/inspector': missing('(@nestjs/|prom-client)'),
     'nestjs/microservices': missing('@nestjs/'),
     'nestjs/socket.io': missing('socket.io'),
     'socket.io': missing('socket.io-adapter'),

@@ -3,6 +3,7 @@ const entryPoints = {
   core: () => require('grapevine-rx'),
   inspector: () => require('grapevine-rx/inspector'),
   nestjs: () => require('grapevine-rx/nestjs'),
+  'nestjs/inspector': () => require('grapevine-rx/nestjs/inspector'),
   'nestjs/microservices': () => require('grapevine-rx/nestjs/microservices'),
   'nestjs/socket.io': () => require('grapevine-rx/nestjs/socket.io'),
   next: () => require('grapevine-rx/next'),

@@ -63,7 +63,7 @@ export const reportOf = (result: Result): string => {
 
 export const problemsOf = (result: Result): string[] => [
   ...measuresOf(result.before)
-    .filter(({ key }) => key !== 'handles' && !(result.after[key]! <= maxCost * result.before[key]!))
+    .filter(({ key }) => key !== 'handles' && !(result.after[key] <= maxCost * result.before[key]))
     .map(({ title }) => `the ${title} is more than ${maxCost} times that without departed pods`),
   ...measuresOf(result.before)
     .filter(({ key }) => !(meanOfQuarter(result, 4, key) <= maxGrowth * meanOfQuarter(result, 2, key)))
