@@ -16,14 +16,16 @@ export class Admission {
 
   /**
    * Returns whether to ignore a peer because it failed or left before its grace time. The sender then has a longer grace, and this node
-   * notes that it gossips forgotten peers. The goodbye of a known peer counts at any age.
+   * notes that it gossips forgotten peers. The goodbye of a known peer counts at any age, and an observer shows all that
+   * its source keeps.
    */
   skipLongGone(
     peer: Pick<DigestRow, 'generation' | 'status' | 'ageMs'>,
     known: Replica | undefined,
     sender: PeerName,
   ): boolean {
-    if (peer.status === 'alive' || peer.ageMs < graceMs(this.context.settings, peer.status)) return false
+    const { settings } = this.context
+    if (settings.isObserver || peer.status === 'alive' || peer.ageMs < graceMs(settings, peer.status)) return false
     if (peer.status === 'left' && peer.generation === known?.generation) return false
     if (known === undefined) this.peers.heardForgotten(peer, sender)
     return true

@@ -114,6 +114,7 @@ export class Observer {
   #merge(delta: Delta, source: PeerName): void {
     const { context, peers, merger } = this.parts
     const { name, generation, status, ageMs } = delta
+    peers.forgotten.readmit(name) // an earlier source may have started too late to know the peer
     merger.mergeDelta(delta, source, false)
     const replica = peers.get(name)
     if (replica?.generation !== generation) return

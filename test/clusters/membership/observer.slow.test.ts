@@ -63,6 +63,35 @@ describe('an observer', () => {
     expect(late.traffic.sent.messages).toBe(1)
   })
 
+  it('shows a member that left for as long as a seed with longer rounds keeps it', () => {
+    const cluster = new SimulatedCluster({ seed: 3, settings: { maxMessageBytes: 1400, maxEntryBytes: 300 } })
+    const options = { tuning: { roundIntervalMs: 5000 } }
+    const [, leaving] = ['n0', 'n1', 'n2'].map((name) => cluster.start(name, { options }))
+    for (let i = 0; i < 20; i++) leaving?.set(`key-${i}`, 'x'.repeat(200))
+    cluster.advanceBy(30_000)
+    cluster.leave('n1')
+    cluster.advanceBy(100_000)
+    const late = cluster.start('late', { seeds: ['n0'], options: { observer: true } })
+    cluster.advanceBy(1000)
+    expect(late.status.kind).toBe('joined')
+    expect([...late.members.values()].map(({ status }) => status)).toEqual(['alive', 'left', 'alive'])
+  })
+
+  it('shows a failed member again when it changes from a node that never knew it to an older one', () => {
+    const { cluster } = watched(3)
+    cluster.crash('n2')
+    cluster.advanceBy(45_000)
+    cluster.start('new')
+    const observer = cluster.start('late', { seeds: ['n0'], options: { observer: true } })
+    const statusAsSeenBy = (source: string): string | undefined => {
+      cluster.network.heal()
+      for (const other of ['n0', 'n1', 'new']) if (other !== source) cluster.network.cut('late', other)
+      cluster.advanceBy(20_000)
+      return observer.members.get('n2:7000')?.status
+    }
+    expect(['n0', 'new', 'n0'].map(statusAsSeenBy)).toEqual(['failed', undefined, 'failed'])
+  })
+
   it('needs to reach only one member, and reports what that member concludes', () => {
     const { cluster, observer, names } = watched(5)
     for (const name of names.slice(1)) cluster.network.cut('observer', name)
