@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import * as t from 'io-ts'
+import { throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
 import { History } from '../../../src/integrations/inspector/history/history.js'
 import type { HistoryMessage } from '../../../src/integrations/inspector/history/message.js'
@@ -123,6 +124,22 @@ describe('the history of the inspector', () => {
     const { events } = snapshotOf(history)
     expect(events.set.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['value-refused', 'job-failed']))
     expect(JSON.stringify(events)).not.toContain('secret')
+  })
+
+  it('quotes no error of the options "seeds" and "admit", which may contain credentials', () => {
+    const { cluster } = inspected()
+    const error = new Error('https://user:secret@registry')
+    const admit = (): never => {
+      throw error
+    }
+    const eve = cluster.start('eve', { options: { seeds: throwError(() => error), admit } })
+    const history = new History(eve, {})
+    const reported: string[] = []
+    eve.diagnostics$.subscribe(({ kind, message }) => message.includes('secret') && reported.push(kind))
+    cluster.start('dan', { seeds: ['eve'] })
+    cluster.advanceBy(65_000)
+    expect(reported).toEqual(expect.arrayContaining(['seeds', 'not-admitted']))
+    expect(JSON.stringify(snapshotOf(history).events)).not.toContain('secret')
   })
 
   it('keeps the last ten runs of a job on another node, and its last failure', () => {

@@ -24,6 +24,9 @@ const withoutData: Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) =
   'messages-missed': ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
   'handler-failed': () => 'a function of the application threw an error',
   'job-failed': ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
+  seeds: () => 'the source of seeds failed, or gave no usable list',
+  'not-admitted': ({ peer, address = 'a node' }) =>
+    `this node refuses ${peer ?? address} because of its certificate or the option "admit"`,
   sink: () => 'a stream that writes a key failed, or emitted an invalid value',
   stopped: () => 'the application writes to a node that has stopped',
 }
