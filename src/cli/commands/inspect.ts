@@ -95,6 +95,9 @@ export const get: AddCommand = (program, { stdout, signal }) =>
       })
     })
 
+const whyUnknown =
+  '. A node soon forgets a peer that left, and knows none that failed long before its own start: name an older --seed'
+
 export const why: AddCommand = (program, { stdout, signal }) =>
   clusterCommand(program, 'why <peer>')
     .summary('explain the last failure of a peer')
@@ -105,7 +108,7 @@ export const why: AddCommand = (program, { stdout, signal }) =>
     .option('--json', 'print JSON')
     .action(async (peer: string, flags: Flags) => {
       await observe({ ...flags, why: peer }, signal, (gossip, { name: source, explanation = null }) => {
-        const { status, since } = findMember(gossip, peer)
+        const { status, since } = findMember(gossip, peer, whyUnknown)
         if (flags.json) return void stdout.write(`${JSON.stringify({ peer, status, source, explanation }, null, 2)}\n`)
         const state = {
           alive: 'is alive',
@@ -150,10 +153,10 @@ export const memberTable = (list: readonly Member[], shown: { address: boolean; 
 }
 
 /** Throws an error that names some members if none has this name. */
-const findMember = ({ members }: Gossip, name: string): Peer => {
+const findMember = ({ members }: Gossip, name: string, advice = ''): Peer => {
   const member = members.get(name)
   if (member !== undefined) return member
   const some = [...members.keys()].slice(0, 5)
   const more = members.size > some.length ? ` and ${members.size - some.length} more` : ''
-  throw new Error(`there is no member "${name}"; there are ${some.join(', ')}${more}`)
+  throw new Error(`there is no member "${name}"; there are ${some.join(', ')}${more}${advice}`)
 }

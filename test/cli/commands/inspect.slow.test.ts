@@ -260,6 +260,13 @@ test('why explains the last failure, also after a restart', async () => {
   expect(answer).toMatchObject({ status: 'alive', explanation: expect.stringContaining('silent') as string })
 })
 
+test('why names the reasons for which a seed may not know a peer that is gone', async () => {
+  const { flags } = await twoNodes()
+  expect((await run(['why', 'eve', ...flags])).err).toMatch(
+    /no member "eve"; there are ada, bob\. .*left.*name an older --seed\n$/,
+  )
+})
+
 test('why asks its question again after the handshake of a cluster with a key', async () => {
   const keys = [(await run(['key'])).out.trim()]
   const ada = await startNode('ada', { encryptionKeys: keys })
