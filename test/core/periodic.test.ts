@@ -8,6 +8,7 @@ import { addressOf } from './support/make.js'
 interface Cluster {
   readonly live: number
   readonly failed?: number
+  readonly longFailed?: number
   readonly left?: number
   readonly seeds?: number
   readonly fanout?: number
@@ -16,11 +17,12 @@ interface Cluster {
 const draws = 10_000
 
 /** Selects the contacts of many rounds, and counts their reasons. */
-const contacted = ({ live, failed = 0, left = 0, seeds = 0, fanout = 1 }: Cluster) => {
+const contacted = ({ live, failed = 0, longFailed = 0, left = 0, seeds = 0, fanout = 1 }: Cluster) => {
   const parts = new Parts({ fanout })
   const named = (kind: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${kind}${i}`)
   for (const name of named('live', live)) parts.meet(name)
   for (const name of named('failed', failed)) parts.meet(name, { status: 'failed' })
+  for (const name of named('long', longFailed)) parts.meet(name, { status: 'failed', ageMs: 60_000 })
   for (const name of named('left', left)) parts.meet(name, { status: 'left' })
   const known = seedsAt(named('seed', seeds).map(addressOf), 1000, 10_000)
   const partners = new ActiveView(parts.context, parts.peers)
@@ -54,11 +56,17 @@ describe('a gossip round', () => {
     expect(contacted({ live: 0, left: 3 }).rounds.flat()).toEqual([])
   })
 
-  it('contacts a failed peer with probability failed / (live + 1), at most 1', () => {
+  it('contacts a peer that has just failed with probability failed / (live + 1), at most 1', () => {
     expect(Math.abs(contacted({ live: 9, failed: 2 }).share('failed') - 0.2)).toBeLessThan(0.03)
     expect(contacted({ live: 1, failed: 5 }).share('failed')).toBe(1)
     expect(contacted({ live: 0, failed: 1 }).share('failed')).toBe(1)
     expect(contacted({ live: 9 }).share('failed')).toBe(0)
+  })
+
+  it.each([1, 20])('contacts one of %d peers that failed long ago with probability 0.25 / (live + 1)', (longFailed) => {
+    const { share } = contacted({ live: 1, longFailed, seeds: 1 })
+    expect(Math.abs(share('failed') - 0.125)).toBeLessThan(0.03)
+    expect(share('seed')).toBe(1)
   })
 
   it('contacts a seed with probability 1 / (live + failed), however many seeds there are', () => {

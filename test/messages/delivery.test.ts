@@ -1,5 +1,6 @@
-import type { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
+import { Directory } from '../../src/messages/directory.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const kilobyte = 'x'.repeat(1000)
@@ -230,3 +231,22 @@ test.each(['a', 'b'] as const)(
     expect(received).toEqual([{ count: 1 }, 'later'])
   },
 )
+
+test('a node forgets an endpoint 10 minutes after its end, when the next one ends', () => {
+  const tuning = { roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
+  const cluster = new SimulatedCluster({ options: { tuning } })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  const keys = a!.namespace('test')
+  const directory = new Directory(a!, keys, keys.scheduler)
+  directory.start(() => undefined)
+  const forgotten: string[] = []
+  directory.forgotten$.subscribe(({ endpointId }) => forgotten.push(endpointId))
+  const endpointIds = [30_000, 590_000, 20_000, 1000].map((ms) => {
+    const endpointId = crypto.randomUUID()
+    expect(forgotten).toEqual([])
+    b!.namespace('test').set('endpoint', endpointId)
+    cluster.advanceBy(ms)
+    return endpointId
+  })
+  expect(forgotten).toEqual(endpointIds.slice(0, 1))
+})

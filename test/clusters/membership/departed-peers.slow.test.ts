@@ -108,3 +108,18 @@ describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ c
     }
   })
 })
+
+// A process that is only paused finds the goodbyes in its sockets. A suspended machine receives nothing.
+test('a suspended node whose digests list no names reports no failure of the 15 peers that have left meanwhile', () => {
+  const cluster = started(40, 1, { maxDigestBytes: 1024 })
+  const events = eventsOf(cluster.gossip('old1'))
+  cluster.pause('old1')
+  cluster.network.partition(['old1'])
+  cluster.advanceBy(10_000)
+  for (const name of cluster.names.slice(-15)) cluster.leave(name)
+  cluster.advanceBy(35_000)
+  cluster.network.heal()
+  cluster.resume('old1')
+  cluster.advanceBy(15_000)
+  expect(events.map(({ kind }) => kind)).toEqual(Array(15).fill('left'))
+})
