@@ -46,7 +46,7 @@ interface KnownSender {
 /** A sender that has been silent for this time keeps only its highest number. Most such senders have ended. */
 const silentMs = 600_000
 
-/** A sender is dropped after this time. From then on, a new sender whose clock is further behind is rejected. */
+/** A sender is dropped after this time. From then on, each sender whose clock is further behind is rejected. */
 const droppedMs = 86_400_000
 
 /** So many senders are never dropped for their age. A cluster with few restarts then needs no clock at all. */
