@@ -236,15 +236,15 @@ test('a node forgets an endpoint 10 minutes after its end, when the next one end
   const tuning = { roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
   const cluster = new SimulatedCluster({ options: { tuning } })
   const [a, b] = cluster.startMany(['a', 'b'])
-  const keys = a!.namespace('test')
-  const directory = new Directory(a!, keys, keys.scheduler)
+  const keys = a.namespace('test')
+  const directory = new Directory(a, keys, keys.scheduler)
   directory.start(() => undefined)
   const forgotten: string[] = []
   directory.forgotten$.subscribe(({ endpointId }) => forgotten.push(endpointId))
   const endpointIds = [30_000, 590_000, 20_000, 1000].map((ms) => {
     const endpointId = crypto.randomUUID()
     expect(forgotten).toEqual([])
-    b!.namespace('test').set('endpoint', endpointId)
+    b.namespace('test').set('endpoint', endpointId)
     cluster.advanceBy(ms)
     return endpointId
   })
