@@ -24,7 +24,7 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
       'a node of the cluster; repeat it for several, or use srv:NAME for SRV records',
       collect,
     )
-    .option('-k, --key <file>', "file with the cluster's key (default: $GOSSIP_KEY)")
+    .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
     .option('--udp', 'the nodes use udpTransport()')
 
 /** The options of a node that finds this cluster. */
@@ -33,7 +33,7 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   return {
     cluster,
     seeds: seed.flatMap((seeds) => seeds.split(',')),
-    encryptionKeys: secret === undefined ? undefined : [secret],
+    encryptionKeys: secret === undefined ? undefined : secret.trim().split(/\s+/),
   }
 }
 

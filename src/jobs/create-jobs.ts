@@ -1,5 +1,6 @@
 import { Subject, Subscription } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
+import { checkNode } from '../lib/arguments.js'
 import { didYouMean } from '../lib/options.js'
 import { show } from '../lib/show.js'
 import { Job, type JobContext, type JobDefinition } from './job.js'
@@ -23,6 +24,7 @@ export class JobError extends GossipError {
  * jobs.schedule('report', '0 3 * * *', sendReport, { timezone: 'Europe/Berlin', role: 'worker' })
  */
 export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOptions = {}): Jobs => {
+  checkNode('createJobs', gossip)
   checkOptions('createJobs', options, ['file'])
   if (nodesWithJobs.has(gossip))
     throw new ConfigError('this node has jobs already: create them once, and pass them around')

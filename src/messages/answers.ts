@@ -141,7 +141,8 @@ export class Answers {
     const registered = this.#handlers.get(run.topic)
     if (registered?.kind !== run.kind) {
       const method = run.kind === 'request' ? 'answer' : 'answerStream'
-      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic`)
+      const hint = registered === undefined ? '' : `; its handler needs ${registered.kind}()`
+      return this.#fail(run, 'NO_HANDLER', `the peer has not called ${method}() for this topic${hint}`)
     }
     try {
       this.#follow(run, registered.handler(this.context.topics.decode(run.topic, value), run))

@@ -2,7 +2,8 @@ import type { Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
-import { ConfigError, type Gossip, LifecycleError } from '../index.js'
+import { ConfigError, type Gossip, LifecycleError, ValueError } from '../index.js'
+import { checkNode } from '../lib/arguments.js'
 import { show } from '../lib/show.js'
 import type { ChannelOptions, Channels } from '../network/channels/channel.js'
 import type { Handler } from './answers.js'
@@ -14,7 +15,7 @@ import { allPeers, MessageNode } from './node.js'
 import { anyNode } from './requests.js'
 import { Startup } from './startup.js'
 import { type MessageSchema, Topics } from './topics.js'
-import type { Messages, TypedMessages } from './types.js'
+import type { Messages, RequestOptions, TypedMessages } from './types.js'
 
 /** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
 export interface MessagesOptions {
@@ -70,6 +71,7 @@ export async function createMessages<V extends object>(
   gossip: Gossip<V>,
   options: MessagesOptions = {},
 ): Promise<Messages> {
+  checkNode('createMessages', gossip)
   if (inUse.has(gossip)) throw new LifecycleError('this node has messages already: share them, or close them first')
   inUse.add(gossip)
   try {
@@ -123,9 +125,9 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
     broadcast: (topic, value) => node.send(allPeers, topic, value),
     broadcastPaced: (topic, value) => node.sendPaced(allPeers, topic, value),
     request: (peer, topic, value, options) =>
-      requests.request(peer, topic, value, options?.timeoutMs) as Observable<never>,
+      requests.request(peer, topic, value, timeoutOf(options)) as Observable<never>,
     requestAny: (topic, value, options) =>
-      requests.request(anyNode, topic, value, options?.timeoutMs) as Observable<never>,
+      requests.request(anyNode, topic, value, timeoutOf(options)) as Observable<never>,
     stream: (peer, topic, value) => requests.stream(peer, topic, value) as Observable<never>,
     streamAny: (topic, value) => requests.stream(anyNode, topic, value) as Observable<never>,
     answer: (topic, handler) => answers.add('request', topic, handler as Handler),
@@ -138,6 +140,13 @@ const defaultBytes = 8 * 1024 * 1024
 const minBytes = 4096
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
+/** A mistyped option would otherwise leave the default timeout in force. */
+const timeoutOf = (given: RequestOptions | undefined): number | undefined => {
+  const options = given ?? {}
+  if (typeof options === 'object' && Object.keys(options).every((key) => key === 'timeoutMs')) return options.timeoutMs
+  throw new ValueError(`the options of a request must be like { timeoutMs: 2000 }, not ${show(options)}`)
+}
+
 const readOptions = ({
   schema,
   maxMessageBytes = defaultBytes,

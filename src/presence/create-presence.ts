@@ -13,6 +13,7 @@ import {
   ValueError,
   type ValuesOf,
 } from '../index.js'
+import { checkNode } from '../lib/arguments.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf, Members } from './members.js'
 import { Topics } from './topics.js'
@@ -48,6 +49,7 @@ export function createPresence(
   gossip: AnyGossip,
   { schema }: { readonly schema?: Schema[string] | undefined } = {},
 ): Presence<unknown> {
+  checkNode('createPresence', gossip)
   if (schema !== undefined && !isCodec(schema)) {
     throw new ConfigError(
       `option "schema" must be one io-ts codec or Standard Schema validator for the whole metadata, not ${show(schema)}`,

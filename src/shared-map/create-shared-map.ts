@@ -23,6 +23,7 @@ import {
   ValueError,
   type ValuesOf,
 } from '../index.js'
+import { checkNode } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 import { MapFile } from './map-file.js'
 import { keys } from './publication.js'
@@ -78,6 +79,7 @@ export function createSharedMap(
   name: string,
   { schema, file: path }: SharedMapOptions = {},
 ): SharedMap {
+  checkNode('createSharedMap', gossip)
   checkOptions(name, schema, path)
   const space = namespaceOf(gossip, name)
   if (space.get(keys.summary) !== undefined) {

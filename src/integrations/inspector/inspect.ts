@@ -4,6 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { Subject, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
+import { checkNode } from '../../lib/arguments.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
@@ -50,6 +51,7 @@ export async function inspect<V extends object>(
   gossip: Gossip<V>,
   { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs }: InspectorOptions = {},
 ): Promise<Inspector> {
+  checkNode('inspect', gossip)
   checkAccess(host, token)
   checkShown({ maps, jobs })
   refuseStopped(gossip.status)

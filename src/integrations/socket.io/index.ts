@@ -6,6 +6,7 @@
  */
 import type { Adapter } from 'socket.io-adapter'
 import { ConfigError, type Gossip } from '../../index.js'
+import { checkMessages, checkNode } from '../../lib/arguments.js'
 import { didYouMean } from '../../lib/options.js'
 import { show } from '../../lib/show.js'
 import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
@@ -61,6 +62,8 @@ export const createAdapter = <V extends object, S extends MessageSchema>(
   messages: Messages | TypedMessages<S>,
   options: AdapterOptions = {},
 ): AdapterFactory => {
+  checkNode('createAdapter', gossip)
+  checkMessages('createAdapter', messages)
   const { name, routeByRoom } = readOptions(options)
   const slots = slotsByMessages.get(messages) ?? new Map<string, Slot>()
   const slot = slots.get(name) ?? { parts: start(gossip, messages, name, routeByRoom) }

@@ -1,0 +1,23 @@
+// Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
+import { types } from 'node:util'
+import { ConfigError } from './errors.js'
+import { show } from './show.js'
+
+/** Throws a `ConfigError` unless the first argument of `caller` is a node. */
+export const checkNode = (caller: string, gossip: unknown): void => {
+  if (hasMethod(gossip, 'namespace')) return
+  throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
+}
+
+/** Throws a `ConfigError` unless the second argument of `caller` is the messages of a node. */
+export const checkMessages = (caller: string, messages: unknown): void => {
+  if (hasMethod(messages, 'broadcast')) return
+  throw new ConfigError(
+    `the second argument of ${caller} must be the result of "await createMessages(gossip)", not ${describe(messages)}`,
+  )
+}
+
+const hasMethod = (value: unknown, name: string): boolean =>
+  typeof (value as Partial<Record<string, unknown>> | null | undefined)?.[name] === 'function'
+
+const describe = (value: unknown): string => (types.isPromise(value) ? 'a promise' : show(value))

@@ -1,0 +1,56 @@
+// Mistakes that a program without types can make with the entry points.
+import { ConfigError, ValueError } from 'grapevine-rx'
+import { firstValueFrom, NEVER } from 'rxjs'
+import { nodeOptions } from '../../src/cli/cluster.js'
+import { inspect } from '../../src/integrations/inspector/inspect.js'
+import { createAdapter } from '../../src/integrations/socket.io/index.js'
+import { createJobs } from '../../src/jobs/index.js'
+import { createMessages } from '../../src/messages/index.js'
+import { createPresence } from '../../src/presence/index.js'
+import { createSharedMap } from '../../src/shared-map/index.js'
+import { SimulatedCluster } from '../../src/testing/index.js'
+import { advanceAsync, startThree } from '../messages/simulated.js'
+
+describe.each(Object.entries({ createAdapter, createJobs, createMessages, createPresence, createSharedMap, inspect }))(
+  '%s',
+  (name, create) => {
+    test.each([
+      ['undefined', undefined],
+      ['"flags"', 'flags'],
+      ['a promise', Promise.resolve()],
+    ])('asks for a node if it gets %s', async (shown, wrong) => {
+      const created = Promise.resolve().then(() => (create as (gossip: unknown) => unknown)(wrong))
+      await expect(created).rejects.toThrow(
+        new ConfigError(`the first argument of ${name} must be the result of createGossip, not ${shown}`),
+      )
+    })
+  },
+)
+
+test('createAdapter names the missing await if it gets the promise of createMessages', async () => {
+  const gossip = new SimulatedCluster().start('a')
+  const messages = createMessages(gossip)
+  expect(() => createAdapter(gossip, messages as never)).toThrow('"await createMessages(gossip)", not a promise')
+  await messages
+})
+
+test.each([{ timeout: 100 }, 100])('a request refuses the options %j', async (options) => {
+  const { a, b } = await startThree()
+  expect(() => a.request(b.name, 'x', 1, options as never)).toThrow(ValueError)
+  expect(() => a.requestAny('x', 1, options as never)).toThrow('must be like { timeoutMs: 2000 }')
+})
+
+test('a request for the topic of a stream fails with the method to call', async () => {
+  const { cluster, a, b } = await startThree()
+  b.answerStream('ticks', () => NEVER)
+  const error = firstValueFrom(a.request(b.name, 'ticks')).catch(String)
+  await advanceAsync(cluster, 30)
+  expect(await error).toContain('its handler needs stream()')
+})
+
+test('the command line reads one key per line, like a node during a change of keys', () => {
+  const environment = jest.replaceProperty(process, 'env', { ...process.env, GOSSIP_KEY: 'new\r\nold\n' })
+  const { encryptionKeys } = nodeOptions({ cluster: 'orders' })
+  environment.restore()
+  expect(encryptionKeys).toEqual(['new', 'old'])
+})
