@@ -74,6 +74,9 @@ export const readSecret = (flag: string, file: string | undefined, variable: str
   try {
     return readFileSync(file, 'utf8').trim()
   } catch (cause) {
-    throw new Error(`${flag}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'})`, { cause })
+    throw new Error(
+      `${flag}: cannot read that file (${(cause as NodeJS.ErrnoException).code ?? 'unknown'}); pass the path of a file, or set ${variable}`,
+      { cause },
+    )
   }
 }

@@ -1,7 +1,6 @@
 import { Subject, Subscription } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
-import { checkNode } from '../lib/arguments.js'
-import { didYouMean } from '../lib/options.js'
+import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { show } from '../lib/show.js'
 import { Job, type JobContext, type JobDefinition } from './job.js'
 import { createRecords, statusesOf$ } from './progress.js'
@@ -119,11 +118,14 @@ const rules: Record<OptionName, Rule> = {
   keepMs: atLeast(1000),
 }
 
-/** A mistyped option would silently run a job at another time, on another node or without its lock. */
-const checkOptions = (method: string, options: object, known: readonly OptionName[]): void => {
-  for (const [given, value] of Object.entries(options)) {
-    const name = known.find((each) => each === given)
-    if (name === undefined) throw new ConfigError(`${method} has no option "${given}"${didYouMean(given, known)}`)
+const checkOptions = (
+  method: string,
+  options: Partial<Record<OptionName, unknown>>,
+  known: readonly OptionName[],
+): void => {
+  checkOptionNames(method, options, known)
+  for (const name of known) {
+    const value = options[name]
     const [expected, isValid] = rules[name]
     if (value !== undefined && !isValid(value))
       throw new ConfigError(`option "${name}" must be ${expected}, not ${show(value)}`)

@@ -13,7 +13,7 @@ import {
   ValueError,
   type ValuesOf,
 } from '../index.js'
-import { checkNode } from '../lib/arguments.js'
+import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf, Members } from './members.js'
 import { Topics } from './topics.js'
@@ -47,9 +47,11 @@ export function createPresence<M = Json>(
 ): Presence<M>
 export function createPresence(
   gossip: AnyGossip,
-  { schema }: { readonly schema?: Schema[string] | undefined } = {},
+  options: { readonly schema?: Schema[string] | undefined } = {},
 ): Presence<unknown> {
   checkNode('createPresence', gossip)
+  checkOptionNames('createPresence', options, ['schema'])
+  const { schema } = options
   if (schema !== undefined && !isCodec(schema)) {
     throw new ConfigError(
       `option "schema" must be one io-ts codec or Standard Schema validator for the whole metadata, not ${show(schema)}`,

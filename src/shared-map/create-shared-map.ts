@@ -23,7 +23,7 @@ import {
   ValueError,
   type ValuesOf,
 } from '../index.js'
-import { checkNode } from '../lib/arguments.js'
+import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 import { MapFile } from './map-file.js'
 import { keys } from './publication.js'
@@ -74,12 +74,10 @@ export function createSharedMap<V extends object = AnyValues>(
   name: string,
   options?: SharedMapOptions,
 ): SharedMap<V>
-export function createSharedMap(
-  gossip: AnyGossip,
-  name: string,
-  { schema, file: path }: SharedMapOptions = {},
-): SharedMap {
+export function createSharedMap(gossip: AnyGossip, name: string, options: SharedMapOptions = {}): SharedMap {
   checkNode('createSharedMap', gossip)
+  checkOptionNames('createSharedMap', options, ['schema', 'file'])
+  const { schema, file: path } = options
   checkOptions(name, schema, path)
   const space = namespaceOf(gossip, name)
   if (space.get(keys.summary) !== undefined) {

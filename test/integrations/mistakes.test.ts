@@ -27,6 +27,15 @@ describe.each(Object.entries({ createAdapter, createJobs, createMessages, create
   },
 )
 
+test('an unknown option is refused, with the nearest one or with all', async () => {
+  const gossip = new SimulatedCluster().start('a')
+  expect(() => createSharedMap(gossip, 'flags', { path: 'flags.json' } as never)).toThrow(
+    new ConfigError('createSharedMap has no option "path"; its options are schema, file'),
+  )
+  expect(() => createPresence(gossip, { shema: {} } as never)).toThrow('did you mean "schema"?')
+  await expect(inspect(gossip, { tokem: 'x' } as never)).rejects.toThrow('did you mean "token"?')
+})
+
 test('createAdapter names the missing await if it gets the promise of createMessages', async () => {
   const gossip = new SimulatedCluster().start('a')
   const messages = createMessages(gossip)

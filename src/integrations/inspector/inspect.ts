@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { Subject, Subscription } from 'rxjs'
 import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
-import { checkNode } from '../../lib/arguments.js'
+import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
@@ -47,11 +47,10 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  *   metrics already; `BindError` if the port is in use; `LifecycleError` if the node has stopped.
  * @example const inspector = await inspect(gossip, { port: 9100, jobs, maps: { flags: { from: flags } } })
  */
-export async function inspect<V extends object>(
-  gossip: Gossip<V>,
-  { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs }: InspectorOptions = {},
-): Promise<Inspector> {
+export async function inspect<V extends object>(gossip: Gossip<V>, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)
+  checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
+  const { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs } = options
   checkAccess(host, token)
   checkShown({ maps, jobs })
   refuseStopped(gossip.status)

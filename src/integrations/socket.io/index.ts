@@ -6,8 +6,7 @@
  */
 import type { Adapter } from 'socket.io-adapter'
 import { ConfigError, type Gossip } from '../../index.js'
-import { checkMessages, checkNode } from '../../lib/arguments.js'
-import { didYouMean } from '../../lib/options.js'
+import { checkMessages, checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
 import { GossipAdapter, type Parts } from './adapter.js'
@@ -98,11 +97,9 @@ const nameInUse = (name: string): ConfigError =>
       "give each one its own, like createAdapter(gossip, messages, { name: 'staff' })",
   )
 
-const readOptions = ({ name = 'main', routeByRoom = false, ...others }: AdapterOptions) => {
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined) {
-    throw new ConfigError(`createAdapter has no option "${unknown}"${didYouMean(unknown, ['name', 'routeByRoom'])}`)
-  }
+const readOptions = (options: AdapterOptions) => {
+  checkOptionNames('createAdapter', options, ['name', 'routeByRoom'])
+  const { name = 'main', routeByRoom = false } = options
   if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name)) {
     throw new ConfigError(`option "name" must be 1 to 64 letters, digits, "_", "." or "-", not ${show(name)}`)
   }
