@@ -1,6 +1,6 @@
 // Shares the deletions of in-memory caches between processes. Copy the part for your library.
 //
-// Only deletions are announced. If `set` were announced, too, caches that are filled again after a miss would empty each other for ever.
+// Only deletions are announced. If `set` were announced, too, caches that are filled again after a miss would keep emptying each other.
 import type { BusDriver, CacheBusMessage, CreateBusDriverResult } from 'bentocache/types'
 import type { Cache } from 'cache-manager'
 import type { Cacheable } from 'cacheable'

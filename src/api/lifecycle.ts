@@ -224,7 +224,7 @@ export class Lifecycle<V extends object> {
     this.run(bound)
   }
 
-  /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates for ever. */
+  /** Runs one step of the start. Rejects as soon as the node stops, because the step may wait for keys or certificates without a limit. */
   #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
     const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream

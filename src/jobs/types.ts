@@ -119,7 +119,7 @@ export interface JobOptions {
    */
   readonly lock?: JobLock | undefined
   /**
-   * A run fails after this many interrupted attempts, at least 1. So a job that kills its process does not do so for ever.
+   * A run fails after this many interrupted attempts, at least 1. So a job that kills its process does not kill all processes in turn.
    *
    * @defaultValue `5`
    */

@@ -182,7 +182,7 @@ export class Replica {
     const current = this.#entries.get(key)
     const order = current === undefined ? 1 : compareEntries(entry, current)
     if (order > 0) return this.#replace(key, entry)
-    if (order === 0 && this.#orphans.has(key)) this.#timers.cancel('takeover') // another node is taking over: wait anew
+    if (order === 0 && this.#orphans.has(key)) this.#timers.cancel('takeover') // another node is taking over: wait again
     this.#reconcile(key)
   }
 
