@@ -88,7 +88,7 @@ export class DigestBuilder {
   /** A digest for nodes with another membership list: with names if all fit, and otherwise with sections. */
   makeForOtherLists(): Digest {
     const { context, peers } = this
-    const { digestBytes } = this.budget
+    const digestBytes = this.#digestBytes
     return this.#trackCoverage(
       fullDigest(context, peers, digestBytes) ?? this.#makePartial(context, peers, digestBytes),
     )
@@ -133,9 +133,10 @@ export class DigestBuilder {
    * @param rows If given, only peers in these rows are named.
    */
   declined(rows?: readonly DigestRow[]): DeclinedNames {
-    const { context, peers, pulls, budget } = this
-    const names = new Set([...peers.backPressure.declinedPeers(context.now.monotonicMs), ...pulls.underWay])
-    const listed = [...names].filter((name) => rows === undefined || rows.some((row) => row.name === name))
+    const { context, budget } = this
+    const listed = [...this.#declinedPeers].filter(
+      (name) => rows === undefined || rows.some((row) => row.name === name),
+    )
     return declinedNames(context, listed, budget.declinedBytes)
   }
 
@@ -149,18 +150,27 @@ export class DigestBuilder {
     this.#learn(this.#sameVersions, isSame)
   }
 
+  get #declinedPeers(): ReadonlySet<PeerName> {
+    const { context, peers, pulls } = this
+    return new Set([...peers.backPressure.declinedPeers(context.now.monotonicMs), ...pulls.underWay])
+  }
+
+  get #digestBytes(): number {
+    return this.#declinedPeers.size > 0 ? this.budget.digestBytesBesideNames : this.budget.digestBytes
+  }
+
   #learn(agreement: LikelyAgreement, isCommon: boolean): void {
     if (isCommon) agreement.agreed()
     else agreement.disagreed(this.context.now.monotonicMs)
   }
 
   #positional(form: PositionalForm): Digest {
-    return this.#trackCoverage(makePositionalDigest(this.context, this.peers, this.budget.digestBytes, form))
+    return this.#trackCoverage(makePositionalDigest(this.context, this.peers, this.#digestBytes, form))
   }
 
   #of(rows: readonly DigestRow[]): Digest {
     const list = new RowList(this.context.sizes)
-    list.addAll(rows, this.budget.digestBytes)
+    list.addAll(rows, this.#digestBytes)
     return { complete: false, rows: list.rows, peers: list.rows.length }
   }
 

@@ -14,6 +14,8 @@ export class MessageBudget {
   readonly digestBytes: number
   /** The names of the declined peers. */
   readonly declinedBytes: number
+  /** A digest that such names follow. They count towards its half of the message. */
+  readonly digestBytesBesideNames: number
 
   constructor({ settings, sizes }: Environment, { name, address }: Pick<OwnPeer, 'name' | 'address'>) {
     const { cluster, maxMessageBytes, maxDigestBytes } = settings
@@ -21,8 +23,10 @@ export class MessageBudget {
     const sender = { name, address, generation: Number.MAX_SAFE_INTEGER }
     const envelopeBytes = sizes.envelope(cluster, sender, longestAddress)
     this.bytes = maxMessageBytes - envelopeBytes
-    this.digestBytes = Math.min(maxDigestBytes, maxMessageBytes / 2 - envelopeBytes)
+    const halfBytes = maxMessageBytes / 2 - envelopeBytes
+    this.digestBytes = Math.min(maxDigestBytes, halfBytes)
     this.declinedBytes = this.digestBytes / 8
+    this.digestBytesBesideNames = Math.min(maxDigestBytes, halfBytes - this.declinedBytes)
   }
 }
 
