@@ -71,10 +71,10 @@ export class ActiveView {
     return this.peers.live.size <= 2 * this.#maxSize
   }
 
-  /** Whether no value and no status has changed lately. */
+  /** Whether no value and no status has changed lately. Collected tombstones are no reason to hurry. */
   get #isAtRest(): boolean {
     const { now, own, settings } = this.context
-    const changedMs = Math.max(own.changedMs, this.peers.store.recentChanges.lastMs)
+    const changedMs = Math.max(own.writtenMs, this.peers.store.recentChanges.lastNewsMs)
     return now.monotonicMs - changedMs > roundsUntilRest * settings.roundIntervalMs
   }
 

@@ -37,6 +37,8 @@ export class OwnPeer implements PeerState {
   entries = new VersionedMap()
   /** When the map last changed, on the monotonic clock. */
   changedMs = -Infinity
+  /** The same, without the collection of tombstones. */
+  writtenMs = -Infinity
   #tombstones: TombstoneQueue
   /** The values up to this version may expire here sooner than on other nodes; see `shortenLeases`. */
   #shortenedVersion = 0
@@ -136,7 +138,7 @@ export class OwnPeer implements PeerState {
   moveTo(address: Address, nowMs: number): void {
     this.address = address
     this.maxVersion += 1
-    this.changedMs = nowMs
+    this.changedMs = this.writtenMs = nowMs
   }
 
   /** This node leaves. The status is final for this generation. */
@@ -148,7 +150,7 @@ export class OwnPeer implements PeerState {
 
   #append(entry: Entry, nowMs: number): Entry {
     this.maxVersion = entry.version
-    this.changedMs = nowMs
+    this.changedMs = this.writtenMs = nowMs
     this.entries.put(entry)
     if (entry.kind === 'set') this.deadlines.watch(this.name, this.entries, entry)
     else this.#tombstones.add(entry, nowMs)

@@ -14,13 +14,25 @@ export class RecentChanges {
   /** The time of the last change, by slot; `-Infinity` for an empty slot. */
   #changedMs = empty
   #lastMs = -Infinity
+  #lastNewsMs = -Infinity
 
   /** When any peer last changed. */
   get lastMs(): number {
     return this.#lastMs
   }
 
+  /** When any peer last changed in a way that applications see. The collection of tombstones does not count. */
+  get lastNewsMs(): number {
+    return this.#lastNewsMs
+  }
+
   changed(slot: number, nowMs: number): void {
+    this.collected(slot, nowMs)
+    this.#lastNewsMs = Math.max(this.#lastNewsMs, nowMs)
+  }
+
+  /** A peer has collected tombstones. */
+  collected(slot: number, nowMs: number): void {
     if (slot >= this.#changedMs.length) this.#grow(slot + 1)
     this.#changedMs[slot] = nowMs
     this.#lastMs = Math.max(this.#lastMs, nowMs)

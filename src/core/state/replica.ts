@@ -150,7 +150,7 @@ export class Replica extends ReplicaFields {
     if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
     this.entries.dropTombstones(this.gcVersion, delta.gcVersion)
     this.gcVersion = delta.gcVersion
-    this.changed(nowMs)
+    this.store.recentChanges.collected(this.slot, nowMs)
   }
 
   #continues(delta: Delta): boolean {
@@ -179,7 +179,7 @@ export class Replica extends ReplicaFields {
       if (entry.deadlineMs !== Infinity) expiring.push(entry)
     }
     const advanced = reached > this.maxVersion || this.gcVersion > gcVersion
-    if (advanced) this.changed(nowMs)
+    if (reached > this.maxVersion) this.changed(nowMs)
     this.maxVersion = Math.max(this.maxVersion, reached)
     return { ...nothing, changes, expiring, advanced, overKeyLimit }
   }

@@ -48,6 +48,17 @@ describe('a cluster that has replaced 30 pods', () => {
   })
 })
 
+test('a small cluster stays at rest while it collects the tombstones of a deploy', () => {
+  const cluster = started(3)
+  const bytesBefore = idleBytes(cluster)
+  for (const key of names('key', 30)) {
+    cluster.gossip('old0').set(key, true)
+    cluster.gossip('old0').delete(key)
+    cluster.advanceBy(20_000)
+  }
+  expect(idleBytes(cluster) / bytesBefore).toBeLessThan(1.2)
+})
+
 test('a peer that left is forgotten with its values after a minute, and a failed one is kept', () => {
   const cluster = started(4)
   for (const name of ['old2', 'old3']) cluster.gossip(name).set('key', name)
