@@ -12,6 +12,7 @@ import { type Cache, createCache } from 'cache-manager'
 import { Cacheable } from 'cacheable'
 import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { setTimeout } from 'node:timers/promises'
 import { bentocacheBus, shareCacheable, shareCacheManager } from './caches/recipes.js'
 
 /** A cache with one key. `read` returns the cached value, or caches the result of `load`. */
@@ -91,6 +92,9 @@ const load = () => Promise.resolve(`version ${(loads += 1)}`)
 /** Whether bob has a cache hit before the deletion, although both read in turn, and a miss after it. */
 const reachesBob = async (cache: string, deletion: () => Promise<unknown>): Promise<boolean> => {
   const [ofAda, ofBob] = [ada.subjects[cache]!, bob.subjects[cache]!]
+  // bentocache dates tags by the real clock, and drops an entry from the millisecond in which its tag was deleted.
+  const beginMs = Date.now()
+  while (Date.now() === beginMs) await setTimeout(1)
   // A read that finds an entry with an old tag deletes it, and announces that. So ada fills her cache first.
   await ofAda.read(load)
   await cluster.advanceByAsync(1000)
