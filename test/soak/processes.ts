@@ -21,8 +21,8 @@ const idleMs = 60_000
 const maxFlags = 100
 
 /**
- * Runs the application of the drill under its load. One web process and one worker stay for the whole time, because only a process that
- * stays can pile up what departed pods leave behind. The other three are replaced in turn.
+ * Runs the application of the drill under its load. One web process and one worker stay for the whole time, because a leak shows only
+ * in a process that lives long. The other three are replaced in turn.
  */
 export const soakProcesses = async (minutes: number, log: string | undefined): Promise<Result> => {
   const deployment = await Deployment.create('test/soak/probe.cjs')

@@ -71,7 +71,7 @@ export class ActiveView {
     return this.peers.live.size <= 2 * this.#maxSize
   }
 
-  /** Whether no value and no status has changed lately. Collected tombstones are no reason to hurry. */
+  /** Whether no value and no status has changed lately. The collection of tombstones does not count, because it is not urgent. */
   get #isAtRest(): boolean {
     const { now, own, settings } = this.context
     const changedMs = Math.max(own.writtenMs, this.peers.store.recentChanges.lastNewsMs)

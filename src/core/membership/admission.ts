@@ -15,7 +15,7 @@ export class Admission {
   ) {}
 
   /**
-   * Returns whether to ignore a peer because it failed or left before its grace time. The sender then has a longer grace, and this node
+   * Returns whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node
    * notes that it gossips forgotten peers. The goodbye of a known peer counts at any age, and an observer shows all that
    * its source keeps.
    */

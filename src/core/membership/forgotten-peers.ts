@@ -14,7 +14,7 @@ export const goneGossipMs = ({ failedGraceMs, roundIntervalMs, heartbeatInterval
 export const graceMs = (settings: Settings, status: PeerState['status']): number =>
   status === 'left' ? 2 * goneGossipMs(settings) : settings.failedGraceMs
 
-/** What a node still knows of a forgotten peer. */
+/** The record of a forgotten peer. */
 export type EndedGeneration = Pick<
   PeerState,
   'name' | 'address' | 'generation' | 'heartbeat' | 'status' | 'statusSinceMs'

@@ -37,7 +37,7 @@ export class OwnPeer implements PeerState {
   entries = new VersionedMap()
   /** When the map last changed, on the monotonic clock. */
   changedMs = -Infinity
-  /** The same, without the collection of tombstones. */
+  /** When this node last wrote or moved. Unlike `changedMs`, it ignores the collection of tombstones. */
   writtenMs = -Infinity
   #tombstones: TombstoneQueue
   /** The values up to this version may expire here sooner than on other nodes; see `shortenLeases`. */

@@ -23,7 +23,7 @@ export class History {
   #series = emptySeries
   #phi: PhiSample = new Map()
   #waitingKeys = 0
-  /** What has happened since the last sample. */
+  /** The peaks and counts since the last sample. */
   #period = newPeriod()
   /** The counters at the last sample. */
   #totals: Totals
