@@ -17,7 +17,7 @@ const spare = 16
  * A peer that misses a tombstone has to copy the whole map again (`Resync`). So the choice is one of cost, not of correctness. The
  * oldest tombstone goes in three cases:
  *
- * 1. It is older than `tombstoneGraceMs`.
+ * 1. It is older than `tombstoneGraceMs`. Those of at least half that age go with it, because each collection has to reach all peers.
  * 2. It is some rounds old, and there are more tombstones than values. Connected peers have it by then, and for the others a resync
  *    is cheaper than the tombstones. A resync has as much time as this node needs to replace all of its values, so it completes over
  *    any link that carries the writes.
@@ -27,6 +27,8 @@ export class TombstoneQueue {
   /** The tombstones from `#head` on, the oldest first. Some may have been overwritten or dropped since. */
   #queue: { readonly entry: Entry; readonly sinceMs: number }[] = []
   #head = 0
+  /** The tombstones that were written up to this time go together, because the oldest of them has had its grace time. */
+  #batchEndMs = -Infinity
 
   constructor(
     private readonly entries: VersionedMap,
@@ -51,21 +53,23 @@ export class TombstoneQueue {
 
   /** Removes and returns the oldest tombstone if it is to be collected. The caller drops it from the map. */
   takeDue(nowMs: number): Entry | undefined {
+    const { tombstoneGraceMs: graceMs } = this.settings
     this.#compact()
     for (let oldest = this.#queue[this.#head]; oldest !== undefined; oldest = this.#queue[this.#head]) {
-      const isCurrent = this.entries.holds(oldest.entry)
-      if (isCurrent && !this.#isDue(nowMs - oldest.sinceMs)) break
+      const { entry, sinceMs } = oldest
+      const isCurrent = this.entries.holds(entry)
+      if (isCurrent && nowMs - sinceMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
+      if (isCurrent && sinceMs > this.#batchEndMs && !this.#isDueByNumber(nowMs - sinceMs)) break
       this.#head += 1
-      if (isCurrent) return oldest.entry
+      if (isCurrent) return entry
     }
     return undefined
   }
 
-  #isDue(ageMs: number): boolean {
-    const { tombstoneGraceMs, roundIntervalMs } = this.settings
+  #isDueByNumber(ageMs: number): boolean {
     const { tombstoneCount, valueCount } = this.entries
     const isSurplus = tombstoneCount > Math.max(valueCount, minSurplusTombstones)
-    return ageMs >= tombstoneGraceMs || (isSurplus && ageMs >= minTombstoneRounds * roundIntervalMs) || this.isOverLimit
+    return (isSurplus && ageMs >= minTombstoneRounds * this.settings.roundIntervalMs) || this.isOverLimit
   }
 
   #compact(): void {

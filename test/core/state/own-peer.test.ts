@@ -105,6 +105,21 @@ describe('the collection of tombstones by their owner', () => {
     expect([own.gcVersion, kinds()]).toEqual([2, []])
   })
 
+  it('collects the tombstones of a steady series of deletions in one batch for each half of the grace time', () => {
+    const { own, write } = make()
+    const collections: number[] = []
+    for (let nowMs = 0; nowMs < 3 * graceMs; nowMs += 10) {
+      write(`k${nowMs}`, 1, Infinity, nowMs)
+      own.delete(`k${nowMs}`, 5, nowMs)
+      const before = own.gcVersion
+      own.collect(nowMs)
+      if (own.gcVersion === before) continue
+      collections.push(nowMs)
+      expect(own.entries.tombstoneCount).toBe(graceMs / 2 / 10)
+    }
+    expect(collections).toEqual([1000, 1510, 2020, 2530])
+  })
+
   it('takes along the younger tombstone of an older version', () => {
     const { own, write, expireUntil } = make()
     write('late', 1, 900)
