@@ -126,6 +126,15 @@ describe('the history of the inspector', () => {
     expect(JSON.stringify(events)).not.toContain('secret')
   })
 
+  it('quotes no error of a packet that an integration could not send, and still counts the loss', () => {
+    const { ada, history } = inspected()
+    ada.namespace('adapter').report({ kind: 'messages-lost', count: 1, message: 'property "secret" is circular' })
+    expect(snapshotOf(history).events.set.find(({ kind }) => kind === 'messages-lost')).toMatchObject({
+      text: 'this node could not send a packet; its log has the details',
+      lostMessages: 1,
+    })
+  })
+
   it('quotes no error of the options "seeds" and "admit", which may contain credentials', () => {
     const { cluster } = inspected()
     const error = new Error('https://user:secret@registry')

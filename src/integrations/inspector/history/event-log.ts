@@ -11,17 +11,53 @@ const maxPerDiagnosticKind = 30
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
 
+/** Returns a sentence in place of the message; `undefined` keeps the message. */
+type Replacement = (diagnostic: Diagnostic) => string | undefined
+
+/** The diagnostics whose messages quote no data of the application. A new kind has to be listed here or in `withoutData`. */
+type Harmless =
+  | 'refused-message'
+  | 'wrong-cluster'
+  | 'refused-by-peer'
+  | 'other-key'
+  | 'keys'
+  | 'unencrypted'
+  | 'not-joined'
+  | 'unreachable'
+  | 'transport'
+  | 'self-as-seed'
+  | 'address-unreachable'
+  | 'address-changed'
+  | 'generation-raised'
+  | 'name-conflict'
+  | 'far-future-generation'
+  | 'own-pause'
+  | 'replication-lag'
+  | 'too-many-peers'
+  | 'too-many-keys'
+  | 'large-entry'
+  | 'state-full'
+  | 'write-pressure'
+  | 'messages-delayed'
+  | 'map-outdated'
+  | 'leave-timeout'
+  | 'job-late'
+  | 'job-skipped'
+  | 'internal-error'
+
 /**
  * The messages of these diagnostics may quote what the inspector does not show: keys and values of shared maps, presence and
  * messages, or errors of the application. The log keeps a sentence of its own in their place.
  */
-const withoutData: Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) => string>> = {
+const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
   'value-refused': ({ peer = 'a peer' }) => `${peer} publishes a value that does not fit the schema of this node`,
   'unknown-key': ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
   'clock-ahead': ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
   'map-file': () => 'this node cannot read or write the file of a shared map',
   'map-full': () => 'this node has reached a limit, and cannot pass on a shared map',
   'messages-missed': ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
+  // Without a peer, an integration could not send a packet, and quotes the error.
+  'messages-lost': ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),
   'handler-failed': () => 'a function of the application threw an error',
   'job-failed': ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
   seeds: () => 'the source of seeds failed, or gave no usable list',
@@ -29,7 +65,7 @@ const withoutData: Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) =
     `this node refuses ${peer ?? address} because of its certificate or the option "admit"`,
   sink: () => 'a stream that writes a key failed, or emitted an invalid value',
   stopped: () => 'the application writes to a node that has stopped',
-}
+} satisfies Record<Exclude<Diagnostic['kind'], Harmless>, Replacement>
 
 /** The latest events and diagnostics of a node. */
 export class EventLog {
