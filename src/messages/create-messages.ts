@@ -3,7 +3,7 @@ import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
 import { ConfigError, type Gossip, LifecycleError, ValueError } from '../index.js'
-import { checkNode } from '../lib/arguments.js'
+import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { show } from '../lib/show.js'
 import type { ChannelOptions, Channels } from '../network/channels/channel.js'
 import type { Handler } from './answers.js'
@@ -139,7 +139,6 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
 const defaultBytes = 8 * 1024 * 1024
 const minBytes = 4096
 
-/** Fills in the defaults. Throws a `ConfigError` that names the option. */
 /** A mistyped option would otherwise leave the default timeout in force. */
 const timeoutOf = (given: RequestOptions | undefined): number | undefined => {
   const options = given ?? {}
@@ -147,19 +146,13 @@ const timeoutOf = (given: RequestOptions | undefined): number | undefined => {
   throw new ValueError(`the options of a request must be like { timeoutMs: 2000 }, not ${show(options)}`)
 }
 
-const readOptions = ({
-  schema,
-  maxMessageBytes = defaultBytes,
-  maxQueuedBytes = defaultBytes,
-  maxTotalQueuedBytes = 8 * maxQueuedBytes,
-  startup,
-  ...others
-}: MessagesOptions): Settings => {
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined) {
-    const hint = unknown === 'port' ? ': messages use the port of the gossip node' : ''
-    throw new ConfigError(`createMessages has no option "${unknown}"${hint}`)
-  }
+const optionNames = ['schema', 'maxMessageBytes', 'maxQueuedBytes', 'maxTotalQueuedBytes', 'startup']
+
+/** Fills in the defaults. Throws a `ConfigError` that names the option. */
+const readOptions = (options: MessagesOptions): Settings => {
+  checkOptionNames('createMessages', options, optionNames)
+  const { schema, startup, maxMessageBytes = defaultBytes, maxQueuedBytes = defaultBytes } = options
+  const { maxTotalQueuedBytes = 8 * maxQueuedBytes } = options
   const limits = { maxMessageBytes, maxQueuedBytes, maxTotalQueuedBytes }
   for (const [name, bytes] of Object.entries(limits)) {
     if (Number.isInteger(bytes) && bytes >= minBytes) continue

@@ -33,6 +33,7 @@ test('an unknown option is refused, with the nearest one or with all', async () 
     new ConfigError('createSharedMap has no option "path"; its options are schema, file'),
   )
   expect(() => createPresence(gossip, { shema: {} } as never)).toThrow('did you mean "schema"?')
+  await expect(createMessages(gossip, { startUp: 1 } as never)).rejects.toThrow('did you mean "startup"?')
   await expect(inspect(gossip, { tokem: 'x' } as never)).rejects.toThrow('did you mean "token"?')
 })
 

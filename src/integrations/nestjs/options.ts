@@ -1,6 +1,7 @@
 import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
 import { ConfigError, type GossipEnvironment, type GossipOptions, type Schema } from '../../index.js'
 import type { JobsOptions } from '../../jobs/index.js'
+import { checkOptionNames } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { MessagesOptions } from '../../messages/index.js'
 
@@ -59,14 +60,9 @@ export const optionsToken = Symbol('GossipModuleOptions')
 const maxMs = 3_600_000
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
-export const readShutdownOptions = ({
-  delayMs = 0,
-  timeoutMs = 8000,
-  eventStreamsMs = 1000,
-  ...others
-}: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
-  const [unknown] = Object.keys(others)
-  if (unknown !== undefined) throw new ConfigError(`GossipModule has no option "shutdown.${unknown}"`)
+export const readShutdownOptions = (options: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
+  checkOptionNames('"shutdown" of GossipModule', options, ['delayMs', 'timeoutMs', 'eventStreamsMs'])
+  const { delayMs = 0, timeoutMs = 8000, eventStreamsMs = 1000 } = options
   const times = { delayMs, timeoutMs, eventStreamsMs }
   for (const [name, ms] of Object.entries(times)) {
     if (typeof ms === 'number' && ms >= 0 && ms <= maxMs) continue

@@ -1,5 +1,6 @@
+import { checkOptionNames } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
-import { didYouMean, type Overrides } from '../../lib/options.js'
+import type { Overrides } from '../../lib/options.js'
 import { show } from '../../lib/show.js'
 
 /** The valid values of a numeric option. */
@@ -11,22 +12,24 @@ export interface Range {
 /** Node fires a longer timer at once. */
 export const longestTimerMs = 2 ** 31 - 1
 
-/** Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values. */
+/**
+ * Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values.
+ *
+ * @param withoutDefault Further options. The transport reads and checks them itself.
+ */
 export const completeOptions = <T extends object>(
   transport: string,
   defaults: T,
   given: Overrides<T>,
   rangeOf: (option: string) => Range,
+  withoutDefault: readonly string[] = [],
 ): T => {
   if (typeof given !== 'object' || (given as unknown) === null) {
     throw new ConfigError(`the options of ${transport} must be an object, not ${show(given)}`)
   }
-  const set = Object.entries(given).filter(([, value]) => value !== undefined)
+  checkOptionNames(transport, given, [...Object.keys(defaults), ...withoutDefault])
+  const set = Object.entries(given).filter(([option, value]) => option in defaults && value !== undefined)
   for (const [option, value] of set) {
-    if (!Object.hasOwn(defaults, option)) {
-      const instead = didYouMean(option, Object.keys(defaults))
-      throw new ConfigError(`there is no option "${option}" of ${transport}${instead}`)
-    }
     const wanted = wantedInstead(value, defaults[option as keyof T], rangeOf(option))
     if (wanted === undefined) continue
     throw new ConfigError(`option "${option}" of ${transport} must be ${wanted}, not ${show(value)}`)

@@ -21,10 +21,10 @@ describe.each<[string, (options: never) => unknown]>([
   ['udpTransport', udpTransport],
 ])('%s refuses', (name, transport) => {
   test.each<[string, unknown, string]>([
-    ['an unknown option', { flashMs: 5 }, `there is no option "flashMs" of ${name}; did you mean "flushMs"?`],
-    ['one that is like none', { nagle: true }, `there is no option "nagle" of ${name}`],
-    ['a name that every object has', { toString: 1 }, `there is no option "toString" of ${name}`],
-    ['a name that no object should have', JSON.parse('{"__proto__":1}'), `there is no option "__proto__" of ${name}`],
+    ['an unknown option', { flashMs: 5 }, `${name} has no option "flashMs"; did you mean "flushMs"?`],
+    ['one that is like none', { nagle: true }, `${name} has no option "nagle"`],
+    ['a name that every object has', { toString: 1 }, `${name} has no option "toString"`],
+    ['a name that no object should have', JSON.parse('{"__proto__":1}'), `${name} has no option "__proto__"`],
     ['a text', { flushMs: '1' }, `option "flushMs" of ${name} must be a whole number from 0 to 2147483647, not "1"`],
     ['NaN', { flushMs: NaN }, `option "flushMs" of ${name} must be a whole number from 0 to 2147483647, not NaN`],
     ['null', { flushMs: null }, `option "flushMs" of ${name} must be a whole number from 0 to 2147483647, not null`],
@@ -41,5 +41,9 @@ describe.each<[string, (options: never) => unknown]>([
 })
 
 test('the options of one transport are refused by the other', () => {
-  expect(() => udpTransport({ connectTimeoutMs: 5 } as never)).toThrow('no option "connectTimeoutMs" of udpTransport')
+  expect(() => udpTransport({ connectTimeoutMs: 5 } as never)).toThrow('udpTransport has no option "connectTimeoutMs"')
+})
+
+test('nssocketTransport suggests the option "tls", although it has no default', () => {
+  expect(() => nssocketTransport({ tlss: {} } as never)).toThrow('did you mean "tls"?')
 })

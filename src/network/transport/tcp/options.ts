@@ -2,7 +2,7 @@ import type { Random } from '../../../core/lib/random.js'
 import type { Overrides } from '../../../lib/options.js'
 import { systemRandom } from '../../../lib/random.js'
 import { lookUp, type Lookup } from '../lookup.js'
-import { completeOptions, longestTimerMs } from '../options.js'
+import { completeOptions, longestTimerMs, type Range } from '../options.js'
 
 /** The options of the TCP transport. `docs/reference/api.md` lists the defaults. */
 export interface NssocketTransportOptions {
@@ -68,7 +68,6 @@ export const nssocketDefaults: NssocketTransportOptions = {
 
 /** Merges `given` into the defaults. Throws a `ConfigError` for an invalid option. */
 export const completeNssocketOptions = (given: Overrides<NssocketTransportOptions>): NssocketTransportOptions =>
-  completeOptions('nssocketTransport', nssocketDefaults, given, (option) => ({
-    min: option === 'flushMs' ? 0 : 1,
-    max: longestTimerMs,
-  }))
+  completeOptions('nssocketTransport', nssocketDefaults, given, rangeOf, ['tls'])
+
+const rangeOf = (option: string): Range => ({ min: option === 'flushMs' ? 0 : 1, max: longestTimerMs })

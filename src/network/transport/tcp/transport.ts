@@ -32,9 +32,8 @@ export interface TlsOption {
  * await transport.listen(codec, { host: '127.0.0.1', port: 0 })
  */
 export const nssocketTransport = (options: Overrides<NssocketTransportOptions> & TlsOption = {}): Transport => {
-  const tls = (options as TlsOption | null)?.tls
-  const others = tls === undefined ? options : { ...options, tls: undefined }
-  return new NssocketTransport(completeNssocketOptions(others), tls === undefined ? undefined : new Tls(tls))
+  const settings = completeNssocketOptions(options)
+  return new NssocketTransport(settings, options.tls === undefined ? undefined : new Tls(options.tls))
 }
 
 /** Over TCP each new connection resolves its host again, so that it finds a peer that has moved. */
