@@ -7,6 +7,7 @@ import { longestAddress } from '../core/anti-entropy/message-budget.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
+import type { Place } from './seeds.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {
@@ -38,9 +39,17 @@ export const selfAsOnlySeed = (config: Config, address: Address): Diagnostic | u
   return { kind: 'self-as-seed', message, address: own }
 }
 
-/** The diagnostic for a node that listens on a network without encryption. `encryptionKeys: ['plain']` turns it off. */
-export const unencrypted = ({ keys }: Config, address: Address, { isProtected }: Transport): Diagnostic | undefined => {
-  if (keys !== undefined || isProtected === true || isLoopback(address.host)) return undefined
+/**
+ * The diagnostic for a node that a network reaches without encryption: it listens there, or a proxy forwards its advertised address.
+ * `encryptionKeys: ['plain']` turns it off.
+ */
+export const unencrypted = (
+  { keys }: Config,
+  { advertised, bound }: Place,
+  { isProtected }: Transport,
+): Diagnostic | undefined => {
+  const address = [advertised, bound].find(({ host }) => !isLoopback(host))
+  if (keys !== undefined || isProtected === true || address === undefined) return undefined
   const message =
     'messages are not encrypted: anybody who reaches this port can read and forge them; set "encryptionKeys" (npx grapevine-rx key), or ' +
     'encryptionKeys: ["plain"] if the network is trusted'

@@ -186,7 +186,7 @@ export class Lifecycle<V extends object> {
     this.own.start(running, now)
     if (!this.isStopping) this.#followSeeds(running, place)
     if (isDiscovered(config, bound)) this.#watchAddress(running, bound)
-    for (const found of [selfAsOnlySeed(config, address), unencrypted(config, address, environment.transport)]) {
+    for (const found of [selfAsOnlySeed(config, address), unencrypted(config, place, environment.transport)]) {
       if (found !== undefined) running.report(found)
     }
   }

@@ -93,12 +93,12 @@ test('printing a node reveals none of its keys', async () => {
   const printed = inspect(node, { depth: Infinity, showHidden: true, maxArrayLength: null, maxStringLength: null })
   await cluster.stop()
   expect(printed).not.toContain(key)
-  expect(printed).not.toContain(Buffer.from(key, 'base64').toString('hex').slice(0, 20))
+  expect(printed.replaceAll(' ', '')).not.toContain(Buffer.from(key, 'base64').toString('hex').slice(0, 20))
 })
 
 describe('messages that are not encrypted', () => {
-  const diagnosticsAt = async (host: string, keys?: KeyTexts): Promise<readonly string[]> => {
-    const node = createGossip({ cluster: 'test', host, advertise: '10.0.0.1', encryptionKeys: keys })
+  const diagnosticsAt = async (host: string, advertise: string, keys?: KeyTexts): Promise<readonly string[]> => {
+    const node = createGossip({ cluster: 'test', host, advertise, encryptionKeys: keys })
     const kinds: string[] = []
     node.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
     await node.start()
@@ -106,10 +106,18 @@ describe('messages that are not encrypted', () => {
     return kinds
   }
 
-  test('are reported once on a network', async () => expect(await diagnosticsAt('0.0.0.0')).toEqual(['unencrypted']))
+  test.each([
+    ['0.0.0.0', '10.0.0.1'],
+    ['0.0.0.0', '127.0.0.1'],
+    ['127.0.0.1', '10.0.0.1'],
+  ])('are reported once on a network: the node listens on %s and advertises %s', async (host, advertise) =>
+    expect(await diagnosticsAt(host, advertise)).toEqual(['unencrypted']),
+  )
+
+  test('are not reported on loopback', async () => expect(await diagnosticsAt('127.0.0.1', '127.0.0.1')).toEqual([]))
 
   test.each([['plain'], [key]])('are not reported if "encryptionKeys" is set', async (...keys) =>
-    expect(await diagnosticsAt('0.0.0.0', keys)).toEqual([]),
+    expect(await diagnosticsAt('0.0.0.0', '10.0.0.1', keys)).toEqual([]),
   )
 })
 
@@ -150,6 +158,16 @@ describe('nodes with keys', () => {
     cluster.run(2000)
     const current = [a, b].flatMap(({ otherKeys$ }) => record(otherKeys$, (peers) => Object.fromEntries(peers)))
     expect(current).toEqual([{ b: ['plain'], c: ['plain'] }, { a: ['plain', id] }])
+  })
+
+  test('keep their keys if the stream emits an invalid list or fails', async () => {
+    const keys = new BehaviorSubject([key])
+    const a = await cluster.start('a', { encryptionKeys: keys })
+    keys.next([tooShort])
+    keys.error(new Error('no file'))
+    await cluster.start('b', { encryptionKeys: [key], seeds })
+    cluster.run(1000)
+    expect([...a.peers.keys()]).toEqual(['b'])
   })
 
   test('refuse a peer without keys until their list includes "plain"', async () => {
