@@ -1,4 +1,5 @@
 // A member writes frames by hand, as a later or a faulty version would.
+import type { SimulatedClusterOptions } from 'grapevine-rx/testing'
 import { timer } from 'rxjs'
 import { openChannels } from '../../src/api/channels.js'
 import { GossipInstance } from '../../src/api/gossip.js'
@@ -7,12 +8,13 @@ import { outcomeOf, startThree } from './simulated.js'
 const ignored = { opened: () => {}, received: () => {}, drained: () => {}, closed: () => {} }
 
 /** Three nodes, and a fourth that opens raw channels to `a`. */
-const startRawPeer = async () => {
-  const three = await startThree()
+const startRawPeer = async (clusterOptions?: SimulatedClusterOptions) => {
+  const three = await startThree({}, clusterOptions)
   const { cluster, a } = three
   const gossip = cluster.start('d')
   if (!(gossip instanceof GossipInstance)) throw new Error('a simulated node is a GossipInstance')
-  const channels = await openChannels(gossip, { maxFrameBytes: 4096, accept: () => ignored })
+  const accept = jest.fn(() => ignored)
+  const channels = await openChannels(gossip, { maxFrameBytes: 4096, accept })
   const { address } = cluster.gossip('a')
   const hello = ['hello', 'raw', cluster.gossip('a').namespace('messages').get('endpoint'), 1, 'd', address.port]
   /** Writes the frames on a new channel. Returns the replies, which continue to arrive. */
@@ -27,7 +29,7 @@ const startRawPeer = async () => {
     cluster.advanceBy(100)
     return replies
   }
-  return { ...three, hello, connect }
+  return { ...three, hello, connect, accept }
 }
 
 test('a receiver skips and confirms unknown kinds, and ignores unknown fields', async () => {
@@ -84,4 +86,32 @@ test('a request ignores the answer, the error and the reset of a third node', as
   )
   cluster.advanceBy(1000)
   expect(outcome).toEqual([0])
+})
+
+test('the inbox and the outbox drop what they know of an endpoint that ended 10 minutes ago', async () => {
+  const tuning = { roundIntervalMs: 30_000, heartbeatIntervalMs: 30_000 }
+  const { cluster, a, hello, connect, accept } = await startRawPeer({ options: { tuning } })
+  const publish = (endpointId: string): void => {
+    cluster.gossip('d').namespace('messages').set('endpoint', endpointId)
+    cluster.advanceBy(1000)
+  }
+  const exchangeAs = (endpointId: string): void => {
+    publish(endpointId)
+    connect([hello.with(1, endpointId)], [['message', 'x', [endpointId]]])
+    a.broadcast('x', 1)
+    cluster.resetConnections('d')
+  }
+  exchangeAs('old')
+  exchangeAs('recent')
+  cluster.advanceBy(600_000)
+  publish('current')
+
+  // The inbox confirms the messages that it remembers. The outbox dials an endpoint that it remembers, to report a gap.
+  const returnAs = (endpointId: string) => {
+    accept.mockClear()
+    publish(endpointId)
+    return { isDialled: accept.mock.calls.length > 0, reply: connect([hello.with(1, endpointId)])[0] }
+  }
+  expect(returnAs('old')).toEqual({ isDialled: false, reply: '["confirm",0]' })
+  expect(returnAs('recent')).toEqual({ isDialled: true, reply: '["confirm",1]' })
 })
