@@ -89,6 +89,16 @@ describe('owner', () => {
     expect(new Set(keys.map((key) => a.owner(key)))).toEqual(new Set(['a']))
   })
 
+  test('a node that joins takes over its share of the keys, and no other key moves', async () => {
+    const { a } = await three()
+    const before = keys.map((key) => a.owner(key))
+    await cluster.start('d', { seeds: ['a:9000'] })
+    cluster.run(1000)
+    const newOwners = keys.map((key) => a.owner(key)).filter((owner, i) => owner !== before[i])
+    expect(new Set(newOwners)).toEqual(new Set(['d']))
+    expect(newOwners.length / keys.length).toBeCloseTo(1 / 4, 1)
+  })
+
   test('a node that does not take part knows no owner', async () => {
     const a = cluster.make('a')
     const owners = record(a.owner$('job'))

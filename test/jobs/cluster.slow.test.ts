@@ -32,6 +32,14 @@ describe('a long job', () => {
     expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z until before 2026-01-01T00:00:04/)
   })
 
+  test('makes up for the runs of the last minute by default, and for the newest one before them', () => {
+    const fleet: Fleet = new Fleet(({ jobs, work }) =>
+      jobs.schedule('report', every10s, (run) => work(fleet.calls.length === 0 ? 95_000 : 0)(run)),
+    )
+    fleet.startThree().cluster.advanceBy(109_000)
+    expect(fleet.seconds).toEqual([10, 40, 50, 60, 70, 80, 90, 100])
+  })
+
   test('ends on its node before that node leaves, and the next run waits for it', () => {
     const fleet = scheduling(everySecond, 4000)
     const first = fleet.untilNextCall()
@@ -68,6 +76,8 @@ describe('an interrupted run', () => {
       'started 1, aborted 1, started 2, completed 2, started 1, completed 1',
     )
     expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[10, 10, 20], []])
+    const [first, repeated, next] = fleet.events.filter(({ kind }) => kind === 'started').map(({ id }) => id)
+    expect([repeated === first, next === first]).toEqual([true, false])
   })
 
   test('fails after maxAttempts, so a job that kills its process spares the last node', () => {
@@ -240,6 +250,14 @@ test('the first run of a job is not lost if its only node is replaced at that ti
   expect(fleet.untilNextCall()).toMatchObject({ node: 'new', scheduledMs: 10_000 })
 })
 
+test.each([
+  [undefined, '10 0 0 * * *'],
+  ['Asia/Kolkata', '10 30 5 * * *'],
+])('a job with the timezone %p runs by the clock of that zone', (timezone, expression) => {
+  const fleet = scheduling(expression, 0, { timezone })
+  expect(fleet.untilNextCall().scheduledMs).toBe(10_000)
+})
+
 test('each side of a partition runs the job, and afterwards one node does', () => {
   const fleet = scheduling(every10s, 0)
   fleet.cluster.advanceBy(11_000)
@@ -284,6 +302,10 @@ describe('once', () => {
     const expected = new JobError(`the job "import" failed on ${node}:7000: Error: no file`)
     expect([...outcomes.values()].map(String)).toEqual([expected, expected, expected].map(String))
     expect(outcomes.get(node)).toMatchObject({ code: 'JOB', cause: error })
+
+    fleet.start('later')
+    await fleet.cluster.advanceByAsync(2000)
+    expect([String(outcomes.get('later')), fleet.events.length]).toEqual([String(expected), 2])
   })
 
   test('resolves on the other nodes after one of them has repeated the work of a crashed node', async () => {
@@ -296,7 +318,10 @@ describe('once', () => {
 
   test('runs again after keepMs', async () => {
     const { fleet } = calling({ keepMs: 5000 })
-    await fleet.cluster.advanceByAsync(10_000)
+    await fleet.cluster.advanceByAsync(6000)
+    fleet.start('in-time')
+    await fleet.cluster.advanceByAsync(4000)
+    expect(fleet.calls).toHaveLength(1)
     fleet.start('d')
     expect(fleet.untilNextCall()).toMatchObject({ node: 'd', attempt: 1 })
   })
@@ -323,6 +348,20 @@ describe('once', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'completed'])
     expect([fleet.calls.length, outcomes.size]).toEqual([1, 3])
     expect(fleet.diagnostics[0]?.message).toMatch(/the lock of "import" failed.*no database/)
+  })
+
+  test('tries a lock that always throws every 5 s, and rejects after five attempts', async () => {
+    const seconds: number[] = []
+    const lock: JobLock = () => {
+      seconds.push(fleet.nowMs / 1000)
+      throw new Error('no database')
+    }
+    const fleet: Fleet = new Fleet(() => undefined)
+    const { jobs, work } = fleet.start('a')
+    const outcome = jobs.once('import', work(), { lock }).catch(String)
+    await fleet.cluster.advanceByAsync(60_000)
+    expect(seconds.slice(1).map((second, i) => Math.round(second - seconds[i]!))).toEqual([5, 5, 5, 5])
+    expect(await outcome).toMatch(/^JobError: .*5 attempts/)
   })
 
   test('rejects if the lock refuses to repeat an interrupted attempt, because the work may be incomplete', async () => {

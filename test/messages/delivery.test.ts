@@ -197,6 +197,18 @@ describe('queue limits', () => {
     expect([b.received, c.received, a.lost]).toEqual([numbers(100), numbers(100), []])
   })
 
+  test('sendPaced resolves while the queue is less than half full', async () => {
+    const { cluster, a, b } = await startThree({ maxQueuedBytes: 8192 })
+    cluster.pause('b')
+    const resolved: number[] = []
+    for (const i of numbers(6)) void a.sendPaced(b.name, 'x', kilobyte).then(() => resolved.push(i))
+    await advanceAsync(cluster, 20)
+    expect(resolved).toEqual(numbers(3))
+    cluster.resume('b')
+    await advanceAsync(cluster, 100)
+    expect(resolved).toEqual(numbers(6))
+  })
+
   test('concurrent calls of sendPaced lose nothing, even beyond the limit', async () => {
     const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
     const sending = numbers(100).map((i) => a.sendPaced(b.name, 'x', i))

@@ -76,13 +76,17 @@ test('binary values arrive as they were sent', async () => {
   const heard = next<unknown>(b, 'file', 2)
   a.send('b', 'file', {
     name: 'x',
-    parts: [Buffer.from([1, 2]), new Uint16Array([3])],
+    parts: [Buffer.from([1, 2]), new Uint16Array([3]), Uint8Array.of(4).buffer],
     at: new Date(0),
     none: undefined,
   })
   a.send('b', 'file', Buffer.alloc(500_000, 7))
   const [file, large] = await heard
-  expect(file).toEqual({ name: 'x', parts: [Buffer.from([1, 2]), Buffer.from([3, 0])], at: '1970-01-01T00:00:00.000Z' })
+  expect(file).toEqual({
+    name: 'x',
+    parts: [Buffer.from([1, 2]), Buffer.from([3, 0]), Buffer.from([4])],
+    at: '1970-01-01T00:00:00.000Z',
+  })
   expect(Buffer.alloc(500_000, 7).equals(large as Buffer)).toBe(true)
 })
 

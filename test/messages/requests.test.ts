@@ -174,3 +174,10 @@ describe('requestAny', () => {
     expect(outcomes).toEqual([['b'], ['NO_HANDLER']])
   })
 })
+
+test('a request to the owner of a key fails with GONE while there is no owner', async () => {
+  const { cluster, a } = await startThree()
+  const outcome = outcomeOf(a.request(cluster.gossip('a').owner('order', { role: 'worker' }), 'order'))
+  cluster.advanceBy(10)
+  expect(outcome).toEqual(['GONE'])
+})

@@ -25,6 +25,7 @@ test('a schema types the messages, and both sides check them', async () => {
   // @ts-expect-error -- not in the schema
   expect(() => a.of$('rumor')).toThrow(UnknownKeyError)
 
+  expect(() => a.of$('grapevine-rx/integration' as never)).not.toThrow()
   const heard = firstValueFrom(a.of$('chat'))
   const lost = firstValueFrom(a.lost$)
   b.broadcast('chat', 42)

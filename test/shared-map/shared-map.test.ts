@@ -185,6 +185,30 @@ describe('replicated()', () => {
     expect([b.get('x'), c.get('x')]).toEqual([1, 1])
   })
 
+  it.each([
+    ['its writer', { peers: 1 }, ['a']],
+    ['all nodes but the slowest', {}, ['a', 'b']],
+  ])('lets a write survive the crash of %s', async (_, options, crashing) => {
+    const [a, , c] = cluster.joinAll('a', 'b', 'c')
+    cluster.network.setLinks({ latencyMs: 50 })
+    for (const name of ['a', 'b']) cluster.network.setLink(name, 'c', { loss: 1 })
+    a.set('x', 1)
+    cluster.scheduler.schedule(() => cluster.network.heal(), 1000)
+    await cluster.settle(a.replicated(options))
+    const holders = ['b', 'c'].filter((name) => cluster.map(name).get('x') === 1)
+    expect(holders.filter((name) => !crashing.includes(name))).toHaveLength(1)
+    for (const name of crashing) cluster.crash(name)
+    cluster.until(() => c.get('x') === 1)
+    expect(cluster.join('later').get('x')).toBe(1)
+  })
+
+  it('does not count a peer that drains', async () => {
+    const [a] = cluster.joinAll('a', 'b', 'c')
+    await cluster.settle(cluster.gossip('c').drain())
+    a.set('x', 1)
+    expect(await cluster.settle(a.replicated())).toBe(1)
+  })
+
   it('rejects after the timeout if too few peers confirm, and says how many did', async () => {
     const [a] = cluster.joinAll('a', 'b', 'c')
     await cluster.settle(a.replicated())

@@ -92,3 +92,39 @@ test.each([
   const tookMs = cluster.runUntil(() => a.status.kind === 'joined', 600_000)
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
+
+test('a node that cannot join reports that after 15 s, and again each minute', () => {
+  const cluster = new SimulatedCluster()
+  const seconds: number[] = []
+  cluster.start('worker', { seeds: ['nowhere'] }).diagnostics$.subscribe(({ kind }) => {
+    if (kind === 'not-joined') seconds.push(Math.floor(cluster.scheduler.now() / 1000))
+  })
+  cluster.advanceBy(150_000)
+  expect(seconds).toEqual([15, 75, 135])
+})
+
+test('a node founds a cluster at once beside another cluster in its range of ports', () => {
+  const cluster = new SimulatedCluster()
+  cluster.start('other', { seeds: [], options: { cluster: 'other', host: '127.0.0.1', port: 7001 } })
+  const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7003' } })
+  const kinds: string[] = []
+  a.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
+  cluster.advanceBy(500)
+  expect([a.status.kind, kinds]).toEqual(['joined', ['refused-by-peer']])
+})
+
+test.each([
+  [undefined, 1],
+  [{ aloneAfterMs: 10_000 }, 3],
+])('a single seed that restarts with the bootstrap %j joins with %i members', (bootstrap, members) => {
+  const cluster = new SimulatedCluster({ options: { seeds: 'a:7000', bootstrap } })
+  cluster.startMany(['a', 'b', 'c'])
+  cluster.advanceBy(20_000)
+  cluster.crash('a')
+  cluster.advanceBy(5000)
+  const a = cluster.restart('a')
+  const atJoin: number[] = []
+  a.status$.subscribe(({ kind }) => kind === 'joined' && atJoin.push(a.members.size))
+  cluster.advanceBy(15_000)
+  expect([atJoin, a.members.size]).toEqual([[members], 3])
+})

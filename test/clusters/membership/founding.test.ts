@@ -38,6 +38,16 @@ describe('a node that is one of its seeds', () => {
     expect(joinOf(cluster, b, 1000).members).toBe(2)
   })
 
+  test('founds one cluster after 3 s with the nodes that are joining at the other seeds', () => {
+    const cluster = newCluster()
+    const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
+    const states = () => nodes.map(({ status, members }) => `${status.kind} ${members.size}`)
+    cluster.advanceBy(2900)
+    expect(states()).toEqual(Array(3).fill('joining 3'))
+    cluster.advanceBy(600)
+    expect(states()).toEqual(Array(3).fill('joined 3'))
+  })
+
   test('founds a cluster after 10 s of silence of the other seeds, and reports none of them afterwards', () => {
     const cluster = newCluster()
     const a = cluster.start('a', { seeds: ['a', 'b', 'c'] })
@@ -151,10 +161,10 @@ describe('a pause', () => {
   const jobs = Array.from({ length: 30 }, (_, i) => `job-${i}`)
   const ownedBy = (node: Gossip): string[] => jobs.filter((job) => node.owner(job) === node.name)
 
-  const paused = (ms: number) => {
+  const paused = (ms: number, startMs = 10_000) => {
     const cluster = newCluster()
     const [a, b] = cluster.startMany(['a', 'b', 'c'])
-    cluster.advanceBy(10_000)
+    cluster.advanceBy(startMs)
     const before = ownedBy(b)
     const owners = record(b.owner$(before[0]!))
     cluster.pause('b')
@@ -175,8 +185,25 @@ describe('a pause', () => {
     expect([ownedBy(b), a.owner(before[0]!), owners]).toEqual([before, b.name, [b.name, successor, b.name]])
   })
 
-  test('within pauseToleranceMs costs a node no key', () => {
-    const { cluster, b, before, owners } = paused(2500)
+  test('above pauseToleranceMs gives a node all keys once it has declared all peers failed', () => {
+    const { cluster, b } = paused(12_000)
+    cluster.network.partition(['b'])
+    cluster.resume('b')
+    cluster.runUntil(() => ownedBy(b).length > 0, 30_000)
+    expect([ownedBy(b), [...b.peers.values()].map(({ status }) => status)]).toEqual([jobs, ['failed', 'failed']])
+  })
+
+  test('within pauseToleranceMs moves no key to a peer', () => {
+    const { cluster, a, b, before } = paused(0)
+    const owners = record(a.owner$(before[0]!))
+    cluster.advanceBy(3999)
+    cluster.resume('b')
+    cluster.advanceBy(1000)
+    expect([owners, ownedBy(b)]).toEqual([[b.name], before])
+  })
+
+  test.each([10_000, 10_750])('1 s below pauseToleranceMs costs a node no key, if it begins at %i ms', (startMs) => {
+    const { cluster, b, before, owners } = paused(3000, startMs)
     expect(ownedBy(b)).toEqual(before)
     cluster.resume('b')
     cluster.advanceBy(1000)

@@ -109,6 +109,7 @@ describe('a peer that restarts at a new address (see memberlist 157, cortex 2130
       expect(node.node.peers.get('c')?.address).toEqual({ host: 'moved', port: 7 })
       expect(node.statuses.c).toBe('alive')
       expect(Object.keys(node.statuses)).toHaveLength(2)
+      expect(node.eventsOf('c')).toEqual(['joined', 'failed', 'restarted'])
     }
     expect(moved.node.own.address.host).toBe('moved')
     lab.dialled.clear()

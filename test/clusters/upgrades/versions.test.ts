@@ -80,6 +80,14 @@ test('a seed that is rolled back and contacts nobody makes its peers return to v
   expect(deployment.problems).toEqual([])
 })
 
+test('a node founds no cluster beside a seed without a common version', () => {
+  const deployment = new Deployment()
+  deployment.deploy('a', [2, 3])
+  deployment.deploy('b', undefined, ['a', 'b'])
+  deployment.cluster.advanceBy(12_000)
+  expect(deployment.cluster.gossip('b').status.kind).toBe('joining')
+})
+
 test('a node without a common version cannot join, and the diagnostic names both ranges', () => {
   const deployment = new Deployment()
   deployment.deploy('a')

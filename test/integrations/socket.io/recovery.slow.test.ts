@@ -137,6 +137,23 @@ describe.each([
     expect([client.socket.connected, client.heard]).toEqual([true, [0, 1, 2, 3, 4, 5, 6, 7, 8]])
   })
 
+  test.each(['pause', 'partition'])(
+    'a connected client loses nothing in a %s of its server for 30 s',
+    async (fault) => {
+      const { client, b } = await start({ routeByRoom })
+      if (fault === 'pause') site.cluster.pause('a')
+      else site.cluster.network.partition(['a'])
+      for (let i = 0; i < 6; i++) {
+        b.to('room').emit('x', i)
+        await site.advance(5000)
+      }
+      site.cluster.resume('a')
+      site.cluster.network.heal()
+      await site.advance(10_000)
+      expect([client.socket.connected, client.heard]).toEqual([true, [0, 1, 2, 3, 4, 5]])
+    },
+  )
+
   test.each([1, 2, 3])(
     'in a storm of deploys, drops and slow links, clients get each event once (seed %i)',
     async (seed) => {

@@ -1,23 +1,25 @@
 import { BlockList } from 'node:net'
 import type { Diagnostic } from '../../../src/api/diagnostic.js'
 import type { Admit } from '../../../src/api/options/options.js'
+import { generateKey } from '../../../src/network/security/key.js'
 import { VirtualCluster } from '../../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
 beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
-test.each<[string, Admit]>([
+test.each<[string, Admit, string[]?]>([
   ['refuses it', ({ name }) => name !== 'b'],
+  ['refuses it in a cluster with a key', ({ name }) => name !== 'b', [generateKey()]],
   ['answers with a promise', ({ name }) => name !== 'b' || (Promise.resolve(false) as unknown as boolean)],
   ['throws', ({ name }) => (name === 'b' ? (JSON.parse('') as boolean) : true)],
-])('a node cannot join if "admit" %s, and both sides report why', async (_, admit) => {
-  const a = await cluster.start('a', { admit })
-  const b = cluster.make('b', { seeds: ['a:9000'] })
+])('a node cannot join if "admit" %s, and both sides report why', async (...[, admit, encryptionKeys]) => {
+  const a = await cluster.start('a', { admit, encryptionKeys })
+  const b = cluster.make('b', { seeds: ['a:9000'], encryptionKeys })
   const diagnostics: Diagnostic[] = []
   for (const node of [a, b]) node.diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
   await cluster.until(b.start())
-  await cluster.start('c', { seeds: ['a:9000'] })
+  await cluster.start('c', { seeds: ['a:9000'], encryptionKeys })
   cluster.run(3000)
   expect([...a.peers.keys()]).toEqual(['c'])
   expect(diagnostics.map(({ kind }) => kind)).toEqual(expect.arrayContaining(['not-admitted', 'refused-by-peer']))

@@ -1,4 +1,4 @@
-import { map, NEVER, takeUntil, timer } from 'rxjs'
+import { bufferCount, map, NEVER, takeUntil, timer } from 'rxjs'
 import { type ClusterStage, withCluster, type WithClusterOptions } from '../../../src/testing/index.js'
 
 const inSeconds: WithClusterOptions = { nodes: ['a', 'b', 'c'], columnMs: 1000 }
@@ -36,6 +36,10 @@ describe('withCluster', () => {
       const whom = map(({ peer }: { peer: string }) => peer)
       const failedAt = { withinMs: 14_000 }
       expectStream(cluster.gossip('b').failures$.pipe(whom), failedAt).toBe('--f----', { f: 'a:7000' })
+      const failuresOfA$ = cluster.gossip('a').failures$.pipe(whom, bufferCount(2))
+      expectStream(failuresOfA$, failedAt).toBe('--f----', {
+        f: expect.arrayContaining(['b:7000', 'c:7000']) as string[],
+      })
       const lives$ = cluster.gossip('c').membership$.pipe(map(({ kind, peer }) => `${kind} ${peer}`))
       expectStream(lives$, failedAt) //
         .toBe('                           --f-----------------------r---------', {
