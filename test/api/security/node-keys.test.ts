@@ -173,11 +173,12 @@ describe('nodes with keys', () => {
   test('refuse a peer without keys until their list includes "plain"', async () => {
     const encryptionKeys = new BehaviorSubject([key])
     const a = await cluster.start('a', { encryptionKeys })
+    const kinds = record(a.diagnostics$, ({ kind }) => kind)
     const started = cluster.make('b', { seeds }).start()
     await new Promise(setImmediate)
     cluster.run(2000)
     await started
-    expect(a.peers.size).toBe(0)
+    expect([a.peers.size, kinds]).toEqual([0, ['other-key']])
     encryptionKeys.next(['plain', key])
     cluster.run(30_000)
     expect(a.peers.size).toBe(1)
