@@ -154,6 +154,20 @@ describe('the entries of a shared map', () => {
     cluster.until(() => others.every((name) => cluster.map(name).get('x') === 1))
   })
 
+  it('are handed over by their only witness if it leaves just after their writer has restarted', () => {
+    const [a, , c] = cluster.joinAll('a', 'b', 'c')
+    cluster.network.partition(['a', 'b'], ['c'])
+    a.set('x', 1)
+    cluster.advanceBy(300)
+    let hasRestarted = false
+    cluster.gossip('b').membership$.subscribe(({ kind }) => (hasRestarted ||= kind === 'restarted'))
+    cluster.restart('a')
+    cluster.until(() => hasRestarted)
+    cluster.network.heal()
+    cluster.retire('b')
+    expect(c.get('x')).toBe(1)
+  })
+
   it('reach a map that is created after their writer has left', () => {
     const [a] = cluster.joinAll('a')
     const late = cluster.start('late')

@@ -146,3 +146,20 @@ describe('local pauses that are too short to be noticed', () => {
     expect(failedWhilePausing(900)).toEqual([])
   })
 })
+
+test.each([0, 3000])('a node does not add its own pause of a minute to a silence of its peer of %i ms', (silentMs) => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 2 } })
+  const [a] = cluster.startMany(['a', 'b'])
+  cluster.advanceBy(15_000)
+  const failed: string[] = []
+  a.failures$.subscribe(({ peer }) => failed.push(peer))
+  cluster.pause('b')
+  cluster.advanceBy(silentMs)
+  cluster.pause('a')
+  cluster.advanceBy(60_000)
+  cluster.resume('a')
+  cluster.advanceBy(3900 - silentMs)
+  cluster.resume('b')
+  cluster.advanceBy(10_000)
+  expect(failed).toEqual([])
+})

@@ -194,9 +194,13 @@ describe('a pause', () => {
   })
 
   test('within pauseToleranceMs moves no key to a peer', () => {
-    const { cluster, a, b, before } = paused(0)
+    const cluster = new SimulatedCluster({ options: { pauseToleranceMs: 8000 } })
+    const [a, b] = cluster.startMany(['a', 'b'])
+    cluster.advanceBy(5000)
+    const before = ownedBy(b)
     const owners = record(a.owner$(before[0]!))
-    cluster.advanceBy(3999)
+    cluster.pause('b')
+    cluster.advanceBy(7999)
     cluster.resume('b')
     cluster.advanceBy(1000)
     expect([owners, ownedBy(b)]).toEqual([[b.name], before])
