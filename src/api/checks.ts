@@ -7,7 +7,7 @@ import { longestAddress } from '../core/anti-entropy/message-budget.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
-import type { Place } from './seeds.js'
+import type { Place } from './local-address.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */
 export const refuseTooSmallMessages = ({ name: given, settings, maxEntryBytes }: Config, address: Address): void => {

@@ -6,6 +6,12 @@ import type { Address } from '../core/lib/address.js'
 import { BindError, ConfigError } from '../lib/errors.js'
 import { messageOf } from '../lib/show.js'
 
+/** The two addresses of a node. */
+export interface Place {
+  readonly advertised: Address
+  readonly bound: Address
+}
+
 /** Where other nodes reach a node that is bound to `bound`. Frozen, because applications get it. */
 export const advertisedAddress = ({ advertise }: Config, bound: Address): Address =>
   Object.freeze({ host: advertise?.host ?? reachedHost(bound), port: advertise?.port ?? bound.port })

@@ -20,14 +20,8 @@ import { type Address, formatAddress, type SeedAddress } from '../core/lib/addre
 import { isLoopback, isWildcard } from '../lib/hosts.js'
 import { canonicalIp } from '../network/transport/ip.js'
 import type { Transport } from '../network/transport/transport.js'
-import { isOfThisMachine } from './local-address.js'
+import { isOfThisMachine, type Place } from './local-address.js'
 import { joiningIntervalMs, listsOf, type SeedSourceContext } from './seed-source.js'
-
-/** The two addresses of a node. */
-export interface Place {
-  readonly advertised: Address
-  readonly bound: Address
-}
 
 /** The IP addresses of host names. A name without an entry stands for itself. */
 type Resolved = ReadonlyMap<string, readonly string[]>

@@ -2,7 +2,7 @@
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { BehaviorSubject, defer, endWith, finalize, interval, map, take, timer } from 'rxjs'
 import { generateKey } from '../../src/network/security/key.js'
-import { attach, numbers, outcomeOf } from './simulated.js'
+import { attach, numbers, outcomeOf, startThree } from './simulated.js'
 
 const hosts = ['a', 'b', 'c', 'd']
 const seeds = numbers(Number(process.env['MESSAGE_STORMS'] ?? 4))
@@ -139,3 +139,15 @@ test.each(seeds)(
     expectCallsEnded(storm)
   },
 )
+
+test('a stream outlasts the timeout of a request, and omits no value while its connections are reset', async () => {
+  const { cluster, a, b } = await startThree()
+  b.answerStream('count', () => interval(1000, cluster.scheduler))
+  const outcome = outcomeOf(a.stream(b.name, 'count'))
+  for (let i = 0; i < 15; i++) {
+    cluster.advanceBy(1001) // a value is on its way
+    cluster.resetConnections('b')
+  }
+  cluster.advanceBy(500)
+  expect(outcome).toEqual(numbers(15))
+})

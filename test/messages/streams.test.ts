@@ -1,7 +1,6 @@
 import {
   catchError,
   finalize,
-  interval,
   map,
   NEVER,
   type Observable,
@@ -177,16 +176,4 @@ test('streamAny spreads streams over the nodes that answer, and fails after 10 s
   expect(outcomes[1]).toEqual([])
   cluster.advanceBy(200)
   expect(outcomes.sort()).toEqual([['NO_HANDLER'], [b.name, b.name], [c.name, c.name]])
-})
-
-test('a stream outlasts the timeout of a request, and omits no value while its connections are reset', async () => {
-  const { cluster, a, b } = await startThree()
-  b.answerStream('count', () => interval(1000, cluster.scheduler))
-  const outcome = outcomeOf(a.stream(b.name, 'count'))
-  for (let i = 0; i < 15; i++) {
-    cluster.advanceBy(1001) // a value is on its way
-    cluster.resetConnections('b')
-  }
-  cluster.advanceBy(500)
-  expect(outcome).toEqual(numbers(15))
 })

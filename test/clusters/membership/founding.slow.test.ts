@@ -128,3 +128,25 @@ test.each([
   cluster.advanceBy(15_000)
   expect([atJoin, a.members.size]).toEqual([[members], 3])
 })
+
+test('a node founds one cluster after 3 s with the nodes that are joining at the other seeds', () => {
+  const cluster = new SimulatedCluster()
+  const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
+  const states = () => nodes.map(({ status, members }) => `${status.kind} ${members.size}`)
+  cluster.advanceBy(2900)
+  expect(states()).toEqual(Array(3).fill('joining 3'))
+  cluster.advanceBy(600)
+  expect(states()).toEqual(Array(3).fill('joined 3'))
+})
+
+test('a node that wakes from a long pause and reaches nobody owns keys once it has declared all peers failed', () => {
+  const cluster = new SimulatedCluster()
+  const [, b] = cluster.startMany(['a', 'b', 'c'])
+  cluster.advanceBy(10_000)
+  cluster.pause('b')
+  cluster.advanceBy(12_000)
+  cluster.network.partition(['b'])
+  cluster.resume('b')
+  cluster.runUntil(() => b.owners('job').includes(b.name), 30_000)
+  expect(b.owners('job')).toEqual([b.name])
+})

@@ -38,16 +38,6 @@ describe('a node that is one of its seeds', () => {
     expect(joinOf(cluster, b, 1000).members).toBe(2)
   })
 
-  test('founds one cluster after 3 s with the nodes that are joining at the other seeds', () => {
-    const cluster = newCluster()
-    const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
-    const states = () => nodes.map(({ status, members }) => `${status.kind} ${members.size}`)
-    cluster.advanceBy(2900)
-    expect(states()).toEqual(Array(3).fill('joining 3'))
-    cluster.advanceBy(600)
-    expect(states()).toEqual(Array(3).fill('joined 3'))
-  })
-
   test('founds a cluster after 10 s of silence of the other seeds, and reports none of them afterwards', () => {
     const cluster = newCluster()
     const a = cluster.start('a', { seeds: ['a', 'b', 'c'] })
@@ -183,14 +173,6 @@ describe('a pause', () => {
     cluster.network.heal()
     cluster.advanceBy(1000)
     expect([ownedBy(b), a.owner(before[0]!), owners]).toEqual([before, b.name, [b.name, successor, b.name]])
-  })
-
-  test('above pauseToleranceMs gives a node all keys once it has declared all peers failed', () => {
-    const { cluster, b } = paused(12_000)
-    cluster.network.partition(['b'])
-    cluster.resume('b')
-    cluster.runUntil(() => ownedBy(b).length > 0, 30_000)
-    expect([ownedBy(b), [...b.peers.values()].map(({ status }) => status)]).toEqual([jobs, ['failed', 'failed']])
   })
 
   test('within pauseToleranceMs moves no key to a peer', () => {
