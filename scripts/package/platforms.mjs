@@ -133,9 +133,11 @@ export async function checkPlatforms(entryPoints, nodeMajors) {
   }
   for (const major of nodeMajors) await step(`run on Node ${major}`, () => runOn(nodeOf(major)))
   await step('run on Bun', () => runOn(tool('bun')))
-  await step('run on Deno', () =>
-    runOn(tool('deno'), 'run', ...['net', 'read', 'write', 'env', 'sys'].map((name) => `--allow-${name}`)),
-  )
+  const withoutWriting = ['net', 'read', 'env', 'sys'].map((name) => `--allow-${name}`)
+  await step('run on Deno', () => runOn(tool('deno'), 'run', '--allow-write', ...withoutWriting))
+  await step('run without the permission to write files', () => {
+    run(tool('deno'), ['run', ...withoutWriting, 'application.mjs', '--no-file'], { isSilent: true })
+  })
   for (const bundler of Object.keys(bundlers)) {
     await step(`run a bundle of ${bundler}`, () => {
       run(process.execPath, [bundle(bundler, 'application.mjs')], { isSilent: true })

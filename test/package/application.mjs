@@ -26,7 +26,8 @@ const first = (stream$, fits) => firstValueFrom(stream$.pipe(filter(fits)))
 
 async function start(name, seeds, { transport, options }) {
   const gossip = createGossip({ cluster: 'package', name, seeds, ...options }, { transport: transport(name) })
-  const flags = createSharedMap(gossip, 'flags', { file: join(mkdtempSync('map-'), 'flags.json') })
+  const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
+  const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
   await gossip.start()
   return { ...node, messages: await createMessages(gossip) }

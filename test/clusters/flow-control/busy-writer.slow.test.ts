@@ -60,7 +60,7 @@ test.each([1, 2, 3, 4])(
   },
 )
 
-test.each([1, 6])('at 25 percent loss, anti-entropy delivers what rumors missed, seed %i', (seed) => {
+test.each([1, 6])('at 25 percent loss, ten nodes converge within 10 s and without a failure (seed %i)', (seed) => {
   const { equalMs, failed } = run(seed, 0.25)
   expect(equalMs).toBeLessThanOrEqual(10_000)
   expect(failed).toEqual([])

@@ -106,3 +106,19 @@ test('a write gets around a broken link within 50 ms', () => {
   cluster.network.cut('n0', 'n2')
   expect(write(3, 1000)).toBeLessThan(50)
 })
+
+test('a round brings the write whose pushes and announcements were all lost', () => {
+  const { cluster } = start(3, { latencyMs: 1 })
+  const [writer, reader] = [cluster.gossip('n0'), cluster.gossip('n2')]
+  cluster.network.setLinks({ loss: 1 })
+  writer.set('load', 1)
+  cluster.advanceBy(500)
+  cluster.network.setLinks({ loss: 0 })
+  const carriers: string[] = []
+  cluster.network.tap((message) => {
+    if ('deltas' in message && message.deltas.some(({ name }) => name === writer.name)) carriers.push(message.type)
+  })
+  expect(reader.value(writer.name, 'load')).toBeUndefined()
+  expect(cluster.runUntil(() => reader.value(writer.name, 'load') === 1, 3000)).toBeDefined()
+  expect(carriers[0]).toMatch(/reply|deltas/)
+})

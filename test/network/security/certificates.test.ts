@@ -1,11 +1,12 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { connect } from 'node:tls'
-import { BehaviorSubject, NEVER } from 'rxjs'
+import { BehaviorSubject, firstValueFrom, NEVER, skip } from 'rxjs'
 import {
   createGossip,
   type Diagnostic,
   type Gossip,
+  type GossipOptions,
   nssocketTransport,
   type TlsCredentials,
 } from '../../../src/index.js'
@@ -28,10 +29,18 @@ beforeAll(async () => {
 afterEach(closeAll)
 afterEach(() => jest.restoreAllMocks())
 
-const node = (name: string, tls: NonNullable<Tls>['tls'], seed?: Gossip): Gossip => {
+const node = (
+  name: string,
+  tls: NonNullable<Tls>['tls'],
+  seed?: Gossip,
+  options: Partial<GossipOptions> = {},
+): Gossip => {
   const seeds = seed === undefined ? [] : [`127.0.0.1:${seed.address.port}`]
   const pace = { tuning: { roundIntervalMs: 100 } }
-  const gossip = createGossip({ cluster: 'test', name, seeds, ...pace }, { transport: nssocketTransport({ tls }) })
+  const gossip = createGossip(
+    { cluster: 'test', name, seeds, ...pace, ...options },
+    { transport: nssocketTransport({ tls }) },
+  )
   cleanUp(() => gossip.stop())
   return gossip
 }
@@ -117,6 +126,19 @@ test('a seed with an expired certificate is refused, and both sides say why', as
   )
   await newcomer.start()
   expect(await Promise.all(reports)).toMatchObject([{ kind: 'transport' }, { kind: 'not-admitted' }])
+})
+
+test.each([
+  ['its own', 0, -2],
+  ['that of its seed', -2, 0],
+])('a node founds no cluster while a certificate is refused: %s', async (_, seedDays, ownDays) => {
+  const seed = node('a', await authority.issue('a', seedDays))
+  await seed.start()
+  const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })
+  await Promise.all([firstValueFrom(newcomer.rounds$.pipe(skip(3))), newcomer.start()])
+  expect(newcomer.status.kind).toBe('joining')
+  await seed.stop()
+  await newcomer.joined()
 })
 
 test('a certificate also expires on a connection that is open', async () => {
