@@ -151,7 +151,11 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
       const { wallMs } = space.clock()
       const content = { value: values.encode(key, value) }
       const expiresAt = wallMs + expiresInMs(key, expiry, wallMs)
-      replica.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
+      try {
+        replica.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
+      } catch (error) {
+        throw error instanceof ValueError && error.cause !== undefined ? values.refusal(key, error.cause) : error
+      }
     },
     delete: (key) => {
       values.codecOf(key)

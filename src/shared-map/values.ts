@@ -5,7 +5,7 @@ import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { type Json, type Namespace, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { KeyedSubject } from '../lib/keyed-subject.js'
-import { messageOf, show } from '../lib/show.js'
+import { messageOf, reasonOf, show } from '../lib/show.js'
 import { inOrder } from '../runtime/in-order.js'
 import { type Entry, valueAt } from './entry.js'
 import type { SharedMapChange, SharedMapOptions } from './types.js'
@@ -69,8 +69,14 @@ export class Values {
       if (encoded === undefined) throw new Error('the value is undefined; call delete to remove a key')
       return encoded
     } catch (cause) {
-      throw new ValueError(`cannot set ${show(key)} in the shared map "${this.name}": ${messageOf(cause)}`, { cause })
+      throw this.refusal(key, cause)
     }
+  }
+
+  /** The error for an invalid value. The node sees that value inside an entry, which the application does not know. */
+  refusal(key: string, cause: unknown): ValueError {
+    const reason = reasonOf(cause).replace(/^the value\.value/, 'the value')
+    return new ValueError(`cannot set ${show(key)} in the shared map "${this.name}": ${reason}`, { cause })
   }
 
   get(key: string): Json | undefined {

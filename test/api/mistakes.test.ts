@@ -27,7 +27,7 @@ describe('a value that cannot be published', () => {
     ['a function', () => 1, /is of type function/],
     ['a symbol', Symbol('x'), /is of type symbol/],
     ['a BigInt', 10n, /is of type bigint/],
-    ['a Date', new Date(0), /is not a plain object/],
+    ['a Date', new Date(0), /is not a plain object; values must be JSON, so convert a Date with toISOString/],
     ['a Map', { x: new Map() }, /the value\.x is not a plain object/],
     ['an instance of a class', new Money(), /is not a plain object/],
     ['an object with toJSON', { toJSON: () => 1 }, /has a toJSON method/],

@@ -72,6 +72,9 @@ describe('a shared map', () => {
     expect(() => a.set('n', 'one')).toThrow(ValueError)
     expect(() => a.set('n', 2, { ttlMs: 0 })).toThrow(ValueError)
     expect(() => a.set('any', undefined as never)).toThrow(ValueError)
+    expect(() => a.set('any', { at: new Date(0) })).toThrow(
+      /^cannot set "any" in the shared map "flags": the value\.at is not a plain object; .* convert a Date/,
+    )
     expect(() => a.set('any', 'x'.repeat(9000))).toThrow(/maxEntryBytes/)
     for (const call of [() => a.get('m'), () => a.delete('m'), () => a.value$('m')])
       expect(call).toThrow(UnknownKeyError)
