@@ -61,6 +61,12 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     statuses$: statusesOf$(records),
 
     schedule: (name, expression, work, options = {}) => {
+      if (typeof expression !== 'string') {
+        throw new ConfigError(
+          `a scheduled job needs a name and then a cron expression, like "report" and "0 3 * * *", not ${show(name)} and ${show(expression)}; ` +
+            'give the job the same name on all nodes',
+        )
+      }
       checkOptions('schedule', options, [...commonOptions, 'timezone', 'catchUpMs'])
       const timetable = new Timetable(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
       const common = definitionOf('schedule', name, work, options)

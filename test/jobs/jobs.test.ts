@@ -52,6 +52,16 @@ describe('registration', () => {
     expect(schedule).toThrow(message)
   })
 
+  test.each([
+    ['its name', ['0 3 * * *', nothing], '"0 3 * * *" and the function nothing'],
+    ['its name in @ScheduledJob', ['0 3 * * *', undefined, nothing], '"0 3 * * *" and undefined'],
+    ['its expression', ['report', nothing], '"report" and the function nothing'],
+  ])('schedule shows the right call for a job without %s', (_, args, given) => {
+    const schedule = () => jobs.schedule(...(args as Parameters<typeof jobs.schedule>))
+    expect(schedule).toThrow(ConfigError)
+    expect(schedule).toThrow(`needs a name and then a cron expression, like "report" and "0 3 * * *", not ${given};`)
+  })
+
   test('a node schedules a name only once at a time', () => {
     const first = jobs.schedule('report', '0 3 * * *', nothing)
     expect(() => jobs.schedule('report', '0 4 * * *', nothing)).toThrow(/has a job "report" already/)
