@@ -58,6 +58,8 @@ const synonyms: ReadonlyMap<string, string> = new Map([
 
 /** The end of the error message for an unknown option. */
 const adviceFor = (name: string): string => {
+  if (name === 'tls')
+    return '; it belongs to the transport: createGossip(options, { transport: nssocketTransport({ tls }) })'
   const path = optionPaths.get(synonyms.get(name) ?? name)
   if (path !== undefined) return `; use "${path}": createGossip(${usageOf(path)})`
   if (Object.hasOwn({ ...fixedSettings, ...derivedSettings({}) }, name)) return '; the node chooses this setting itself'

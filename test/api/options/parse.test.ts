@@ -71,6 +71,7 @@ test.each([
     '"tuning.pauseToleranceMs"; use "pauseToleranceMs": createGossip({ pauseToleranceMs })',
   ],
   [{ keys: ['secret'] }, '"keys"; use "encryptionKeys": createGossip({ encryptionKeys })'],
+  [{ tls: {} }, '"tls"; it belongs to the transport: createGossip(options, { transport: nssocketTransport({ tls }) })'],
   [{ tuning: { maxPears: 5 } }, '"tuning.maxPears"; did you mean "limits.maxPeers"?'],
   [{ tuning: { probePhi: 1 } }, '"tuning.probePhi"; the node chooses this setting itself'],
   [{ limits: { constructor: 1 } }, '"limits.constructor"'],

@@ -230,7 +230,7 @@ test.each<[string, () => Promise<TlsCredentials>, RegExp]>([
 test('a node with certificates accepts no channel without TLS', async () => {
   const b = await start('b', {}, await certified('b'))
   expect((await dial(await start('a'), b)).outcome).toMatch(/^closed/)
-  expect(await b.reported('transport')).toContain('does that node use certificates?')
+  expect(await b.reported('transport')).toContain('(does that node use certificates of the same authority?)')
 })
 
 test('channels without keys refuse to bypass a transport that has its own encryption', async () => {

@@ -179,7 +179,11 @@ test('a certificate is renewed at run time: connections from before end, and new
 test.each<[string, () => object, string]>([
   ['a certificate without its private key', () => ({ ca: a!.ca, cert: a!.cert }), 'needs "key"'],
   ['the private key of another one', () => ({ ...a!, key: b!.key }), 'is not the private key of "cert"'],
-  ['a file name as the authority', () => ({ ...a!, ca: 'ca.pem' }), '"ca" is not a certificate in PEM'],
+  [
+    'a file name as the authority',
+    () => ({ ...a!, ca: 'ca.pem' }),
+    '"ca" is not a certificate in PEM; pass the content of the file',
+  ],
   ['something else than PEM', () => ({ ...a!, cert: 'a.pem' }), '"cert" is not a certificate in PEM'],
 ])('%s is refused at once', (_, credentials, message) => {
   expect(() => nssocketTransport({ tls: credentials() as TlsCredentials })).toThrow(ConfigError)

@@ -40,9 +40,9 @@ const checked = (credentials: TlsCredentials): TlsCredentials => {
     }
   }
   for (const ca of [credentials.ca].flat()) {
-    attempt('"ca" is not a certificate in PEM', () => new X509Certificate(textOf(ca)))
+    attempt(notPem('ca'), () => new X509Certificate(textOf(ca)))
   }
-  const certificate = attempt('"cert" is not a certificate in PEM', () => new X509Certificate(textOf(credentials.cert)))
+  const certificate = attempt(notPem('cert'), () => new X509Certificate(textOf(credentials.cert)))
   const privateKey = attempt('"key" is not a private key in PEM without a passphrase', () =>
     createPrivateKey(textOf(credentials.key)),
   )
@@ -51,6 +51,9 @@ const checked = (credentials: TlsCredentials): TlsCredentials => {
     'option "tls": "key" is not the private key of "cert"; both may have been renewed one after the other',
   )
 }
+
+const notPem = (part: string): string =>
+  `"${part}" is not a certificate in PEM; pass the content of the file, not its path`
 
 const attempt = <T>(fault: string, make: () => T): T => {
   try {

@@ -33,7 +33,7 @@ export interface RenewalEvents {
 export class HandshakeTimeout extends Error {}
 
 const handshakeError = (why = 'the other side ended the TLS handshake'): Error =>
-  new Error(`${why}; does that node use certificates?`)
+  new Error(`${why} (does that node use certificates of the same authority?)`)
 
 /** The same for a TLS socket and the TCP socket below it. Node offers no other way from one to the other. */
 const idOf = (socket: Socket): string => `${socket.localAddress} ${remoteOf(socket)}`
