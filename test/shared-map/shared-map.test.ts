@@ -72,7 +72,7 @@ describe('a shared map', () => {
     expect(() => a.set('n', 'one')).toThrow(ValueError)
     expect(() => a.set('n', 2, { ttlMs: 0 })).toThrow(ValueError)
     expect(() => a.set('any', undefined as never)).toThrow(ValueError)
-    expect(() => a.set('any', { at: new Date(0) })).toThrow(
+    expect(() => a.set('any', { at: new Date(0) } as never)).toThrow(
       /^cannot set "any" in the shared map "flags": the value\.at is not a plain object; .* convert a Date/,
     )
     expect(() => a.set('any', 'x'.repeat(9000))).toThrow(/maxEntryBytes/)
