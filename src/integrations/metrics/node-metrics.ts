@@ -158,7 +158,8 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
     },
     {
       name: 'grapevine.write.limit',
-      description: 'Writes per second that the fastest peer takes during congestion; infinite without congestion.',
+      description:
+        'Writes per second that the fastest peer takes during congestion; without congestion +Inf, or -1 in OpenTelemetry.',
       kind: 'gauge',
       read: one(() => pressure.limitPerSecond),
     },

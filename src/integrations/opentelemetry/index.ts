@@ -21,7 +21,11 @@ export function observe<V extends object>(gossip: Gossip<V>, meter: Meter): () =
   const report: BatchObservableCallback = (result) => {
     for (const [instrument, { attribute, read }] of instruments) {
       for (const { value, of } of read()) {
-        result.observe(instrument, value, attribute === undefined || of === undefined ? {} : { [attribute]: of })
+        result.observe(
+          instrument,
+          finite(value),
+          attribute === undefined || of === undefined ? {} : { [attribute]: of },
+        )
       }
     }
     // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.joined`
@@ -36,6 +40,9 @@ export function observe<V extends object>(gossip: Gossip<V>, meter: Meter): () =
   gossip.status$.subscribe({ complete: end })
   return end
 }
+
+/** The SDK's exporter for OTLP over HTTP writes an infinity as `null`, which can make a collector refuse all metrics of the application. */
+const finite = (value: number): number => (value === Infinity ? -1 : value)
 
 const instrumentOf = ({ name, description, unit, kind }: Metric, meter: Meter): Observable => {
   const options = { description, ...(unit === undefined ? {} : { unit }) }

@@ -3,6 +3,7 @@ import { Registry } from 'prom-client'
 import { createGossip } from '../../../src/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 import { observe } from '../../../src/integrations/opentelemetry/index.js'
+import { SimulatedCluster } from '../../../src/testing/index.js'
 
 class Reader extends MetricReader {
   protected override async onForceFlush(): Promise<void> {}
@@ -38,4 +39,15 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   await collect()
   const joined = (await collect()).find(({ descriptor }) => descriptor.name === 'grapevine.joined')
   expect(joined?.dataPoints).toMatchObject([{ value: 0 }])
+})
+
+it('observe reports only finite numbers, and -1 for writes without a limit', async () => {
+  const reader = new Reader()
+  observe(new SimulatedCluster().start('ada'), new MeterProvider({ readers: [reader] }).getMeter('test'))
+
+  const metrics = (await reader.collect()).resourceMetrics.scopeMetrics.flatMap(({ metrics }) => metrics)
+  const values = metrics.flatMap(({ dataPoints }) => dataPoints.map(({ value }) => value))
+  expect(values.filter((value) => !Number.isFinite(value))).toEqual([])
+  const limit = metrics.find(({ descriptor }) => descriptor.name === 'grapevine.write.limit')
+  expect(limit?.dataPoints).toMatchObject([{ value: -1 }])
 })
