@@ -93,10 +93,13 @@ export class Gate {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
     if (reason === 'receiver' || !this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
-    const mismatch =
-      reason === 'protocol-version'
-        ? `it speaks ${expected}, this node ${received}`
-        : `${reason} is ${received} here, ${expected} there`
+    const mismatch = {
+      cluster: `cluster is ${received} here, ${expected} there`,
+      key: `key is ${received} here, ${expected} there`,
+      'protocol-version': `it speaks ${expected}, this node ${received}`,
+      certificate: `it expects ${expected}, but ${received}`,
+      admission: `"admit" does not accept ${received}`,
+    }[reason]
     const message = `${from} refuses this node: ${mismatch}; ${refusalAdvice[reason]}`
     this.context.report({ kind: 'refused-by-peer', message, address: channel.from })
   }

@@ -41,8 +41,8 @@ export const admissionFault = (
       detail: `its name is ${name}, and its certificate is for ${issuedFor}`,
       refusal: {
         reason: 'certificate',
-        expected: `one for ${name}`,
-        received: `for ${issuedFor}`.slice(0, maxReceivedLength),
+        expected: `a certificate for ${name}`,
+        received: `the certificate is for ${issuedFor}`.slice(0, maxReceivedLength),
       },
     }
   }

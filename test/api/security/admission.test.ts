@@ -49,7 +49,11 @@ test.each([
   ['no name', []],
   ['c, d', ['c', 'd']],
 ])('a sender whose certificate is for %s is refused, even if "admit" accepts it', async (issuedFor, names) => {
-  const refusal = { reason: 'certificate', expected: 'one for b', received: `for ${issuedFor}` }
+  const refusal = {
+    reason: 'certificate',
+    expected: 'a certificate for b',
+    received: `the certificate is for ${issuedFor}`,
+  }
   const detail = `its name is b, and its certificate is for ${issuedFor}`
   for (const admit of [undefined, () => true]) {
     expect((await check({ ...fromB, names }, admit)).content).toEqual(left({ kind: 'not-admitted', detail, refusal }))
@@ -59,7 +63,7 @@ test.each([
 test('a refusal quotes at most 200 characters of a certificate', async () => {
   expect(await check({ ...fromB, names: ['c'.repeat(500)] })).toHaveProperty(
     'content.left.refusal.received',
-    'for '.padEnd(200, 'c'),
+    'the certificate is for '.padEnd(200, 'c'),
   )
 })
 

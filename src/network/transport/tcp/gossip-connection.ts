@@ -135,5 +135,5 @@ export class GossipConnection {
 const certificateError = (fault: string): WireError => ({
   kind: 'not-admitted',
   detail: fault,
-  refusal: { reason: 'certificate', expected: 'a valid one', received: fault },
+  refusal: { reason: 'certificate', expected: 'a valid certificate', received: fault },
 })
