@@ -109,23 +109,10 @@ export class TypedValues<V extends object> {
   #toJson(key: string, value: unknown): Json {
     try {
       const encoded = this.#codecs === undefined || isReserved(key) ? value : this.#codecs.get(key)?.encode(value)
-      return copyWithAdvice(encoded, this.config.maxDepth)
+      return copyJson(encoded, this.config.maxDepth)
     } catch (cause) {
       throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })
     }
-  }
-}
-
-/** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
-const copyWithAdvice = (value: unknown, maxDepth: number): Json => {
-  try {
-    return copyJson(value, maxDepth)
-  } catch (cause) {
-    const reason = reasonOf(cause)
-    if (!reason.endsWith('is not a plain object')) throw cause
-    const advice =
-      'convert a Date with toISOString(), a Map or a Set with [...value], and other instances with { ...value }'
-    throw new Error(`${reason}; values must be JSON, so ${advice}`, { cause })
   }
 }
 

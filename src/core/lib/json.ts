@@ -10,6 +10,11 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
  */
 export const copyJson = (value: unknown, maxDepth: number): Json => copyPart(value, [], maxDepth)
 
+/** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
+const notPlain =
+  'is not a plain object; values must be JSON, so convert a Date with toISOString(), a Map or a Set with [...value], ' +
+  'and other instances with { ...value }'
+
 type Path = (string | number)[]
 
 const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
@@ -20,7 +25,7 @@ const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
   }
   if (typeof part !== 'object') throw faultAt(path, `is of type ${typeof part}, which JSON has no form for`)
   if (path.length === maxDepth) throw faultAt(path, `nests deeper than ${maxDepth} levels (or refers to itself)`)
-  if (!Array.isArray(part) && !isPlain(part)) throw faultAt(path, 'is not a plain object')
+  if (!Array.isArray(part) && !isPlain(part)) throw faultAt(path, notPlain)
   if ('toJSON' in part && typeof part.toJSON === 'function') throw faultAt(path, 'has a toJSON method')
   if (Array.isArray(part)) return Array.from(part, (item, index) => copyChild(item, index, path, maxDepth))
   const copy: Record<string, Json> = {}
