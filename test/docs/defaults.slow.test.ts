@@ -1,9 +1,11 @@
 // The times and the messages that the guides give for default options.
+import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
-import { NEVER, of } from 'rxjs'
+import { filter, firstValueFrom, NEVER, of } from 'rxjs'
 import { generateKey } from '../../src/network/security/key.js'
 import { outcomeOf, startThree } from '../messages/simulated.js'
+import { makeAuthority } from '../network/security/certificates.js'
 import { read, rowsUnder } from './support.js'
 
 const startCluster = (size: number): SimulatedCluster => {
@@ -68,7 +70,18 @@ test('a run of a job starts within 0.4 s after its time', () => {
   for (const delayMs of delaysMs) expect(Math.abs(delayMs - 200)).toBeLessThanOrEqual(200)
 })
 
-test('nodes that cannot meet report each symptom that the troubleshooting guide quotes', () => {
+/** What a node with a certificate reports about a seed without one. The simulation has no TLS. */
+const failedHandshake = async (): Promise<string> => {
+  await using seed = createGossip({ cluster: 'b' })
+  await seed.start()
+  const transport = nssocketTransport({ tls: await (await makeAuthority()).issue('a') })
+  await using node = createGossip({ cluster: 'b', name: 'a', seeds: seed.name }, { transport })
+  const reported = firstValueFrom(node.diagnostics$.pipe(filter(({ severity }) => severity !== 'info')))
+  await node.start()
+  return (await reported).message
+}
+
+test('nodes that cannot meet report each symptom that the troubleshooting guide quotes', async () => {
   const cluster = new SimulatedCluster()
   const nodes = {
     seed: { cluster: 'b', seeds: ['seed:7000'] },
@@ -77,7 +90,7 @@ test('nodes that cannot meet report each symptom that the troubleshooting guide 
     unlisted: { cluster: 'b', seeds: of([]) },
     lost: { cluster: 'b', seeds: ['nowhere:7000'] },
   }
-  const messages: string[] = []
+  const messages = [await failedHandshake()]
   for (const [name, options] of Object.entries(nodes)) {
     cluster.prepare(name, { options }).diagnostics$.subscribe(({ message }) => messages.push(message))
     cluster.run(name)
