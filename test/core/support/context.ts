@@ -1,5 +1,4 @@
 import type { Instant } from '../../../src/core/lib/clock.js'
-import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import { LossRate } from '../../../src/core/evidence/probe-loss.js'
 import { RecentLoss } from '../../../src/core/evidence/recent-loss.js'
 import { RoundTripTimes } from '../../../src/core/evidence/round-trip-times.js'
@@ -41,7 +40,6 @@ export class Parts {
       lossRate: new LossRate(),
       recentLoss: new RecentLoss(settings.roundIntervalMs),
       roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
-      coverage: new DigestCoverage(0),
       now: at(0),
       emit,
       report: (diagnostic) => emit({ kind: 'diagnostic', diagnostic }),
