@@ -1,9 +1,6 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import type { Message } from '../../src/core/protocol/message.js'
-import { VersionsChecksum } from '../../src/core/anti-entropy/positional/checksums.js'
-import { truncateHeartbeats } from '../../src/core/anti-entropy/positional/heartbeat-encoding.js'
-import { hashOf, addHash } from '../../src/core/state/fingerprint.js'
 import { protocolVersions } from '../../src/core/protocol/version.js'
 import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
@@ -57,28 +54,6 @@ describe('the wire format in docs/reference/protocol.md', () => {
     const [, version] = protocolVersions
     expect(page).toContain(`## The wire format, version ${version}`)
     expect(texts.every(({ v }) => v === version)).toBe(true)
-  })
-
-  it('gives hashes to check another implementation by', () => {
-    const [, runs = '', heartbeats = '', maps = ''] =
-      /^For example, (`.*?) Heartbeats of (.*?) Maps at (.*)$/m.exec(wire) ?? []
-    const numbers = [...runs.matchAll(/`(\S+)` of generation (\d+) has (?:the hash )?(\d+)/g)].map(
-      ([, name = '', generation]) => hashOf({ name, generation: Number(generation) }),
-    )
-    const [a = 0, b = 0] = numbers
-    expect(runs).toContain(`has the hash ${a}, and`)
-    expect(runs).toContain(
-      `has ${b}. So the second generation comes first, and the fingerprint of the two is ${addHash(a, b)}.`,
-    )
-    expect(b).toBeLessThan(a)
-    const { truncatedHeartbeats, checksum } = truncateHeartbeats([12, 0, 2 ** 32 + 1])
-    expect(heartbeats).toBe(
-      `12, none, and ${2 ** 32 + 1} have the digits \`${truncatedHeartbeats}\` and the checksum ${checksum}.`,
-    )
-    const versions = new VersionsChecksum()
-    versions.add(5, 0)
-    versions.add(7, 3)
-    expect(maps).toContain(`5 and 0, then 7 and 3, have the fingerprint ${versions.value}.`)
   })
 
   it('says how long the texts of a refusal may be', () => {

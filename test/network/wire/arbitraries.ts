@@ -2,22 +2,15 @@ import fc from 'fast-check'
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import type {
-  PositionalReply,
-  PositionalDigest,
-  WholeListDigest,
   Delta,
   DeltaEntry,
   IndirectProbe,
   Message,
   DigestRow,
-  SectionedDigest,
-  Sections,
   Sender,
   Status,
   SuspicionReport,
-  Versions,
 } from '../../../src/core/protocol/message.js'
-import { base, codeOf } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']
@@ -164,59 +157,6 @@ export const indirectProbe: fc.Arbitrary<IndirectProbe> = fc.record({
 const rows = fc.array(row, { maxLength: 8 })
 const deltas = fc.array(delta, { maxLength: 3 })
 const envelope = { cluster: name, sender }
-const upTo = (most: number) => fc.array(fc.oneof(fc.constant(0), count), { maxLength: most })
-const sections: fc.Arbitrary<Sections> = fc.array(count, { maxLength: 8 }).chain((sizes) =>
-  fc.integer({ min: Math.max(1, sizes.length), max: Number.MAX_SAFE_INTEGER }).chain((of) =>
-    fc.record({
-      sectionCount: fc.constant(of),
-      firstSection: fc.integer({ min: 0, max: of - 1 }),
-      sizes: fc.constant(sizes),
-      fingerprints: upTo(sizes.length),
-    }),
-  ),
-)
-const checksum = fc.oneof(fc.constant(0), fc.constant(2 ** 32 - 1), fc.nat(2 ** 32 - 1))
-const digit = fc.integer({ min: 0, max: base - 1 }).map((digit) => String.fromCharCode(codeOf(digit)))
-const versionsOf = (peers: number): fc.Arbitrary<Versions> => fc.record({ max: upTo(peers), gc: upTo(peers) })
-const wholeListDigest: fc.Arbitrary<WholeListDigest> = fc
-  .string({ unit: fc.oneof(digit, fc.constant('!')), maxLength: 12 })
-  .chain((truncated) =>
-    fc.record({
-      listFingerprint: count,
-      firstPosition: count,
-      truncatedHeartbeats: fc.constant(truncated),
-      upperDigits: fc.option(fc.string({ unit: digit, minLength: truncated.length, maxLength: truncated.length }), {
-        nil: undefined,
-      }),
-      checksum,
-      versions: fc.oneof(count, versionsOf(truncated.length)),
-    }),
-  )
-const sectionedDigest: fc.Arbitrary<SectionedDigest> = upTo(12).chain((heartbeats) =>
-  fc.record({
-    listFingerprint: count,
-    firstPosition: count,
-    sections,
-    heartbeats: fc.constant(heartbeats),
-    versions: versionsOf(heartbeats.length),
-  }),
-)
-const positionalDigest: fc.Arbitrary<PositionalDigest> = fc.oneof(wholeListDigest, sectionedDigest)
-const digits = fc.string({ unit: digit, maxLength: 12 }).chain((by) => {
-  const upper = fc.nat(by.length).chain((length) => fc.string({ unit: digit, minLength: length, maxLength: length }))
-  return fc.record({
-    heartbeatIncrements: fc.constant(by),
-    upperDigits: upper.map((text) => (text === '' ? undefined : text)),
-  })
-})
-const replyWith = <T>(rest: fc.Arbitrary<T>): fc.Arbitrary<PositionalReply & T> =>
-  fc.tuple(count, digits, rest).map(([listFingerprint, said, more]) => ({ listFingerprint, ...said, ...more }))
-const positionalReply: fc.Arbitrary<PositionalReply | null> = fc.oneof(
-  fc.constant(null),
-  replyWith(fc.constant({})),
-  replyWith(fc.record({ namedSections: upTo(8) })),
-  replyWith(fc.constant({ versionsDiffer: true as const })),
-)
 const declined = fc.array(name, { maxLength: 4 })
 const addressText = fc.constantFrom('a:1', '10.0.0.1:9000', '[::1]:65535', 'seed.example.org:7')
 
@@ -236,24 +176,10 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
   ),
   fc.record(
     {
-      type: fc.constant('digest' as const),
-      ...envelope,
-      exchange: count,
-      to: addressText,
-      complete: fc.constant(false),
-      positional: positionalDigest,
-      declined,
-      rows,
-    },
-    { requiredKeys: ['type', 'cluster', 'sender', 'exchange', 'to', 'complete', 'positional', 'rows'] },
-  ),
-  fc.record(
-    {
       type: fc.constant('reply' as const),
       ...envelope,
       exchange: count,
       isJoining: fc.constant(true as const),
-      positional: positionalReply,
       declined,
       rows,
       deltas,

@@ -11,28 +11,6 @@ const wireBytes = (message: Message): number => Buffer.byteLength(codec.encode(m
 
 const rowsOf = (message: Message) => ('rows' in message ? message.rows : [])
 const deltasOf = (message: Message) => ('deltas' in message ? message.deltas : [])
-const columnBytes = (message: Message): number => {
-  const digest = message.type === 'digest' ? message.positional : undefined
-  const reply = message.type === 'reply' ? message.positional : undefined
-  if (digest === undefined && reply === undefined) return 0
-  const { sections } = digest ?? {}
-  const { heartbeatIncrements = '', upperDigits = '', namedSections } = reply ?? {}
-  const { max, gc } = typeof digest?.versions === 'object' ? digest.versions : { max: [], gc: [] }
-  const numbers = [
-    max,
-    gc,
-    namedSections ?? [],
-    ...(sections === undefined ? [] : [sections.sizes, sections.fingerprints]),
-  ]
-  const isInFull = digest?.sections !== undefined
-  const text =
-    digest === undefined || isInFull
-      ? heartbeatIncrements + upperDigits
-      : digest.truncatedHeartbeats + (digest.upperDigits ?? '')
-  const sectionBytes = sections === undefined && namedSections === undefined ? 0 : jsonSizes.sections
-  const listBytes = sum([...numbers, isInFull ? digest.heartbeats : []].flat().map(jsonSizes.number))
-  return jsonSizes.positional + sectionBytes + text.length * jsonSizes.digit + listBytes
-}
 const declinedBytes = (message: Message): number => {
   const { declined } = message.type === 'digest' || message.type === 'reply' ? message : {}
   return declined === undefined ? 0 : jsonSizes.names + sum(declined.map(jsonSizes.name))
@@ -113,7 +91,6 @@ describe('jsonSizes', () => {
         const rowBytes = sum(rowsOf(m).map(jsonSizes.row))
         const reserved =
           jsonSizes.envelope(m.cluster, m.sender, m.type === 'digest' ? m.to : 'a:1') +
-          columnBytes(m) +
           declinedBytes(m) +
           suspicionBytes(m) +
           probeBytes(m) +
