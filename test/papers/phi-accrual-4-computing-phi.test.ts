@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { AssumedIntervals } from '../../src/core/state/heartbeat-intervals.js'
+import { type AssumedIntervals, HeartbeatIntervals } from '../../src/core/state/heartbeat-intervals.js'
 import {
   exponentialPhi,
   maxPhi,
@@ -8,15 +8,17 @@ import {
   type PhiSettings,
   silenceReaching,
 } from '../../src/core/evidence/phi.js'
-import { IntervalsOfOne } from '../core/support/intervals-of-one.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }
 const assumed: AssumedIntervals = { meanMs: 1000, deviationMs: 800, weight: 4 }
 
+const intervalsFrom = (assumedIntervals: AssumedIntervals): HeartbeatIntervals =>
+  new HeartbeatIntervals({ phiWindow: 1000, assumedIntervals, maxIntervalMs: Infinity }, 0)
+
 /** A peer whose heartbeats came at those intervals, in turn. */
-const beating = (count: number, ...intervals: readonly number[]): IntervalsOfOne => {
-  const window = new IntervalsOfOne(1000, { ...assumed, weight: 1e-9 }, 0)
+const beating = (count: number, ...intervals: readonly number[]): HeartbeatIntervals => {
+  const window = intervalsFrom({ ...assumed, weight: 1e-9 })
   for (let i = 0; i < count; i++) window.arrived(window.lastMs + intervals[i % intervals.length]!)
   return window
 }
@@ -71,13 +73,13 @@ describe('phi of a peer', () => {
   })
 
   it('follows the assumed intervals before the first heartbeat', () => {
-    const unknown = new IntervalsOfOne(100, assumed, 0)
+    const unknown = intervalsFrom(assumed)
     expect(phi(unknown, 3000, settings)).toBeCloseTo(normalPhi(3000, 1000, 800), 10)
     expect(phi(unknown, 3000, exponential)).toBeCloseTo(exponentialPhi(3000, 1000), 10)
   })
 
   it('is damped by the prior during the first intervals', () => {
-    const calm = new IntervalsOfOne(100, assumed, 0)
+    const calm = intervalsFrom(assumed)
     for (const ms of [10, 20]) calm.arrived(ms)
     expect(phi(calm, 1500, settings)).toBeLessThan(1.5)
     expect(phi(beating(2, 10), 1500, settings)).toBeGreaterThan(10)

@@ -9,7 +9,7 @@ const quiet: Storm = { ...drawStorm(1), nodes: ['n0', 'n1'], stableNames: true, 
 
 test('a storm with an odd seed sets no option, and must converge within exactly 60 s', () => {
   const storm = drawStorm(7)
-  expect({ ...storm.options, ...storm.settings, ...storm.own }).toEqual({})
+  expect({ ...storm.options, ...storm.own }).toEqual({})
   expect(convergenceBoundMs(storm.nodes.map((host) => configOn(storm, host).settings))).toBe(60_000)
 })
 

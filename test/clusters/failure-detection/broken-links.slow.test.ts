@@ -62,7 +62,7 @@ test('two nodes without a link exchange their writes through other nodes', () =>
 
 /** A cluster with small digests. The last node can dial all others, but cannot be dialled. */
 const behindFirewall = (seed: number) => {
-  const lab = new Lab({ rumorFanout: 3, maxDigestPeers: 3 }, seed)
+  const lab = new Lab({ rumorFanout: 3, maxDigestBytes: 400 }, seed)
   const nodes = lab.cluster(...hosts(16))
   lab.run(20_000)
   const [last] = nodes.slice(-1) as [LabNode]

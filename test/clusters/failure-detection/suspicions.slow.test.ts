@@ -2,7 +2,7 @@ import { SimulatedCluster, type SimulatedClusterOptions } from '../../../src/tes
 import { MembershipLog } from '../../support/membership-log.js'
 
 /** Small digests and few probers make dozens of nodes behave like thousands. */
-const small = { maxDigestPeers: 16, probers: 10 }
+const small = { maxDigestBytes: 1024, probers: 10 }
 
 const hosts = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`)
 
@@ -25,7 +25,7 @@ const statusOf = (cluster: SimulatedCluster, observer: string, peer: string) =>
   cluster.gossip(observer).peers.get(`${peer}:7000`)?.status
 
 describe('a crash', () => {
-  it('is detected by all 120 nodes within ten seconds, although digests cover only 16', () => {
+  it('is detected by all 120 nodes within ten seconds, although digests list only a few', () => {
     const { cluster, log } = settled(120, { settings: small })
     cluster.crash('n7')
     const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
@@ -67,7 +67,7 @@ describe('a partition in a cluster with partial digests', () => {
     ['in halves', 120, 60, 25, 3],
     ['of a tenth', 200, 20, 40, 2],
   ])('heals within 15 s and causes no further failure: %s of %d', (_, count, few, splitS, seed) => {
-    const { cluster, log } = settled(count, { seed, settings: { maxDigestPeers: 16 } })
+    const { cluster, log } = settled(count, { seed, settings: { maxDigestBytes: 1024 } })
     cluster.network.partition(cluster.names.slice(0, few), cluster.names.slice(few))
     cluster.advanceBy(splitS * 1000)
     expect(log.of('failed').length).toBeGreaterThan(few * (count - few))

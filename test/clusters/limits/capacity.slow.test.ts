@@ -13,7 +13,6 @@ const stormOfFive = (seed: number, { options, ...rest }: Pick<Storm, 'options' |
     nodes: hosts(5),
     stableNames: false,
     options: { ...small, failedGraceMs: 16_000, maxIntervalMs: 5000, ...options },
-    settings: { positionalDigestMinPeers: 8 },
     encode: false,
     ...rest,
   })

@@ -1,9 +1,6 @@
-import type { Delta } from '../../../src/core/protocol/message.js'
 import type { Settings } from '../../../src/core/settings.js'
 import { Lab } from '../../core/support/lab.js'
 import type { LabNode } from '../../core/support/lab-node.js'
-import { delta } from '../../core/support/make.js'
-
 /** Nodes that have no room for what `b` publishes. */
 const full = (settings: Partial<Settings> = {}): Lab => new Lab({ maxStateBytes: 5000, partners: 0, ...settings })
 
@@ -33,34 +30,5 @@ describe('a map that exceeds `maxStateBytes` of the receiver', () => {
     }
     expect(lab.sent.filter(({ to, message }) => to === b && message.type === 'digest')).toHaveLength(10)
     expect(offers(lab, b)).toBeLessThan(2)
-  })
-
-  it('is not requested in each exchange while membership lists differ', () => {
-    const lab = full({ maxDigestBytes: 2048, fanout: 64 })
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    const tell = (teller: LabNode, at: LabNode, deltas: readonly Delta[]): void => {
-      const { name, address, generation } = teller.node.own
-      const sender = { name, address, generation }
-      lab.say(teller, at, { type: 'rumor', cluster: 'test', sender, deltas: [...deltas, delta(sender)] })
-    }
-    const others = Array.from({ length: 120 }, (_, i) => delta({ name: `p${i}` }))
-    tell(a, b, others)
-    tell(b, a, others)
-    publish(lab, b)
-    let offered = 0
-    for (let second = 0; second < 64; second++) {
-      lab.advance(1000)
-      tell(
-        a,
-        b,
-        Array.from({ length: 8 }, (_, i) => delta({ name: `new${8 * second + i}` })),
-      )
-      while (!lab.wire.some(({ to }) => to === b)) lab.step(a, { kind: 'round' })
-      lab.sent.length = 0
-      lab.deliverAll()
-      offered += offers(lab, b)
-    }
-    // after 1, 2, 4, 8 and 16 rounds, then every 16
-    expect(offered).toBeLessThanOrEqual(8)
   })
 })

@@ -74,7 +74,6 @@ test('two nodes with one name resolve the conflict through a new seed, after the
     nodes: hosts(2),
     stableNames: true,
     options: { failedGraceMs: 20_000, maxIntervalMs: 5000, seedBackoffCapMs: 5000 },
-    settings: { positionalDigestMinPeers: Infinity },
     encode: false,
     actions: [
       { atMs: 1000, kind: 'crash', node: 'n1' },

@@ -1,8 +1,6 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import type {
-  PositionalReply,
-  PositionalDigest,
   Delta,
   DeltaEntry,
   DigestMessage,
@@ -13,7 +11,6 @@ import type {
   SuspicionReport,
 } from '../../../src/core/protocol/message.js'
 import type { GossipNode } from '../../../src/core/node.js'
-import { base, codeOf, textOf } from '../../../src/core/anti-entropy/positional/heartbeat-encoding.js'
 import { Dice } from '../../storms/storm/dice.js'
 import type { Random } from '../../../src/core/lib/random.js'
 import { deleted, expired, set } from '../support/make.js'
@@ -41,13 +38,11 @@ export class Liar {
     const envelope = { cluster: 'test', sender: this.#sender() }
     switch (this.#dice.between(0, 4)) {
       case 0: {
-        const columns = this.#dice.chance(0.5) ? this.#columns() : undefined
-        const complete = columns === undefined && this.#dice.chance(0.6)
+        const complete = this.#dice.chance(0.6)
         const asked = {
           exchange: this.#count(),
           to: this.#dice.one(['me:1', 'seed:1']),
           complete,
-          positional: columns,
         }
         return {
           type: 'digest',
@@ -59,7 +54,7 @@ export class Liar {
       }
       case 1: {
         const exchange = this.#dice.chance(0.8) ? (this.asked.at(-1)?.exchange ?? 1) : this.#count()
-        const answer = { exchange, positional: this.#ahead(), declined: this.#declined() }
+        const answer = { exchange, declined: this.#declined() }
         return { type: 'reply', ...envelope, ...answer, rows: this.#list(8, () => this.#row()), deltas: this.#deltas() }
       }
       case 2: {
@@ -138,56 +133,6 @@ export class Liar {
     return set(version, key, this.value(), remainingMs)
   }
 
-  #columns(): PositionalDigest {
-    const { membershipList } = this.victim.peers.store
-    const place = {
-      listFingerprint: this.#dice.chance(0.8) ? membershipList.fingerprint : this.#count(),
-      firstPosition: this.#dice.chance(0.8) ? this.#dice.between(0, membershipList.size) : this.#count(),
-    }
-    const counts = (limit: number): number[] => this.#list(limit, () => this.#count())
-    const versions = { max: counts(membershipList.size + 3), gc: counts(membershipList.size + 3) }
-    if (this.#dice.chance(0.5)) {
-      const checksum = this.#dice.between(0, 2 ** 32 - 1)
-      const maps = this.#dice.chance(0.6) ? this.#count() : versions
-      const truncatedHeartbeats = this.#digits(membershipList.size + 3)
-      const upperDigits = this.#dice.chance(0.3)
-        ? textOf(Buffer.from(Array.from(truncatedHeartbeats, () => this.#digit())))
-        : undefined
-      return { ...place, truncatedHeartbeats, upperDigits, checksum, versions: maps }
-    }
-    const count = this.#dice.one([1, 2, 4, 2 ** 40, most])
-    const sections = {
-      sectionCount: count,
-      firstSection: this.#dice.between(0, Math.min(4, count) - 1),
-      sizes: counts(5),
-      fingerprints: counts(5),
-    }
-    return { ...place, heartbeats: counts(membershipList.size + 4), versions, sections }
-  }
-
-  #ahead(): PositionalReply | null | undefined {
-    const columns = this.asked.at(-1)?.positional
-    if (columns === undefined || this.#dice.chance(0.3)) return this.#dice.one([null, undefined])
-    const versionsDiffer = this.#maybe(0.3, () => true as const)
-    const namedSections = this.#maybe(0.5, () =>
-      this.#list(6, () => (this.#dice.chance(0.9) ? this.#dice.between(0, 4) : most)),
-    )
-    const heartbeatIncrements = this.#digits(20)
-    const upperDigits =
-      heartbeatIncrements !== '' && this.#dice.chance(0.3)
-        ? heartbeatIncrements.slice(1) || heartbeatIncrements
-        : undefined
-    return { listFingerprint: columns.listFingerprint, heartbeatIncrements, upperDigits, versionsDiffer, namedSections }
-  }
-
-  #digits(limit: number): string {
-    return textOf(Buffer.from(this.#list(limit, () => this.#digit())))
-  }
-
-  #digit(): number {
-    return codeOf(this.#dice.between(0, base - 1))
-  }
-
   #declined(): readonly PeerName[] | undefined {
     return this.#maybe(0.3, () => this.#list(5, () => this.#name()))
   }
@@ -200,7 +145,7 @@ export class Liar {
   #count(): number {
     if (this.#dice.chance(0.5)) return this.#dice.between(0, 20)
     if (this.#dice.chance(0.6)) return this.#dice.between(0, 200)
-    return this.#dice.one([0, 1, 2, base - 1, base, 1e6, 2 ** 31, 2 ** 32, most - 1, most])
+    return this.#dice.one([0, 1, 2, 1e6, 2 ** 31, 2 ** 32, most - 1, most])
   }
 
   /** Mostly the first generation; sometimes another one, or one from the far future. */

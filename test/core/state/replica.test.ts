@@ -1,7 +1,6 @@
 import type { DeltaEntry } from '../../../src/core/protocol/message.js'
 import type { Replica } from '../../../src/core/state/replica.js'
 import { digestRowOf } from '../../../src/core/state/peer-state.js'
-import { Parts } from '../support/context.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../support/make.js'
 
 const shown = (replica: Replica): unknown => [replica.maxVersion, replica.gcVersion, liveMap(replica.entries)]
@@ -112,18 +111,6 @@ describe('a replica', () => {
     const applied = replica.apply(whole, 2, 0)
     expect(replica.entries.size).toBeLessThanOrEqual(2)
     expect(applied.overKeyLimit).toBe(true)
-  })
-
-  it('records each part of a resync as a recent change', () => {
-    const parts = new Parts()
-    const replica = parts.meet('p')
-    const { recentChanges } = parts.peers.store
-    const copied = { gcVersion: 3, senderMaxVersion: 9 }
-    replica.apply(delta({ ...copied, entries: [set(4, 'a')], toVersion: 4 }), 10, 100)
-    replica.apply(delta({ ...copied, entries: [set(4, 'a')], toVersion: 4 }), 10, 150)
-    expect([replica.resync?.maxVersion, recentChanges.lastMs]).toEqual([4, 100])
-    replica.apply(delta({ ...copied, fromVersion: 4, entries: [set(9, 'b')] }), 10, 200)
-    expect([recentChanges.lastMs, shown(replica)]).toEqual([200, [9, 3, { a: 4, b: 9 }]])
   })
 
   it('has a digest row with its versions, its status and the age of a failure', () => {

@@ -1,8 +1,6 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
-import { DigestCoverage } from '../../../src/core/evidence/digest-coverage.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/protocol/message.js'
-import { PeerStore } from '../../../src/core/state/peer-store.js'
 import { Replica } from '../../../src/core/state/replica.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { generationAt, testSettings } from './settings.js'
@@ -67,13 +65,14 @@ export const row = (parts: Partial<DigestRow> = {}): DigestRow => ({
 
 /** A replica that has taken those deltas, at time 0. */
 export const replicaOf = (...deltas: readonly Delta[]): Replica => {
-  const store = new PeerStore(
-    testSettings,
-    { name: 'me', generation: generationAt(0) },
-    jsonSizes,
-    new DigestCoverage(0),
-  )
-  const replica = new Replica(store, store.add(deltas[0] ?? delta(), 0))
+  const index = {
+    settings: testSettings,
+    sizes: jsonSizes,
+    doubted: new Set<Replica>(),
+    lastNewsMs: 0,
+    regroup: () => undefined,
+  }
+  const replica = new Replica(deltas[0] ?? delta(), index, 0)
   for (const each of deltas) replica.apply(each, Infinity, 0)
   return replica
 }

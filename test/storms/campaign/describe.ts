@@ -25,14 +25,13 @@ export const describeStorm = ({
   stableNames,
   options,
   own = {},
-  settings,
   encode,
   actions,
   endsMs,
 }: Storm): string[] => [
   `  seed ${seed} (${family}), nodes ${nodes.join(' ')}, named by ${stableNames ? 'their first host' : 'their address'}`,
   `  ${encode ? 'encoded, ' : ''}calm from ${endsMs} ms`,
-  `  options ${JSON.stringify(options)}, ${JSON.stringify(settings)}`,
+  `  options ${JSON.stringify(options)}`,
   ...Object.entries(own).map(([host, its]) => `  on ${host} ${JSON.stringify(its)}`),
   ...actions.map(({ atMs, ...fault }) => `  ${String(atMs).padStart(6)} ms ${JSON.stringify(fault)}`),
 ]

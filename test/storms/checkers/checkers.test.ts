@@ -252,42 +252,7 @@ describe('the checker of indexes reports', () => {
   }
 
   test('a peer in the wrong group', () => {
-    const { node, replica } = held()
-    node.peers.store.records.setFlags(replica.slot, 1)
-    expect(indexesMatch()(forged(node))).toMatch(/b stands among the alive/)
-    expect(tampered(({ node, replica }) => node.peers.store.groups.alive.delete(replica.slot))).toMatch(
-      /1 peers are not/,
-    )
-  })
-
-  test('failed probes that are missing from the index', () => {
-    const doubted = tampered(({ node, replica }) => {
-      replica.addFailedProbes(0)
-      ;(node.peers.store.unsettled as Set<number>).clear()
-    })
-    expect(doubted).toMatch(/goes on about b is noted wrongly/)
-  })
-
-  test('a suspicion that is missing from the index', () => {
-    const suspected = tampered(({ node, replica }) => {
-      replica.suspect({ heartbeat: 50, unansweredBy: ['c'], unreachableFrom: [] }, 0)
-      ;(node.peers.store.unsettled as Set<number>).clear()
-    })
-    expect(suspected).toMatch(/goes on about b is noted wrongly/)
-  })
-
-  test('a failed peer that is still in the index', () => {
-    const suspected = tampered(({ node, replica }) => {
-      replica.suspect({ heartbeat: 50, unansweredBy: ['c'], unreachableFrom: [] }, 0)
-      node.peers.store.setStatus(replica.slot, 'failed', 0)
-    })
-    expect(suspected).toMatch(/goes on about b is noted wrongly/)
-  })
-
-  test('a peer that is missing from the membership list', () => {
-    expect(tampered(({ node, replica }) => node.peers.store.membershipList.remove(replica.slot, 0))).toMatch(
-      /its membership list of 1/,
-    )
+    expect(tampered(({ replica }) => (replica.status = 'failed'))).toMatch(/b stands among the alive/)
   })
 
   test('a declined peer that is gone', () => {

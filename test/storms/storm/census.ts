@@ -1,9 +1,6 @@
 import type { Diagnostic } from '../../../src/core/events.js'
 import type { Generation } from '../../../src/core/generation.js'
-import type { GossipNode } from '../../../src/core/node.js'
-import type { DigestMessage, ReplyMessage } from '../../../src/core/protocol/message.js'
 import type { Resync } from '../../../src/core/state/resync.js'
-import type { Input } from '../../../src/core/step.js'
 import { PerPeer, type Step } from '../checkers/step.js'
 import type { Traffic } from '../../../src/testing/simulated-network.js'
 import { mixedOptions } from './mixed.js'
@@ -22,9 +19,6 @@ export const wanted: readonly string[] = [
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
   ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
   ...['collection', 'expiry', 'deletion', 'generation-raised', 'own pause', 'incomplete digest'],
-  ...['columns', 'columns read', 'columns of another membership list', 'columns of far heartbeats', 'columns of some'],
-  ...['maps in one number', 'maps differ'],
-  ...['columns in sections', 'sections read', 'sections named'],
   ...['indirect probe', 'suspicion', 'refutation', 'failed unrefuted'],
   ...['move', 'namesake', 'yielded', 'clock a year off'],
   ...['write refused', 'too-many-peers', 'state-full', 'pull', 'writes wait'],
@@ -104,8 +98,7 @@ export class Counter {
         if (effect.pressure.waitingKeys > 0) this.#count('writes wait')
       } else if (effect.kind === 'send' || effect.kind === 'reply') {
         const { message } = effect
-        if (message.type === 'digest') this.#digest(message)
-        if (message.type === 'reply') this.#answer(message, node, input)
+        if (message.type === 'digest' && !message.complete) this.#count('incomplete digest')
         if (message.type === 'pull') this.#count('pull')
         if (message.type === 'rumor') {
           if (message.suspicions !== undefined) this.#count('suspicion')
@@ -116,27 +109,6 @@ export class Counter {
         }
       }
     }
-  }
-
-  #answer({ positional }: ReplyMessage, node: GossipNode, input: Input): void {
-    if (positional === null) {
-      const asked = input.kind === 'message' && input.message.type === 'digest' ? input.message.positional : undefined
-      const isSame = asked?.listFingerprint === node.peers.store.membershipList.fingerprint
-      this.#count(isSame ? 'columns of far heartbeats' : 'columns of another membership list')
-    } else if (positional !== undefined) {
-      this.#count('columns read')
-      if (positional.versionsDiffer === true) this.#count('maps differ')
-      if (positional.namedSections !== undefined) this.#count('sections read')
-      if ((positional.namedSections?.length ?? 0) > 0) this.#count('sections named')
-    }
-  }
-
-  #digest({ complete, positional }: DigestMessage): void {
-    if (!complete) this.#count('incomplete digest')
-    if (positional === undefined) return
-    this.#count(positional.sections === undefined ? 'columns' : 'columns in sections')
-    if (typeof positional.versions === 'number') this.#count('maps in one number')
-    if (positional.firstPosition > 0) this.#count('columns of some') // a digest of all peers starts at position 0
   }
 
   #maps({ node, effects }: Step): void {

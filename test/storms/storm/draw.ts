@@ -50,13 +50,11 @@ export const drawStorm = (seed: number, config: StormConfig = defaultStormConfig
   }
   actions.sort((a, b) => a.atMs - b.atMs)
   const encode = seed % config.encodeEvery === 0
-  const settings = family.settings(dice)
-  // With fast heartbeats, a short pause exceeds the window of truncated heartbeats.
   const heartbeatIntervalMs = dice.one([1000, 1000, 1000, 100])
   const all = { ...options, heartbeatIntervalMs }
   // Drawn last, so that it does not change the rest of the storm.
   const own = drawMixed(dice, hosts, { nodes, options: all })
-  const configuration = hasDefaultOptions(seed) ? { options: {}, settings: {} } : { options: all, own, settings }
+  const configuration = hasDefaultOptions(seed) ? { options: {} } : { options: all, own }
   return { seed, family: family.name, nodes, stableNames, ...configuration, encode, actions, endsMs }
 }
 

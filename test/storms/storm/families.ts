@@ -1,6 +1,5 @@
 import type { FlatOptions } from '../../../src/api/options/config.js'
 import type { Dice } from './dice.js'
-import type { Storm } from './storm.js'
 import {
   deletes,
   type Draw,
@@ -22,8 +21,6 @@ export interface Family {
   readonly stableNames: (dice: Dice) => boolean
   /** The options that this family overrides. */
   readonly options: (dice: Dice, nodes: number) => FlatOptions
-  /** Settings that have no option. */
-  readonly settings: (dice: Dice) => Storm['settings']
   /** The faults to draw from. */
   readonly faults: (dice: Dice, stableNames: boolean) => readonly Draw[]
   /** How many nodes write all the time. */
@@ -43,8 +40,6 @@ const general: Family = {
   crowd: 1,
   stableNames: (dice) => dice.chance(0.5),
   options: () => ({}),
-  // by default, so few nodes would not use positional digests
-  settings: (dice) => ({ positionalDigestMinPeers: dice.one([2, 4, Infinity]) }),
   faults: (dice, stableNames) => favourites(dice, stableNames ? moves : []),
   busy: (dice) => dice.one([0, 1, 2, 4]),
   writeEveryMs: [100, 300, 1000],
@@ -106,8 +101,7 @@ const suspicions: Family = {
   ...crowds,
   name: 'suspicions',
   crowd: 2,
-  options: () => ({}),
-  settings: (dice) => ({ positionalDigestMinPeers: 2, maxDigestPeers: dice.one([3, 4, 8]) }),
+  options: (dice) => ({ maxDigestBytes: dice.one([400, 600, 1000]) }),
 }
 
 /** Budgets of a few entries, so that deltas are cut. */

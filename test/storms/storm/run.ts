@@ -44,7 +44,7 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   let quietFromMs = Infinity
   const cluster: SimulatedCluster = new SimulatedCluster({
     seed: storm.seed,
-    settings: { ...storm.options, ...storm.settings },
+    settings: storm.options,
     encode: storm.encode,
     watch: (node, input, effects) => {
       assert(node instanceof GossipNode)

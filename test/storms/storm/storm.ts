@@ -1,4 +1,3 @@
-import type { Settings } from '../../../src/core/settings.js'
 import type { FlatOptions } from '../../../src/api/options/config.js'
 import type { LinkRule } from '../../../src/testing/link.js'
 
@@ -53,8 +52,6 @@ export interface Storm {
   readonly options: FlatOptions
   /** The options that differ on some hosts. */
   readonly own?: Readonly<Record<string, FlatOptions>>
-  /** Settings that have no option. */
-  readonly settings: Partial<Pick<Settings, 'positionalDigestMinPeers' | 'maxDigestPeers'>>
   /** Whether messages go through the wire format. */
   readonly encode: boolean
   readonly actions: readonly Action[]
