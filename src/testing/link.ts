@@ -1,40 +1,176 @@
+import type { SchedulerLike, Subscription } from 'rxjs'
 import { type Random, randomBelow } from '../core/lib/random.js'
 
-/** How a link treats messages. */
+/** How a link treats the packets of the connections that cross it. */
 export interface LinkRule {
-  /** How long a message travels. */
+  /** How long a packet travels. */
   readonly latencyMs: number
-  /** The maximum random delay on top of the latency. It can reorder messages. */
+  /** The maximum random delay on top of the latency. */
   readonly jitterMs: number
-  /** Probability that a message is lost. */
+  /** The probability that a packet is lost. Its connection sends it again, so the message and all later ones arrive late. */
   readonly loss: number
-  /** Probability that a message arrives twice. */
-  readonly duplication: number
-  /** Probability that a message is held up for ten times the latency and jitter, so that later ones overtake it. */
-  readonly reordering: number
-  /** The bandwidth; `Infinity` for no limit. */
+  /** The bandwidth, which all connections on the link share. `Infinity` for no limit. */
   readonly bytesPerSecond: number
+  /** Simulates a wrong MTU: a larger message never arrives, and holds up its connection. `Infinity` for no limit. */
+  readonly mtuBytes: number
 }
 
-/** A link without faults, on which a message takes a millisecond. */
+/** A link without faults, on which a packet takes a millisecond. */
 export const perfectLink: LinkRule = {
   latencyMs: 1,
   jitterMs: 0,
   loss: 0,
-  duplication: 0,
-  reordering: 0,
   bytesPerSecond: Infinity,
+  mtuBytes: Infinity,
 }
 
-/** After how long each copy of a message arrives: none when it is lost, two when it is repeated. */
-export const arrivals = (rule: LinkRule, random: Random): number[] => {
-  if (rule.loss > 0 && random() < rule.loss) return []
-  const copies = rule.duplication > 0 && random() < rule.duplication ? 2 : 1
-  return Array.from({ length: copies }, () => travelMs(rule, random))
+/** What a simulated network counts. The first four count only gossip, and the others count all connections. */
+export interface Traffic {
+  /** All messages that were sent, also those that never arrived. */
+  messages: number
+  /** Their encoded bytes, without encryption and retransmissions. */
+  bytes: number
+  /** The part of `bytes` that belongs to rumors, pulls and their answers. */
+  rumorBytes: number
+  /** Encoded bytes of the largest message. */
+  largestBytes: number
+  /** Packets that the rules `loss` and `mtuBytes` dropped. */
+  lost: number
+  /** Packets that a partition or a cut blocked. */
+  cutOff: number
+  /** Packets that waited for bandwidth. */
+  queued: number
+  /** The longest time that a message spent on its connection. */
+  slowestMs: number
 }
 
-const travelMs = ({ latencyMs, jitterMs, reordering }: LinkRule, random: Random): number => {
-  const jitter = jitterMs > 0 ? randomBelow(random, jitterMs + 1) : 0
-  const heldUp = reordering > 0 && random() < reordering
-  return heldUp ? 10 * (latencyMs + jitterMs) : latencyMs + jitter
+/** What the links of a simulated network need. */
+export interface LinksOptions {
+  /** Schedules the deliveries. */
+  readonly scheduler: SchedulerLike
+  /** Decides loss and jitter. */
+  readonly random: Random
+  /** The rule of all links that have none of their own. Default `perfectLink`. */
+  readonly link?: Partial<LinkRule>
+  /** @internal Lets the methods that take hosts take the names of nodes, too. */
+  readonly hostOf?: (name: string) => string
 }
+
+/** The payload of a full TCP packet on Ethernet. */
+export const packetBytes = 1460
+
+/** The links between hosts. They decide what happens to each packet. Any name is a valid host. */
+export class Links {
+  /** Counters since the network was created. */
+  readonly traffic: Traffic = {
+    messages: 0,
+    bytes: 0,
+    rumorBytes: 0,
+    largestBytes: 0,
+    lost: 0,
+    cutOff: 0,
+    queued: 0,
+    slowestMs: 0,
+  }
+  /** @internal */
+  readonly scheduler: SchedulerLike
+  /** @internal */
+  readonly random: Random
+  /** @internal */
+  readonly hostOf: (name: string) => string
+  readonly #rules = new Map<string, Partial<LinkRule>>()
+  readonly #cuts = new Set<string>()
+  readonly #busyUntilMs = new Map<string, number>()
+  #groups: ReadonlyMap<string, number> | undefined
+  #rule: LinkRule
+
+  constructor({ scheduler, random, link, hostOf = (name) => name }: LinksOptions) {
+    this.scheduler = scheduler
+    this.random = random
+    this.hostOf = hostOf
+    this.#rule = { ...perfectLink, ...link }
+  }
+
+  /** Changes the rule of all links that have none of their own. */
+  setLinks(rule: Partial<LinkRule>): void {
+    this.#rule = { ...this.#rule, ...rule }
+  }
+
+  /** Sets the rule for the packets from one host to another. `undefined` restores the default. */
+  setLink(from: string, to: string, rule: Partial<LinkRule> | undefined): void {
+    const key = linkKey(this.hostOf(from), this.hostOf(to))
+    if (rule === undefined) this.#rules.delete(key)
+    else this.#rules.set(key, rule)
+  }
+
+  /** Splits the network: hosts reach those of their own group only. Hosts that are not named form one more group. */
+  partition(...groups: readonly (readonly string[])[]): void {
+    this.#groups = new Map(
+      groups.flatMap((hosts, group) => hosts.map((host) => [this.hostOf(host), group + 1] as const)),
+    )
+  }
+
+  /** Cuts the link between two hosts. TCP needs both directions, so the order of the hosts does not matter. */
+  cut(one: string, other: string): void {
+    const [from, to] = [this.hostOf(one), this.hostOf(other)]
+    this.#cuts.add(linkKey(from, to)).add(linkKey(to, from))
+  }
+
+  /** Removes the partition, all cuts and all rules of single links. A stalled connection resumes at its next retransmission. */
+  heal(): void {
+    this.#groups = undefined
+    this.#cuts.clear()
+    this.#rules.clear()
+  }
+
+  /** Whether no partition and no cut separates the two hosts. */
+  connects(from: string, to: string): boolean {
+    const isSplit = this.#groups !== undefined && (this.#groups.get(from) ?? 0) !== (this.#groups.get(to) ?? 0)
+    return !isSplit && (this.#cuts.size === 0 || !this.#cuts.has(linkKey(from, to)))
+  }
+
+  /** @internal */
+  ruleOf(from: string, to: string): LinkRule {
+    const own = this.#rules.size === 0 ? undefined : this.#rules.get(linkKey(from, to))
+    return own === undefined ? this.#rule : { ...this.#rule, ...own }
+  }
+
+  /** @internal */
+  roundTripMs(from: string, to: string): number {
+    return this.ruleOf(from, to).latencyMs + this.ruleOf(to, from).latencyMs
+  }
+
+  /** @internal After how long a message has arrived whole, or `undefined` if its last packet is lost. */
+  travelMs(from: string, to: string, bytes: number): number | undefined {
+    if (!this.connects(from, to)) return void (this.traffic.cutOff += 1)
+    const { latencyMs, jitterMs, loss, mtuBytes } = this.ruleOf(from, to)
+    if (bytes > mtuBytes || this.#losesAny(1, loss)) return void (this.traffic.lost += 1)
+    const travelMs = latencyMs + (jitterMs > 0 ? randomBelow(this.random, jitterMs + 1) : 0)
+    if (!this.#losesAny(Math.ceil(bytes / packetBytes) - 1, loss)) return travelMs
+    // The last packet shows the gap, so an earlier packet is sent again after one round trip.
+    this.traffic.lost += 1
+    return travelMs + this.roundTripMs(from, to)
+  }
+
+  /** @internal Queues a packet for the bandwidth of its link, and returns after how long it has left. */
+  sendingMs(from: string, to: string, bytes: number): number {
+    const key = linkKey(from, to)
+    const nowMs = this.scheduler.now()
+    const waitMs = Math.max(0, (this.#busyUntilMs.get(key) ?? nowMs) - nowMs)
+    if (waitMs > 0) this.traffic.queued += 1
+    const sendingMs = waitMs + (bytes / this.ruleOf(from, to).bytesPerSecond) * 1000
+    this.#busyUntilMs.set(key, nowMs + sendingMs)
+    return sendingMs
+  }
+
+  /** @internal */
+  later(work: () => void, delayMs: number): Subscription {
+    return this.scheduler.schedule(work, delayMs)
+  }
+
+  #losesAny(packets: number, loss: number): boolean {
+    return loss > 0 && packets > 0 && this.random() >= (1 - loss) ** packets
+  }
+}
+
+const linkKey = (from: string, to: string): string => `${from}>${to}`

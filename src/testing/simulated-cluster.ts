@@ -88,9 +88,9 @@ export class SimulatedCluster<S extends object = Schema> {
     return node
   }
 
-  /** Resets all connections for messages from and to a node, as a restart of its proxy does. Frames in transit are lost. */
+  /** Resets all connections from and to a node, as a restart of its proxy does. The messages in transit are lost. */
   resetConnections(name: string): void {
-    this.network.messaging.reset(this.time(name))
+    this.#process(name).transport.resetConnections()
   }
 
   /** The clocks of a running node. */
@@ -177,12 +177,9 @@ export class SimulatedCluster<S extends object = Schema> {
     const members = names.map((name) => ({ node: this.node(name), nowMs: this.time(name).now() }))
     const { cluster = clusterName } = this.cluster.options ?? {}
     for (const [i, message] of introductionsAmong(members, cluster).entries()) {
-      const { address } = message.sender
       const name = names[i] as string
-      const unreachable = (): void => undefined
-      const parcel = { message, encoded: undefined, from: address, to: address, unreachable }
       // as if with a certificate, so that the node does not have to confirm hearsay
-      this.#process(name).transport.arrive(parcel, [message.sender.name])
+      this.#process(name).transport.inject(message, message.sender.address, [message.sender.name])
       yield name
     }
   }
@@ -191,7 +188,6 @@ export class SimulatedCluster<S extends object = Schema> {
   crash(name: string): void {
     const process = this.#process(name)
     process.transport.crash()
-    this.network.messaging.crash(process.time)
     void process.gossip.stop()
     this.#ended(process)
   }

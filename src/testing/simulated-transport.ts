@@ -1,50 +1,22 @@
-import { type Either, right } from 'fp-ts/lib/Either.js'
+import { isRight, right } from 'fp-ts/lib/Either.js'
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
+import { isHandshakeRefusal } from '../core/protocol/codec.js'
 import type { Message } from '../core/protocol/message.js'
 import { BindError } from '../lib/errors.js'
-import type { Connections } from '../network/channels/connections.js'
-import type {
-  Codec,
-  Encoded,
-  Received,
-  Route,
-  Transport,
-  TransportProblem,
-  WireError,
-} from '../network/transport/transport.js'
+import type { Attach, Connections } from '../network/channels/connections.js'
+import { nssocketDefaults } from '../network/transport/tcp/options.js'
+import { maxIdle } from '../network/transport/tcp/pool.js'
+import type { Codec, Received, Route, Transport, TransportProblem } from '../network/transport/transport.js'
 import type { NodeTime } from './node-time.js'
-import type { SimulatedMessaging } from './simulated-messaging.js'
+import { type GossipHandler, SimulatedGossip } from './simulated-gossip.js'
+import type { SimulatedNetwork } from './simulated-network.js'
+import { type DialEvents, type Listener, SimulatedSocket, type SocketEvents } from './simulated-socket.js'
 
-/** A message in transit. */
-export interface Parcel {
-  readonly message: Message
-  /** The message as it travels, if the network encodes messages. */
-  readonly encoded: Encoded | undefined
-  readonly from: Address
-  readonly to: Address
-  /** Tells the sender that nobody was reached. */
-  readonly unreachable: (why: 'refused' | 'timed-out') => void
-  /** Tells the sender that the receiver closed the connection; left out if the sender keeps no connection for this message. */
-  readonly disconnected?: (() => void) | undefined
-}
+/** Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
+type Protocol = 'gossip' | 'channel'
 
-/** What a transport needs of its network. */
-export interface Carrier {
-  /** Whether messages travel in their encoded form. */
-  readonly encodes: boolean
-  /** @internal */
-  readonly messaging: SimulatedMessaging
-  readonly bind: (address: Address, transport: SimulatedTransport) => Address
-  readonly unbind: (bound: Address) => void
-  /** The hosts behind a DNS name; empty for any other host. */
-  readonly resolve: (name: string) => readonly string[]
-  readonly carry: (parcel: Parcel) => void
-  /** Does something after the usual latency. */
-  readonly later: (work: () => void) => void
-}
-
-/** One process's end of a simulated network. */
+/** One process's port on a simulated network. It opens, keeps and closes connections as the TCP transport does. */
 export class SimulatedTransport implements Transport {
   readonly isProtected = true
   readonly #received = new Subject<Received>()
@@ -53,23 +25,31 @@ export class SimulatedTransport implements Transport {
   readonly problems$ = this.#problems.asObservable()
   /** @internal The connections for `grapevine-rx/messages`, once the transport is bound. */
   connections: Connections | undefined
-  #end: { readonly codec: Codec; readonly bound: Address } | undefined
-  #closed = false
+  readonly #sockets = new Set<SimulatedSocket>()
+  readonly #gossips = new Set<SimulatedGossip>()
+  /** The connection for each dialled address. In order of use, the longest unused first. */
+  readonly #pool = new Map<string, SimulatedGossip>()
+  #acceptChannel: Attach | undefined
+  #port: { readonly codec: Codec; readonly bound: Address } | undefined
+  #stage: 'open' | 'closed' | 'crashed' = 'open'
 
   constructor(
-    private readonly network: Carrier,
+    private readonly network: SimulatedNetwork,
     private readonly time: NodeTime,
   ) {}
 
   /** Binds synchronously, because virtual time cannot wait for a promise. Throws a `BindError` on failure. */
   bind(codec: Codec, address: Address): Address {
     const refuse = (why: string): BindError => new BindError(`cannot listen on ${formatAddress(address)}: ${why}`)
-    if (this.#closed) throw refuse('this transport was closed; make a new one')
-    if (this.#end !== undefined) throw refuse('this transport listens already; make another one')
+    if (this.#stage !== 'open') throw refuse('this transport was closed; make a new one')
+    if (this.#port !== undefined) throw refuse('this transport listens already; make another one')
     if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
     const bound = this.network.bind(address, this)
-    this.#end = { codec, bound }
-    this.connections = this.network.messaging.of(bound.host, this.time)
+    this.#port = { codec, bound }
+    this.connections = {
+      listen: (_, attach) => this.#listenForChannels(bound, attach),
+      dial: (to, attach, failed) => this.#dialChannel(this.#socket(bound, to), attach, failed),
+    }
     return bound
   }
 
@@ -77,67 +57,148 @@ export class SimulatedTransport implements Transport {
   readonly listen = async (codec: Codec, address: Address): Promise<Address> => this.bind(codec, address)
 
   readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
-    if (this.#closed) return
-    if (this.#end === undefined) this.network.later(() => this.#unreachable(to, false, 'sent before listening'))
-    else if (!isDialable(to)) this.network.later(() => this.#unreachable(to, false, 'no address that can be dialled'))
-    else {
-      const unreachable = (why: 'refused' | 'timed-out'): void =>
-        this.#unreachable(to, why === 'refused', why === 'refused' ? 'nobody listens there' : 'no answer')
-      this.#carry(to, message, unreachable, route === 'any' ? () => this.#disconnected(to) : undefined)
+    if (this.#stage !== 'open') return
+    const address = formatAddress(to)
+    if (this.#port === undefined || !isDialable(to)) {
+      const detail = this.#port === undefined ? 'sent before listening' : 'not an address that can be dialled'
+      return void this.time.schedule(() => this.#report('unreachable', address, detail))
     }
+    const pooled = route === 'any' ? this.#pool.get(address) : undefined
+    const gossip = pooled ?? this.#dialGossip(this.#socket(this.#port.bound, to), this.#port.codec, address, route)
+    if (route === 'any') {
+      this.#pool.delete(address)
+      this.#pool.set(address, gossip)
+    }
+    gossip.send(message)
   }
 
   readonly resolve = (host: string): Observable<readonly string[]> => of(this.network.resolve(host))
 
-  /** Messages in transit still arrive. */
+  /** Resolves at once. The messages in transit still arrive, and so do those whose connection is being opened. */
   readonly close = (): Promise<void> => {
-    this.crash()
+    if (this.#stage === 'open' && this.#port !== undefined) this.network.unbind(this.#port.bound)
+    if (this.#stage === 'open') this.#stage = 'closed'
+    for (const gossip of this.#gossips) gossip.end()
+    this.#received.complete()
+    this.#problems.complete()
     return Promise.resolve()
   }
 
-  /** Closes at once, as when the process is killed. */
+  /** Closes as when the process is killed. Only the messages that are on a connection still arrive. */
   crash(): void {
-    if (this.#end !== undefined && !this.#closed) this.network.unbind(this.#end.bound)
-    this.#closed = true
-    this.#received.complete()
-    this.#problems.complete()
+    void this.close()
+    this.#stage = 'crashed'
+    for (const socket of this.#sockets) socket.close()
   }
 
-  /** @internal */
-  arrive({ message, encoded, from }: Parcel, names?: Received['names']): void {
-    this.time.whenRunning(() => {
-      if (this.#closed || this.#end === undefined) return
-      const content: Either<WireError, Message> =
-        encoded === undefined ? right(message) : this.#end.codec.decode(encoded)
-      // a reply to a closed transport is lost silently
-      const reply = (answer: Message): void => this.#carry(from, answer, () => undefined)
-      this.#received.next({ from: formatAddress(from), content, names, reply })
+  /** Resets all open connections of this process. The messages in transit are lost, and both ends notice the reset. */
+  resetConnections(): void {
+    for (const socket of this.#sockets) socket.reset()
+  }
+
+  /** @internal Hands the process a message without a connection. `names` are those of the sender's certificate. */
+  inject(message: Message, from: Address, names: readonly string[]): void {
+    const reply = (answer: Message): void => this.send(from, answer)
+    this.time.whenRunning(() =>
+      this.#received.next({ from: formatAddress(from), content: right(message), names, reply }),
+    )
+  }
+
+  #socket(bound: Address, to: Address): SimulatedSocket {
+    const owner = { time: this.time, sockets: this.#sockets }
+    return new SimulatedSocket(this.network, owner, bound, this.network.pickAddress(to))
+  }
+
+  #dial(socket: SimulatedSocket, protocol: Protocol, events: DialEvents): void {
+    const findListener = (): Listener | undefined => {
+      const transport = this.network.transportAt(socket.remote)
+      return transport === undefined ? undefined : transport.#listener(protocol)
+    }
+    if (this.#stage === 'crashed') socket.close()
+    else socket.dial(findListener, this.network.connectTimeoutMs, events)
+  }
+
+  #listener(protocol: Protocol): Listener | undefined {
+    const { time } = this
+    const [port, attach, sockets] = [this.#port, this.#acceptChannel, this.#sockets]
+    if (protocol === 'channel') return attach && { time, sockets, accept: (socket) => channelOn(socket, attach) }
+    return port && { time, sockets, accept: (socket) => this.#acceptGossip(socket, port.codec) }
+  }
+
+  #acceptGossip(socket: SimulatedSocket, codec: Codec): SocketEvents {
+    const gossip: SimulatedGossip = this.#gossipOn(socket, {
+      codec,
+      idleTimeoutMs: nssocketDefaults.inboundIdleTimeoutMs,
+      received: (received) => this.#received.next(received),
+      ended: () => this.#gossips.delete(gossip),
+    })
+    return gossip.connected()
+  }
+
+  #dialGossip(socket: SimulatedSocket, codec: Codec, address: string, route: Route): SimulatedGossip {
+    const gossip: SimulatedGossip = this.#gossipOn(socket, {
+      codec,
+      idleTimeoutMs: nssocketDefaults.idleTimeoutMs,
+      isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),
+      received: (received) => {
+        this.#received.next(received)
+        // A connection to a seed serves one exchange.
+        if (route === 'new' && !isHandshake(received)) this.network.later(() => gossip.end(), 0)
+      },
+      ended: (lost) => {
+        this.#gossips.delete(gossip)
+        if (this.#pool.get(address) === gossip) this.#pool.delete(address)
+        if (lost !== undefined) this.#report('disconnected', address, lost)
+      },
+    })
+    this.#dial(socket, 'gossip', {
+      connected: () => gossip.connected(),
+      failed: (detail, refused) => {
+        gossip.closed(undefined)
+        this.#report('unreachable', address, detail, refused)
+      },
+    })
+    return gossip
+  }
+
+  #gossipOn(socket: SimulatedSocket, handler: Omit<GossipHandler, 'network' | 'time'>): SimulatedGossip {
+    const gossip = new SimulatedGossip(socket, { network: this.network, time: this.time, ...handler })
+    this.#gossips.add(gossip)
+    return gossip
+  }
+
+  #listenForChannels(bound: Address, attach: Attach): Promise<() => Promise<void>> {
+    if (this.#acceptChannel !== undefined)
+      return Promise.reject(new BindError(`cannot listen on ${formatAddress(bound)}: the port is in use`))
+    this.#acceptChannel = attach
+    return Promise.resolve(() => {
+      if (this.#acceptChannel === attach) this.#acceptChannel = undefined
+      return Promise.resolve()
     })
   }
 
-  #carry(
-    to: Address,
-    message: Message,
-    unreachable: Parcel['unreachable'],
-    disconnected?: Parcel['disconnected'],
-  ): void {
-    if (this.#closed || this.#end === undefined) return
-    const { bound: from, codec } = this.#end
-    const encoded = this.network.encodes ? codec.encode(message) : undefined
-    this.network.carry({ message, encoded, from, to, unreachable, disconnected })
+  #dialChannel(socket: SimulatedSocket, attach: Attach, failed: (detail: string) => void): () => void {
+    this.#dial(socket, 'channel', { connected: () => channelOn(socket, attach), failed })
+    return () => socket.destroy()
   }
 
-  #disconnected(from: Address): void {
-    const detail = 'the other side closed the connection'
-    const address = formatAddress(from)
-    this.time.whenRunning(() =>
-      this.#problems.next({ kind: 'disconnected', address, outbound: true, refused: false, detail }),
-    )
+  #report(kind: TransportProblem['kind'], address: string, detail: string, refused = false): void {
+    this.#problems.next({ kind, address, outbound: true, refused, detail })
   }
+}
 
-  #unreachable(to: Address, refused: boolean, detail: string): void {
-    this.time.whenRunning(() =>
-      this.#problems.next({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused, detail }),
-    )
-  }
+const isHandshake = ({ content }: Received): boolean => isRight(content) && isHandshakeRefusal(content.right)
+
+const channelOn = (socket: SimulatedSocket, attach: Attach): SocketEvents => {
+  const { received, drained, closed } = attach({
+    remote: formatAddress(socket.remote),
+    write: (parts) => {
+      const frame = Buffer.concat(parts)
+      return socket.write(frame, frame.length)
+    },
+    prove: () => undefined,
+    end: () => socket.close(),
+    destroy: () => socket.destroy(),
+  })
+  return { received: (frame) => received(frame as Buffer), drained, closed }
 }

@@ -1,4 +1,4 @@
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster, type SimulatedTransport } from 'grapevine-rx/testing'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 import { Directory } from '../../src/messages/directory.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
@@ -9,8 +9,8 @@ describe('an interruption of 30 s only delays broadcasts', () => {
   test.each<[string, (cluster: SimulatedCluster) => void]>([
     ['a partition', (cluster) => cluster.network.partition(['b'])],
     ['a paused receiver', (cluster) => cluster.pause('b')],
-    ['a cut link to the receiver', (cluster) => cluster.network.cut('a', 'b')],
-    ['a cut link for the confirmations', (cluster) => cluster.network.cut('b', 'a')],
+    ['a cut link', (cluster) => cluster.network.cut('a', 'b')],
+    ['a link that loses all confirmations', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
     ['repeated resets', (cluster) => cluster.resetConnections('b')],
   ])('%s', async (_, interrupt) => {
     const { cluster, a, b } = await startThree()
@@ -39,20 +39,18 @@ test('a minute of steady messages, some always unconfirmed, loses none and keeps
 
 test('a sender replaces a connection that silently drops everything, as after a NAT timeout', async () => {
   const { cluster, b } = await startThree()
-  const { messaging } = cluster.network
-  const connectionsOf = messaging.of.bind(messaging)
-  let epoch = 0
-  jest.spyOn(messaging, 'of').mockImplementation((host, time) => {
-    const { listen, dial } = connectionsOf(host, time)
-    return {
-      listen,
-      dial: (to, use, failed) => {
-        const dialledIn = epoch
-        return dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
-      },
-    }
-  })
+  const transports = jest.spyOn(cluster.network, 'transport')
   cluster.start('d')
+  const transport = transports.mock.results[0]!.value as SimulatedTransport
+  const { listen, dial } = transport.connections!
+  let epoch = 0
+  transport.connections = {
+    listen,
+    dial: (to, use, failed) => {
+      const dialledIn = epoch
+      return dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
+    },
+  }
   const d = await attach(cluster, 'd')
   for (; epoch < 2; epoch++) {
     d.send(b.name, 'x', epoch)

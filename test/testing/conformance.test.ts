@@ -12,14 +12,14 @@ const random = seededRandom(1)
 const jittering = new SimulatedNetwork({
   scheduler: asyncScheduler,
   random,
-  link: { latencyMs: 2, jitterMs: 3, reordering: 0.1, bytesPerSecond: 50_000_000 },
+  link: { latencyMs: 2, jitterMs: 3, bytesPerSecond: 50_000_000 },
   encode: true,
 })
 const atOnce = new SimulatedNetwork({ scheduler: asapScheduler, random, link: { latencyMs: 0 } })
 
 const harnesses: readonly (readonly [string, TransportHarness])[] = [
   ['by asapScheduler', { ...common, create: () => atOnce.transport() }],
-  ['by asyncScheduler, with jitter, reordering and encoding', { ...common, create: () => jittering.transport() }],
+  ['by asyncScheduler, with jitter and encoding', { ...common, create: () => jittering.transport() }],
 ]
 
 describe.each(harnesses)('a simulated network in real time %s', (_, harness) => {

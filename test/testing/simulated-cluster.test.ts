@@ -297,7 +297,7 @@ describe('the same seed', () => {
     const cluster = new SimulatedCluster({
       seed,
       encode,
-      link: { latencyMs: 5, jitterMs: 20, loss: 0.1, duplication: 0.1, reordering: 0.05, bytesPerSecond: 20_000 },
+      link: { latencyMs: 5, jitterMs: 20, loss: 0.1, bytesPerSecond: 20_000 },
       watch: (node, input, effects) => log.push(`${node.name} ${input.kind} ${JSON.stringify(effects)}`),
     })
     const [a] = cluster.startMany(['a', 'b', 'c'])

@@ -1,3 +1,4 @@
+import fc from 'fast-check'
 import type { Message } from '../../src/core/protocol/message.js'
 import { seededRandom } from '../../src/lib/random.js'
 import type { LinkRule } from '../../src/testing/link.js'
@@ -5,7 +6,7 @@ import { NodeTime } from '../../src/testing/node-time.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
-import type { TransportProblem } from '../../src/network/transport/transport.js'
+import type { Received, TransportProblem } from '../../src/network/transport/transport.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { message } from '../network/transport/messages.js'
 
@@ -34,78 +35,61 @@ const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b'
     sent += 1
     ends.get(from)!.send({ host: to, port }, what)
   }
-  const sendMany = (count: number): void => {
-    for (let i = 0; i < count; i++) {
-      send('a', 'b')
-      scheduler.advanceBy(1)
-    }
-    scheduler.advanceBy(100_000)
+  /** Opens connections between the pairs, such as `ab`, and forgets their first messages. The time is then 1000. */
+  const connect = (...pairs: string[]): void => {
+    for (const [from, to] of pairs) send(from!, to!, message(0))
+    scheduler.advanceTo(1000)
+    told.length = sent = 0
   }
-  return { scheduler, network, told, problems, open, ends, send, sendMany }
+  return { scheduler, network, told, problems, open, ends, send, connect }
 }
 
-const times = (told: readonly string[]): number[] => told.map((line) => Number(line.split(' ')[0]))
+const large = message(1, 'x'.repeat(3000))
 
 describe('a link', () => {
-  it('takes its latency, in each direction', () => {
+  it('takes its latency, and a round trip more for a new connection', () => {
     const { scheduler, told, send } = make({ latencyMs: 20 })
     send('a', 'b')
-    scheduler.advanceTo(5)
-    send('b', 'a')
     scheduler.advanceTo(100)
-    expect(told).toEqual(['20 a>b 1', '25 b>a 2'])
+    send('a', 'b')
+    scheduler.advanceTo(200)
+    expect(told).toEqual(['60 a>b 1', '120 a>b 2'])
   })
 
   it('varies by its jitter, in whole milliseconds, and never beyond', () => {
-    const { told, sendMany, network } = make({ latencyMs: 10, jitterMs: 5 })
-    sendMany(500)
-    const took = told.map((line) => Number(line.split(' ')[0]) - (Number(line.split(' ')[2]) - 1))
-    expect([...new Set(took)].sort((a, b) => a - b)).toEqual([10, 11, 12, 13, 14, 15])
-    expect(network.traffic.overtaken).toBeGreaterThan(50)
-  })
-
-  it('loses messages at its loss rate', () => {
-    const { told, sendMany, network, problems } = make({ loss: 0.3 })
-    sendMany(1000)
-    expect(told).toHaveLength(1000 - network.traffic.lost)
-    expect(network.traffic.lost / 1000).toBeCloseTo(0.3, 1)
-    expect(problems).toEqual([])
-  })
-
-  it('delivers messages twice', () => {
-    const { told, sendMany, network } = make({ duplication: 0.2, jitterMs: 3 })
-    sendMany(1000)
-    expect(told).toHaveLength(1000 + network.traffic.duplicated)
-    expect(network.traffic.duplicated / 1000).toBeCloseTo(0.2, 1)
-  })
-
-  it('holds messages up, so that later ones overtake them', () => {
-    const { told, sendMany, network } = make({ latencyMs: 10, reordering: 0.1 })
-    sendMany(1000)
-    const numbers = told.map((line) => Number(line.split(' ')[2]))
-    const sorted = [...numbers].sort((a, b) => a - b)
-    expect(numbers).toHaveLength(1000)
-    expect(numbers).not.toEqual(sorted)
-    expect(network.traffic.overtaken).toBeGreaterThan(500) // each of the one in ten is overtaken by up to ninety
-    expect(network.traffic.lost + network.traffic.duplicated).toBe(0)
+    const { scheduler, told, send, connect } = make({ latencyMs: 10, jitterMs: 5 })
+    connect('ab')
+    for (let i = 0; i < 100; i++) {
+      send('a', 'b')
+      scheduler.advanceBy(20)
+    }
+    expect(new Set(told.map((line) => parseFloat(line) % 20))).toEqual(new Set([10, 11, 12, 13, 14, 15]))
   })
 
   it('lets messages wait for their turn at its rate', () => {
-    const bytes = Buffer.byteLength(codec.encode(message(1)))
-    const { scheduler, network, told, send } = make({ bytesPerSecond: bytes * 10 }) // one each 100 ms
+    const { scheduler, network, told, send, connect } = make()
+    connect('ab', 'ba')
+    network.setLinks({ bytesPerSecond: 10 * Buffer.byteLength(codec.encode(message(1))) }) // one each 100 ms
     for (let i = 0; i < 3; i++) send('a', 'b')
     send('b', 'a') // the other direction has room of its own
-    scheduler.advanceTo(1000)
-    expect(told).toEqual(['101 a>b 1', '101 b>a 4', '201 a>b 2', '301 a>b 3'])
-    send('a', 'b')
     scheduler.advanceTo(2000)
-    expect(told.at(-1)).toBe('1101 a>b 5')
-    expect(network.traffic.slowestMs).toBe(301)
+    expect(told).toEqual(['1101 a>b 1', '1101 b>a 4', '1201 a>b 2', '1301 a>b 3'])
     expect(network.traffic.slowestMs).toBe(301)
   })
 
+  it('shares its rate, so a large message does not hold up another connection', () => {
+    const { scheduler, told, send, ends } = make({ bytesPerSecond: 20_000 })
+    send('a', 'b', message(1, 'x'.repeat(40_000)))
+    ends.get('a')!.send({ host: 'b', port }, message(2), 'new')
+    scheduler.advanceTo(1000)
+    expect(told).toEqual([expect.stringMatching(/a>b 2$/)])
+    scheduler.advanceTo(2200)
+    expect(told).toHaveLength(2)
+  })
+
   it('changes while it is used, and may have rules of its own', () => {
-    const { scheduler, network, told, send } = make()
+    const { scheduler, network, told, send, connect } = make()
+    connect('ab', 'ba', 'ac')
     const all = (): number[] => {
       told.length = 0
       const startMs = scheduler.now()
@@ -113,16 +97,13 @@ describe('a link', () => {
       send('b', 'a')
       send('a', 'c')
       scheduler.advanceBy(100)
-      return times(told).map((ms) => ms - startMs)
+      return told.map((line) => parseFloat(line) - startMs)
     }
-    expect(all()).toEqual([1, 1, 1])
     network.setLink('a', 'b', { latencyMs: 50 })
     expect(all()).toEqual([1, 1, 50])
     expect(told.at(-1)).toMatch(/a>b/)
     network.setLinks({ latencyMs: 10 })
     expect(all()).toEqual([10, 10, 50])
-    network.setLink('a', 'b', { loss: 1 })
-    expect(all()).toEqual([10, 10])
     network.setLink('a', 'b', undefined)
     expect(all()).toEqual([10, 10, 10])
     network.setLink('a', 'b', { loss: 1 })
@@ -130,59 +111,158 @@ describe('a link', () => {
     expect(all()).toEqual([10, 10, 10])
   })
 
-  it('keeps its former rule for messages in transit', () => {
-    const { scheduler, network, told, send } = make({ latencyMs: 10 })
+  it('with a wrong MTU holds up a large message and all later ones, until the connection times out', () => {
+    const { scheduler, told, send } = make({ mtuBytes: 1400 })
     send('a', 'b')
-    network.setLinks({ latencyMs: 500 })
-    network.cut('a', 'b')
-    scheduler.advanceTo(20)
-    expect(told).toEqual(['10 a>b 1'])
+    send('a', 'b', large)
+    send('a', 'b')
+    scheduler.advanceTo(7000)
+    send('a', 'b')
+    scheduler.advanceTo(200_000)
+    expect(told).toEqual(['3 a>b 1', '7003 a>b 4'])
   })
 })
 
-describe('a cut', () => {
-  it('blocks one direction, and the sender gets a timeout', () => {
-    const { scheduler, network, told, problems, send } = make()
-    network.cut('a', 'b')
+describe('a lost packet', () => {
+  it.each([
+    [100, 1220],
+    [300, 1650],
+    [1000, 2510],
+  ])('is sent again after timeouts that double: an outage of %i ms ends at %i', (outageMs, arrivalMs) => {
+    const { scheduler, network, told, send, connect } = make({ latencyMs: 5 })
+    connect('ab')
+    network.setLink('a', 'b', { loss: 1, latencyMs: 10 })
     send('a', 'b')
-    send('b', 'a')
-    send('a', 'c')
-    scheduler.advanceTo(1999)
-    expect(told).toEqual(['1 b>a 2', '1 a>c 3'])
-    expect(problems).toEqual([])
-    scheduler.advanceTo(2000)
-    expect(problems).toMatchObject([{ atMs: 2000, kind: 'unreachable', address: 'b:7000', refused: false }])
-    expect(network.traffic.cutOff).toBe(1)
+    scheduler.advanceBy(outageMs)
     network.heal()
+    scheduler.advanceBy(5000)
+    expect(told).toEqual([`${arrivalMs} a>b 1`])
+  })
+
+  it('is sent again after a round trip if a later one arrives, which waits for it', () => {
+    const { scheduler, network, told, send, connect } = make({ latencyMs: 10 })
+    connect('ab')
+    network.setLinks({ loss: 1 })
     send('a', 'b')
-    scheduler.advanceBy(10)
-    expect(told.at(-1)).toBe('2001 a>b 4')
+    network.setLinks({ loss: 0 })
+    send('a', 'b')
+    scheduler.advanceBy(1000)
+    expect(told).toEqual(['1030 a>b 1', '1030 a>b 2'])
+  })
+
+  it('delays a new connection by a second', () => {
+    const { scheduler, network, told, send } = make({ loss: 1 })
+    send('a', 'b')
+    network.setLinks({ loss: 0 })
+    scheduler.advanceTo(2000)
+    expect(told).toEqual(['1003 a>b 1'])
+  })
+
+  it('never loses, repeats or reorders the messages of a connection', () => {
+    const link = fc.record({
+      loss: fc.constantFrom(0.05, 0.3),
+      jitterMs: fc.nat(50),
+      bytesPerSecond: fc.constantFrom(Infinity, 200_000),
+    })
+    const sends = fc.array(fc.tuple(fc.nat(5000), fc.nat(100)), { maxLength: 40 })
+    const property = fc.property(link, sends, (rule, sends) => {
+      const { scheduler, network, told, send, connect } = make()
+      connect('ab')
+      network.setLinks(rule)
+      for (const [i, [bytes, gapMs]] of sends.entries()) {
+        send('a', 'b', message(i, 'x'.repeat(bytes)))
+        scheduler.advanceBy(gapMs)
+      }
+      network.setLinks({ loss: 0 })
+      scheduler.advanceBy(60_000)
+      expect(told.map((line) => Number(line.split(' ')[2]))).toEqual([...sends.keys()])
+    })
+    fc.assert(property)
   })
 })
 
 describe('a connection', () => {
-  it('is closed when the process that was dialled ends, which the dialler is told', () => {
-    const { scheduler, ends, problems, send } = make()
-    send('a', 'b')
-    scheduler.advanceTo(100)
-    ends.get('b')!.crash()
-    scheduler.advanceTo(101)
-    expect(problems).toMatchObject([{ atMs: 101, kind: 'disconnected', address: 'b:7000' }])
-  })
-
-  it('accepts messages for a while after its link is cut, and reports no problem', () => {
-    const { scheduler, network, problems, send } = make()
-    send('a', 'b')
-    scheduler.advanceTo(100)
+  it('cannot be opened across a cut, in either direction', () => {
+    const { scheduler, network, told, problems, send } = make()
     network.cut('a', 'b')
     send('a', 'b')
-    scheduler.advanceTo(5000)
-    expect(problems).toEqual([])
+    send('b', 'a')
+    scheduler.advanceTo(2000)
+    expect(problems).toMatchObject(
+      ['b:7000', 'a:7000'].map((address) => ({ atMs: 2000, kind: 'unreachable', address, refused: false })),
+    )
+    network.heal()
     send('a', 'b')
-    scheduler.advanceTo(6200)
+    scheduler.advanceBy(10_000)
+    expect(told).toEqual(['2003 a>b 3'])
+  })
+
+  it('stalls behind a cut without a report, and resumes at its next retransmission', () => {
+    const { scheduler, network, told, problems, send, connect } = make()
+    connect('ab')
+    network.cut('a', 'b')
+    send('a', 'b')
+    scheduler.advanceBy(2000)
+    network.heal()
+    send('a', 'b')
+    scheduler.advanceBy(2000)
+    expect([told, problems]).toEqual([['4031 a>b 1', '4033 a>b 2'], []])
+  })
+
+  it('is given up after 6 s without an answer, so the next message needs a new one', () => {
+    const { scheduler, network, problems, send, connect } = make()
+    connect('ab')
+    network.cut('a', 'b')
+    scheduler.advanceTo(6100)
     send('a', 'b')
     scheduler.advanceTo(10_000)
-    expect(problems).toMatchObject([{ atMs: 8200, kind: 'unreachable', address: 'b:7000' }])
+    expect(problems).toMatchObject([{ atMs: 8100, kind: 'unreachable', address: 'b:7000' }])
+  })
+
+  it('stays open while idle only if it is one of the last eight, and tells the dialler of a crash', () => {
+    const hosts = [...'bcdefghij']
+    const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
+    for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))
+    connect(...hosts.map((host) => `a${host}`))
+    scheduler.advanceTo(60_000)
+    ends.get('b')!.crash()
+    ends.get('c')!.crash()
+    scheduler.advanceBy(100)
+    expect(problems).toMatchObject([{ atMs: 60_001, kind: 'disconnected', address: 'c:7000' }])
+  })
+
+  it('on a new route serves one exchange', () => {
+    const { scheduler, ends, told } = make()
+    const replies: Received['reply'][] = []
+    ends.get('b')!.received$.subscribe(({ reply }) => replies.push(reply))
+    ends.get('a')!.send({ host: 'b', port }, message(1), 'new')
+    for (const exchange of [2, 3]) {
+      scheduler.advanceBy(100)
+      replies[0]!(message(exchange))
+    }
+    scheduler.advanceBy(100)
+    expect(told).toEqual(['3 a>b 1', '101 b>a 2'])
+  })
+
+  it('loses the messages in transit when it is reset', () => {
+    const { scheduler, ends, told, problems, send, connect } = make()
+    connect('ab')
+    send('a', 'b')
+    ends.get('b')!.resetConnections()
+    scheduler.advanceBy(10)
+    send('a', 'b')
+    scheduler.advanceBy(10)
+    expect(told).toEqual(['1013 a>b 2'])
+    expect(problems).toMatchObject([{ kind: 'disconnected', address: 'b:7000' }])
+  })
+
+  it('carries what an interceptor returns', () => {
+    const { scheduler, network, told, send } = make()
+    network.encodes = true
+    network.intercept((frame) => [frame, codec.encode(message(9))])
+    send('a', 'b')
+    scheduler.advanceBy(10)
+    expect(told).toEqual(['3 a>b 1', '3 a>b 9'])
   })
 })
 
@@ -226,7 +306,6 @@ describe('a partition', () => {
     network.partition(['a', 'b'])
     network.cut('c', 'd')
     expect(pairs(network)).toEqual(['ab', 'ce', 'cf', 'de', 'df', 'ef'])
-    expect(network.connects('d', 'c')).toBe(true)
     network.heal()
     expect(pairs(network)).toHaveLength(15)
   })
@@ -240,18 +319,21 @@ describe('an address', () => {
     send('a', 'b')
     scheduler.advanceTo(10)
     expect(problems).toMatchObject([
-      { atMs: 1, address: 'nobody:7000', refused: true },
-      { atMs: 1, address: 'b:7000', refused: true },
+      { atMs: 2, address: 'nobody:7000', refused: true },
+      { atMs: 2, address: 'b:7000', refused: true },
     ])
   })
 
-  it('of a restarted process receives messages in transit', () => {
-    const { scheduler, told, send, ends, open } = make({ latencyMs: 10 })
+  it('of a restarted process receives nothing that was sent on an old connection', () => {
+    const { scheduler, told, send, ends, open, connect } = make({ latencyMs: 10 })
+    connect('ab')
     send('a', 'b')
     ends.get('b')!.crash()
     open('b')
-    scheduler.advanceTo(20)
-    expect(told).toEqual(['10 a>b 1'])
+    scheduler.advanceBy(20)
+    send('a', 'b')
+    scheduler.advanceBy(100)
+    expect(told).toEqual(['1050 a>b 2'])
   })
 
   it('of a paused process receives everything when it resumes', () => {
@@ -274,10 +356,8 @@ describe('an address', () => {
       ends.get('a')!.crash()
     })
     send('a', 'b')
-    scheduler.advanceTo(2)
-    expect(told).toEqual(['1 a>b 1'])
     scheduler.advanceTo(5000)
-    expect(problems).toEqual([])
+    expect([told, problems]).toEqual([['3 a>b 1'], []])
   })
 })
 
@@ -294,14 +374,13 @@ describe('the counters', () => {
       messages: 4,
       bytes: sizes.reduce((sum, size) => sum + size, 0),
       largestBytes: sizes[2],
-      cutOff: 1,
     })
   })
 
   it('count the messages of a whole cluster to the byte', () => {
     const cluster = new SimulatedCluster({
       seed: 5,
-      link: { loss: 0.1, duplication: 0.1 },
+      link: { loss: 0.1 },
       options: { limits: { maxMessageBytes: 2048, maxEntryBytes: 512 } },
     })
     let [messages, bytes, largestBytes] = [0, 0, 0]

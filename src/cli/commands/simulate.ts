@@ -75,15 +75,13 @@ export const withSimulationFlags = (command: Command): Command => {
     .option('--input-cost-ms <ms>', 'CPU time of each message and timer, on one shared core', numberIn(0, 1000), 0)
     .option('--within-s <s>', 'time limit of each measurement', seconds, withinMs / 1000)
     .optionsGroup('Network:')
-    .option('--latency-ms <ms>', 'delay of each message', delayMs, link.latencyMs)
+    .option('--latency-ms <ms>', 'delay of each packet', delayMs, link.latencyMs)
     .option('--jitter-ms <ms>', 'maximum additional random delay', delayMs, link.jitterMs)
-    .option('--loss <p>', 'probability that a message is lost', share)
-    .option('--duplication <p>', 'probability that a message arrives twice', share)
-    .option('--reordering <p>', 'probability that a message takes ten times as long', share)
+    .option('--loss <p>', 'probability that a packet is lost, which delays its connection', share)
     .option('--bytes-per-second <n>', 'bandwidth of each link (default: unlimited)', numberIn(1, 1e12))
 }
 
-const linkFlags = ['latencyMs', 'jitterMs', 'loss', 'duplication', 'reordering', 'bytesPerSecond']
+const linkFlags = ['latencyMs', 'jitterMs', 'loss', 'bytesPerSecond']
 
 /** Throws a `UsageError` if an `--option` is invalid. */
 export const setupOf = (flags: SimulationFlags): SimulationSetup => {

@@ -54,15 +54,13 @@ export const defaultSetup: SimulationSetup = {
 /** Describes the setup in one line. Default options are left out. */
 export const describeSetup = (setup: SimulationSetup): string => {
   const { nodes, link, inputCostMs, options, seed, repeats, splitMs, splitShare } = setup
-  const { latencyMs = 1, jitterMs = 0, loss = 0, duplication = 0, reordering = 0, bytesPerSecond } = link
+  const { latencyMs = 1, jitterMs = 0, loss = 0, bytesPerSecond } = link
   const sides = splitShare === defaultSetup.splitShare ? '' : ` into ${percent(splitShare)} and the rest`
   const parts = [
     `${nodes} nodes`,
     `${latencyMs} ms latency`,
     jitterMs > 0 && `${jitterMs} ms jitter`,
     `${percent(loss)} loss`,
-    duplication > 0 && `${percent(duplication)} duplication`,
-    reordering > 0 && `${percent(reordering)} reordering`,
     bytesPerSecond !== undefined && `${bytesPerSecond} bytes/s`,
     inputCostMs > 0 && `${inputCostMs} ms per input`,
     ...Object.entries(options).map(([name, value]) => `${name} ${JSON.stringify(value)}`),

@@ -12,8 +12,8 @@ export interface Actions<S extends object = Schema> {
   readonly partition: (...groups: readonly (readonly string[])[]) => Action<S>
   /** Ends the partition and every cut. */
   readonly heal: () => Action<S>
-  /** Cuts one direction: what `from` sends does not reach `to`. */
-  readonly cut: (from: string, to: string) => Action<S>
+  /** Cuts the link between two nodes. */
+  readonly cut: (one: string, other: string) => Action<S>
   /** Changes all links: `links({ loss: 0.2 })`. */
   readonly links: (rule: Partial<LinkRule>) => Action<S>
   /** Starts a new node. */
@@ -45,7 +45,7 @@ export const actionsFor = <S extends object>(): Actions<S> => ({
     (cluster) =>
       cluster.network.partition(...groups),
   heal: () => (cluster) => cluster.network.heal(),
-  cut: (from, to) => (cluster) => cluster.network.cut(from, to),
+  cut: (one, other) => (cluster) => cluster.network.cut(one, other),
   links: (rule) => (cluster) => cluster.network.setLinks(rule),
   start: (node, options) => (cluster) => void cluster.start(node, options),
   crash: (node) => (cluster) => cluster.crash(node),

@@ -164,7 +164,7 @@ test('a resync does not bring back an expired value', () => {
   expect(violations).toEqual([])
 })
 
-const link = { loss: 0.2, jitterMs: 50, duplication: 0.2 }
+const link = { loss: 0.2, jitterMs: 50 }
 
 test('a value that was deleted during a partition never returns', () => {
   for (let seed = 1; seed <= 5; seed++) {

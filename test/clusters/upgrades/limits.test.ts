@@ -52,8 +52,8 @@ test('nodes with very low and very high limits converge, and a message exceeds i
     )
   const [small, large] = [start('small', low), start('large', high)]
   let longestBytes = 0
-  cluster.network.tap((_, from, __, encoded) => {
-    if (from.host.startsWith('small')) longestBytes = Math.max(longestBytes, encoded!.length)
+  cluster.network.intercept((encoded, from) => {
+    if (from.host.startsWith('small')) longestBytes = Math.max(longestBytes, encoded.length)
   })
   for (const node of large) for (let i = 0; i < 5; i++) node.set(`key${i}`, 'x'.repeat(2000))
   const nodes = [...small, ...large]

@@ -30,7 +30,9 @@ describe('an attacker who replays recorded messages', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     const rumors: Encoded[] = []
-    cluster.network.tap(({ type }, _from, to, encoded) => type === 'rumor' && to.host === 'c' && rumors.push(encoded!))
+    cluster.network.intercept((encoded, _from, to, { type }) => {
+      if (type === 'rumor' && to.host === 'c') rumors.push(encoded)
+    })
     cluster.network.partition(['b', 'c'])
     cluster.gossip('b').set('for', 'c')
     cluster.advanceBy(100)
@@ -85,9 +87,9 @@ describe('an attacker who replays recorded messages', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
     const byHeartbeat = new Map<number, Encoded>()
-    cluster.network.tap((message, _from, to, encoded) => {
+    cluster.network.intercept((encoded, _from, to, message) => {
       const row = message.type === 'digest' ? message.rows.find(({ name }) => name === nameOf('a')) : undefined
-      if (row !== undefined && to.host === 'a') byHeartbeat.set(row.heartbeat, encoded!)
+      if (row !== undefined && to.host === 'a') byHeartbeat.set(row.heartbeat, encoded)
     })
     cluster.advanceBy(20_000)
     expect(byHeartbeat.size).toBeGreaterThan(6)
@@ -118,13 +120,13 @@ describe('an attacker who replays recorded messages', () => {
     cluster.advanceBy(1000)
     const members = [...cluster.names]
     const counts = { digests: 0, refusals: 0, repeats: 0 }
-    cluster.network.tap((_, from, to, encoded) => {
-      if (to.host === 'nowhere' && counts.digests++ === 0) scene.send(encoded!, members)
+    cluster.network.intercept((encoded, from, to) => {
+      if (to.host === 'nowhere' && counts.digests++ === 0) scene.send(encoded, members)
       if (to.host !== attacker.host) return
       if (from.host === 'lost') counts.repeats += 1
       else {
         counts.refusals += 1
-        scene.send(encoded!, ['lost'])
+        scene.send(encoded, ['lost'])
       }
     })
     cluster.start('lost', { seeds: ['nowhere'] })
@@ -135,8 +137,8 @@ describe('an attacker who replays recorded messages', () => {
   test('cannot make a second process take the name of a live node by reflecting its probes', () => {
     const scene = new Scene([generateKey()])
     const { cluster } = scene
-    cluster.network.tap((_, from, to, encoded) => {
-      if (from.host === 'copy' && ['b', attacker.host].includes(to.host)) scene.send(encoded!, ['copy'])
+    cluster.network.intercept((encoded, from, to) => {
+      if (from.host === 'copy' && ['b', attacker.host].includes(to.host)) scene.send(encoded, ['copy'])
     })
     cluster.network.setLink('copy', 'b', { latencyMs: 100 })
     cluster.start('copy', { options: { name: nameOf('b') } })
@@ -162,9 +164,9 @@ describe('an attacker who replays recorded messages', () => {
     const { cluster } = scene
     const separate = cluster.start('z', { seeds: [] })
     cluster.crash('b')
-    cluster.network.tap((_, from, to, encoded) => {
-      if (from.host === 'z') scene.send(encoded!, ['a'])
-      if (from.host === 'a' && ['b', attacker.host].includes(to.host)) scene.send(encoded!, ['z'])
+    cluster.network.intercept((encoded, from, to) => {
+      if (from.host === 'z') scene.send(encoded, ['a'])
+      if (from.host === 'a' && ['b', attacker.host].includes(to.host)) scene.send(encoded, ['z'])
     })
     cluster.advanceBy(10_000)
     expect(scene.intrusions.length).toBe(0)

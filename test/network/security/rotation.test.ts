@@ -71,7 +71,7 @@ describe('changing the keys of a running cluster', () => {
     const { cluster, keysOf } = start(['plain', oldKey])
     const sent: (string | undefined)[] = []
     for (const name of names) keysOf.get(name)!.next([oldKey, 'plain'])
-    cluster.network.tap((_message: Message, _from, _to, encoded) => sent.push(typeof encoded))
+    cluster.network.intercept((encoded) => void sent.push(typeof encoded))
     cluster.advanceBy(5000)
     expect(new Set(sent)).toEqual(new Set(['object']))
   })

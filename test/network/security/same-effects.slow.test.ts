@@ -5,13 +5,13 @@ import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 const key = generateKey()
 
 /**
- * The events of a cluster with losses, reordering, a crash, a partition, a restart and a departure.
+ * The events of a cluster with losses, a crash, a partition, a restart and a departure.
  *
  * A handshake changes the timing, so the nodes join and restart unencrypted. In between they encrypt with `sendingKey`.
  */
 const eventsWith = (sendingKey: string, seed: number): readonly string[] => {
   const keys = new BehaviorSubject(['plain', key])
-  const link = { latencyMs: 5, jitterMs: 20, loss: 0.1, reordering: 0.02 }
+  const link = { latencyMs: 5, jitterMs: 20, loss: 0.1 }
   const cluster = new SimulatedCluster({ seed, link, options: { encryptionKeys: keys } })
   const events: string[] = []
   const watch = (name: string): void => {

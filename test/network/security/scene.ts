@@ -34,7 +34,7 @@ export class Scene {
         if ('channel' in input && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
       },
     })
-    this.cluster.network.tap((_, from, _to, encoded) => this.recorded.push({ from: from.host, encoded: encoded! }))
+    this.cluster.network.intercept((encoded, from) => void this.recorded.push({ from: from.host, encoded }))
     for (const node of this.cluster.startMany(names)) node.set('owner', 'me')
     this.cluster.advanceBy(10_000)
     const { membership$ } = this.cluster.gossip('a')

@@ -7,7 +7,7 @@ import { message } from './messages.js'
 
 const bind = { host: '10.0.0.1', port: 9000 }
 
-test('messages arrive after the latency, in virtual time', async () => {
+test('messages arrive after the handshake and the latency, in virtual time', async () => {
   const scheduler = new VirtualTimeScheduler()
   const network = memoryNetwork({ scheduler, latencyMs: 5 })
   const [a, b] = [network.transport(), network.transport()]
@@ -21,7 +21,7 @@ test('messages arrive after the latency, in virtual time', async () => {
   a.received$.subscribe(() => arrivals.push(scheduler.now()))
   a.send(to, message(1))
   scheduler.flush()
-  expect(arrivals).toEqual([5, 10])
+  expect(arrivals).toEqual([15, 20])
 })
 
 test('the memory network delivers the same object, unless it encodes messages', async () => {

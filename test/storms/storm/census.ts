@@ -2,7 +2,7 @@ import type { Diagnostic } from '../../../src/core/events.js'
 import type { Generation } from '../../../src/core/generation.js'
 import type { Resync } from '../../../src/core/state/resync.js'
 import { PerPeer, type Step } from '../checkers/step.js'
-import type { Traffic } from '../../../src/testing/simulated-network.js'
+import type { Traffic } from '../../../src/testing/link.js'
 import { mixedOptions } from './mixed.js'
 import type { Fault, Storm } from './storm.js'
 
@@ -15,7 +15,7 @@ export type Census = Record<string, number>
 export const wanted: readonly string[] = [
   ...['links', 'link', 'cut', 'partition', 'heal', 'core', 'crash', 'leave', 'restart', 'clock back', 'clock forward'],
   ...['pause', 'resume', 'step', 'drift', 'write', 'expiring write', 'delete'],
-  ...['lost', 'duplicated', 'cut off', 'overtaken', 'queued'],
+  ...['lost', 'cut off', 'queued'],
   ...['joined', 'recovered', 'failed', 'left', 'restarted', 'forgotten', 'returned'],
   ...['cut delta', 'resync begun', 'resync continued', 'resync begun anew', 'resync ended', 'swap took back'],
   ...['collection', 'expiry', 'deletion', 'generation-raised', 'own pause', 'incomplete digest'],
@@ -62,8 +62,8 @@ export class Counter {
     add(this.census, { 'write refused': writes })
   }
 
-  traffic({ lost, duplicated, overtaken, queued, cutOff, messages, bytes }: Traffic): void {
-    add(this.census, { lost, duplicated, overtaken, queued, 'cut off': cutOff, messages, bytes })
+  traffic({ lost, queued, cutOff, messages, bytes }: Traffic): void {
+    add(this.census, { lost, queued, 'cut off': cutOff, messages, bytes })
   }
 
   step(step: Step): void {

@@ -23,8 +23,7 @@ const rule = (dice: Dice): Partial<LinkRule> => ({
   latencyMs: dice.one([0, 1, 10, 100, 400]),
   jitterMs: dice.one([0, 0, 20, 300]),
   loss: dice.one([0, 0.02, 0.1, 0.3, 0.6]),
-  duplication: dice.one([0, 0.05, 0.3]),
-  reordering: dice.one([0, 0.02, 0.2]),
+  mtuBytes: dice.one([Infinity, Infinity, Infinity, 1400]),
   bytesPerSecond: dice.one([Infinity, Infinity, 20_000, 4000]),
 })
 

@@ -49,7 +49,7 @@ class GuardedSocket extends EventEmitter {
 }
 
 /** Healthy peers cause these errors, too: they address an earlier generation of this node, or they run a later release. */
-const tolerated: readonly WireError['kind'][] = ['possible-replay', 'unknown-type', 'unknown-version']
+export const tolerated: readonly WireError['kind'][] = ['possible-replay', 'unknown-type', 'unknown-version']
 
 /** The connection closes after this many of them in a row. */
 const maxTolerated = 64

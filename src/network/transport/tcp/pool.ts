@@ -13,7 +13,7 @@ import type { TcpPort } from './tcp-port.js'
  * How many idle connections stay open: the last used ones. A node of a small cluster then rarely opens a new one, which costs more CPU
  * than the messages of several rounds.
  */
-const maxIdle = 8
+export const maxIdle = 8
 
 const maxWaitingMessages = 1024
 

@@ -1,0 +1,190 @@
+import type { Address } from '../core/lib/address.js'
+import type { Encoded } from '../core/protocol/codec.js'
+import type { Message } from '../core/protocol/message.js'
+import type { Links } from './link.js'
+import type { NodeTime } from './node-time.js'
+import { ReliableStream } from './reliable-stream.js'
+
+/** What a connection carries: bytes, or the message itself if the network does not encode messages. */
+export type Frame = Encoded | Message
+
+/** What a process reads from its socket. While the process is paused, these events wait. */
+export interface SocketEvents {
+  readonly received: (frame: Frame) => void
+  /** There is room again after `write` has returned `false`. */
+  readonly drained?: () => void
+  /** The other end has closed the connection, or it has failed. It does not follow `end`, `close` or `destroy`. */
+  readonly closed: (detail: string) => void
+}
+
+/** The outcome of `dial`. */
+export interface DialEvents {
+  readonly connected: () => SocketEvents
+  readonly failed: (detail: string, refused: boolean) => void
+}
+
+/** The process that has a socket. */
+export interface SocketOwner {
+  readonly time: NodeTime
+  /** Its sockets that can still write. Each adds and removes itself. */
+  readonly sockets: Set<SimulatedSocket>
+}
+
+/** A process that takes a new connection. */
+export interface Listener extends SocketOwner {
+  readonly accept: (socket: SimulatedSocket) => SocketEvents
+}
+
+/** A writer is asked to wait while the other process has not read this many bytes. */
+const windowBytes = 1024 * 1024
+
+const wasReset = 'the connection was reset'
+
+/**
+ * One end of a simulated TCP connection, for gossip and for messages. It acts as the kernel does, so it accepts connections and data
+ * for a paused process, and goes on sending for one that has ended.
+ */
+export class SimulatedSocket {
+  #stage: 'connecting' | 'open' | 'ending' | 'closed' = 'connecting'
+  #outgoing: ReliableStream
+  #other: SimulatedSocket | undefined
+  #events: SocketEvents | undefined
+  #cancelDial: (() => void) | undefined
+  #unreadBytes = 0
+
+  constructor(
+    private readonly links: Links,
+    private readonly owner: SocketOwner,
+    readonly local: Address,
+    readonly remote: Address,
+  ) {
+    this.#outgoing = this.#newStream()
+    owner.sockets.add(this)
+  }
+
+  /** Opens the connection, which takes one round trip. `findListener` is asked when the first packet arrives. */
+  dial(findListener: () => Listener | undefined, timeoutMs: number, { connected, failed }: DialEvents): void {
+    const fail = (detail: string, refused: boolean): void => {
+      if (this.#stage !== 'connecting') return
+      this.destroy()
+      this.owner.time.whenRunning(() => failed(detail, refused))
+    }
+    const timer = this.links.later(() => fail(`no answer in ${timeoutMs} ms`, false), timeoutMs)
+    this.#cancelDial = () => timer.unsubscribe()
+    const established = (): void => {
+      if (this.#stage !== 'connecting') return
+      timer.unsubscribe()
+      this.#stage = 'open'
+      this.#whenReading(() => (this.#events = connected()))
+    }
+    this.#outgoing.send(0, () => {
+      const listener = findListener()
+      if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
+      const other = new SimulatedSocket(this.links, listener, this.remote, this.local)
+      this.#other = other
+      other.#other = this
+      other.#stage = 'open'
+      other.#outgoing.send(0, established)
+      other.#events = listener.accept(other)
+    })
+  }
+
+  /** Sends a frame, unless the connection is closing. Returns whether there is room for more. */
+  write(frame: Frame, bytes: number): boolean {
+    const other = this.#other
+    if (this.#stage !== 'open' || other === undefined) return false
+    this.#unreadBytes += bytes
+    const hasRoom = this.#unreadBytes < windowBytes
+    this.#outgoing.send(bytes, () => {
+      if (other.#stage === 'closed' && other.#outgoing.isIdle) other.#sendReset()
+      other.#whenReading(() => {
+        this.#unreadBytes -= bytes
+        if (!hasRoom) this.#drainSoon()
+        other.#events?.received(frame)
+      })
+    })
+    return hasRoom
+  }
+
+  /** Closes after the frames in transit, and still receives. */
+  end(): void {
+    if (this.#stage === 'connecting') return this.destroy()
+    if (this.#stage !== 'open') return
+    this.#stopWriting('ending')
+    this.#sendEnd('the other side closed the connection')
+  }
+
+  /** Like `end`, but receives nothing more. This also happens to the sockets of a process that is killed. */
+  close(): void {
+    this.end()
+    this.#stage = 'closed'
+  }
+
+  /** Closes at once, and drops the frames that have not arrived. */
+  destroy(): void {
+    if (this.#stage === 'closed') return
+    this.#stopWriting('closed')
+    this.#sendReset()
+  }
+
+  /** Breaks an open connection from outside. The frames in transit are lost in both directions, and both ends notice it. */
+  reset(): void {
+    if (this.#stage !== 'open' || this.#other === undefined) return
+    for (const end of [this, this.#other]) {
+      end.#outgoing.abort()
+      this.links.later(() => end.#lose(wasReset), 0)
+    }
+  }
+
+  #refusedBy(refused: () => void): void {
+    const answer = new ReliableStream(this.links, this.remote.host, this.local.host, () => undefined)
+    answer.isOrphan = true
+    answer.send(0, refused)
+  }
+
+  #drainSoon(): void {
+    const { latencyMs } = this.links.ruleOf(this.remote.host, this.local.host)
+    this.links.later(() => this.#whenReading(() => this.#events?.drained?.()), latencyMs)
+  }
+
+  #stopWriting(stage: 'ending' | 'closed'): void {
+    this.#stage = stage
+    this.#outgoing.isOrphan = true
+    this.#cancelDial?.()
+    this.owner.sockets.delete(this)
+  }
+
+  /** A real reset is sent only once, and keep-alive probes make up for a lost one. Here it is repeated instead. */
+  #sendReset(): void {
+    this.#outgoing.abort()
+    this.#outgoing = this.#newStream()
+    this.#outgoing.isOrphan = true
+    this.#sendEnd(wasReset)
+  }
+
+  #sendEnd(detail: string): void {
+    const other = this.#other
+    if (other !== undefined && other.#stage !== 'closed') this.#outgoing.send(0, () => other.#lose(detail))
+  }
+
+  #lose(detail: string): void {
+    this.#whenReading(() => {
+      const wasOpen = this.#stage === 'open'
+      this.close()
+      if (wasOpen) this.#events?.closed(detail)
+    })
+  }
+
+  #whenReading(work: () => void): void {
+    if (this.#stage === 'closed') return
+    this.owner.time.whenRunning(() => {
+      if (this.#stage !== 'closed') work()
+    })
+  }
+
+  #newStream(): ReliableStream {
+    return new ReliableStream(this.links, this.local.host, this.remote.host, () =>
+      this.#lose('the connection timed out'),
+    )
+  }
+}
