@@ -1,95 +1,56 @@
-import { distinctUntilChanged, map, merge, type Observable, type Observer, share, type Unsubscribable } from 'rxjs'
-import type { Config } from './options/config.js'
-import { type Address, formatAddress } from '../core/lib/address.js'
-import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
+import {
+  distinctUntilChanged,
+  endWith,
+  filter,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  type Observable,
+  type Observer,
+  share,
+  skipWhile,
+  takeUntil,
+  tap,
+  type Unsubscribable,
+} from 'rxjs'
+import type { Failure } from '../core/events.js'
 import { noPressure } from '../core/flow-control/write-throttle.js'
-import type { Codec } from '../core/protocol/codec.js'
-import type { PeerName } from '../core/protocol/message.js'
-import { LifecycleError } from '../lib/errors.js'
-import type { NodeNetwork } from './channels.js'
-import { jsonSizes } from '../network/wire/sizes.js'
-import { currentState } from '../runtime/in-order.js'
-import type { Diagnostic } from './diagnostic.js'
-import type { GossipEnvironment } from './environment.js'
-import { Lifecycle } from './lifecycle.js'
-import type { GossipNode } from '../core/node.js'
-import { type Stats, statsBeforeStart } from '../core/stats.js'
-import { createNamespace } from './namespace.js'
-import { OwnValues, sinkInto } from './own-values.js'
-import { Ownership } from './ownership.js'
-import { PeerViews, sameValues, valuesOf } from './peer-views.js'
-import { type KeyChange, phiSamples, Streams } from './streams.js'
-import type { Traffic } from './traffic.js'
-import { TypedValues } from './typed-values.js'
-import type {
-  AnyValues,
-  DrainOptions,
-  Expiry,
-  Gossip,
-  LeaveOptions,
-  Namespace,
-  NodeStatus,
-  OwnerOptions,
-  Peer,
-  PhiSample,
-  Update,
-  Writable,
-} from './types.js'
+import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Json } from '../core/lib/json.js'
+import type { PeerName } from '../core/protocol/message.js'
+import { type Stats, statsBeforeStart } from '../core/stats.js'
+import { LifecycleError } from '../lib/errors.js'
+import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
+import { Lifecycle } from './lifecycle.js'
+import { createNamespace, isReserved } from './namespace.js'
+import { sinkInto } from './own-values.js'
+import { candidates, checkedRole } from './ownership.js'
+import { PeerViews, sameValues, valuesOf } from './peer-views.js'
+import { changes } from './states.js'
+import type { KeyChange } from './streams.js'
+import type { Traffic } from './traffic.js'
+import type { AnyValues, Expiry, Gossip, Namespace, OwnerOptions, Peer, PhiSample, Writable } from './types.js'
+
+const ofApplication = <T extends KeyChange>() => filter<T>(({ key }) => !isReserved(key))
 
 /** The object that `createGossip` returns. `Gossip` documents its members. */
-export class GossipInstance<V extends object> implements Gossip<V> {
-  readonly status$: Observable<NodeStatus>
-  readonly updates$: Observable<Update<V>>
-  readonly membership$: Observable<MembershipEvent>
-  readonly failures$: Observable<Failure>
-  readonly diagnostics$: Observable<Diagnostic>
-  readonly rounds$: Observable<Round>
-  readonly heartbeats$: Observable<Heartbeat>
-  readonly peers$: Observable<ReadonlyMap<PeerName, Peer>>
-  readonly members$: Observable<ReadonlyMap<PeerName, Peer>>
-  readonly pressure$: Observable<Pressure>
-  readonly phi$: Observable<PhiSample>
-  readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly string[]>>
+export class GossipInstance<V extends object> extends Lifecycle<V> implements Gossip<V> {
+  readonly peers$ = this.states.follow$([changes.peers], () => this.peers)
+  readonly members$ = this.states.follow$([changes.peers, changes.self], () => this.members)
+  readonly pressure$ = this.states.follow$([changes.pressure], () => this.node?.writes.pressure ?? noPressure)
+  readonly otherKeys$ = this.keys.otherKeys$
 
-  readonly #values: TypedValues<V>
-  readonly #streams: Streams<V>
-  readonly #own: OwnValues<V>
-  readonly #lifecycle: Lifecycle<V>
-  readonly #views: PeerViews<V>
-  readonly #ownership: Ownership
+  readonly updates$ = this.streams.events$('updates').pipe(ofApplication())
+  readonly membership$ = this.streams.events$('membership')
+  readonly failures$ = this.membership$.pipe(filter((event): event is Failure => event.kind === 'failed'))
+  readonly diagnostics$ = this.streams.events$('diagnostics')
+  readonly rounds$ = this.streams.events$('rounds')
+  readonly heartbeats$ = this.streams.events$('heartbeats')
+  readonly phi$ = this.#phiSamples()
+
+  readonly #views = new PeerViews(() => this.node, this.values, this.environment.clock)
   #hasReportedLateWrite = false
-
-  constructor(
-    readonly config: Config,
-    readonly environment: GossipEnvironment,
-  ) {
-    const values = new TypedValues<V>(config, jsonSizes)
-    const streams = new Streams(values)
-    this.#values = values
-    this.#streams = streams
-    this.#own = new OwnValues(values, config.settings.maxKeysPerPeer, environment.clock)
-    this.#lifecycle = new Lifecycle(config, environment, streams, this.#own)
-    this.#views = new PeerViews(() => this.node, values, environment.clock)
-
-    this.status$ = this.#lifecycle.status.status$
-    this.updates$ = streams.updates$
-    this.membership$ = streams.membership$
-    this.failures$ = streams.failures$
-    this.diagnostics$ = streams.diagnostics$
-    this.rounds$ = streams.rounds$
-    this.heartbeats$ = streams.heartbeats$
-    this.peers$ = streams.peerChanges$.pipe(currentState(() => this.peers))
-    this.members$ = merge(streams.peerChanges$, streams.selfChanges$).pipe(currentState(() => this.members))
-    const ownerChanges$ = merge(streams.peerChanges$, streams.selfChanges$, this.status$)
-    this.#ownership = new Ownership(this.#lifecycle, ownerChanges$.pipe(share()))
-    this.pressure$ = streams.pressure$.pipe(
-      currentState((changed) => changed ?? this.node?.writes.pressure ?? noPressure),
-    )
-    this.otherKeys$ = this.#lifecycle.keys.otherKeys$
-    const ask = (): void => this.#lifecycle.running?.sample()
-    this.phi$ = phiSamples(streams.phi$, ask, config.settings.evaluationIntervalMs, environment.scheduler)
-  }
 
   get name(): PeerName {
     return this.config.name ?? this.node?.own.name ?? formatAddress(this.address)
@@ -100,40 +61,16 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     return this.node.own.address
   }
 
-  get status(): NodeStatus {
-    return this.#lifecycle.status.current
-  }
-
   get traffic(): Traffic {
-    return this.#lifecycle.trafficCounter.traffic
+    return this.trafficCounter.traffic
   }
 
   get stats(): Stats {
     return this.node?.stats.read() ?? statsBeforeStart
   }
 
-  start(): Promise<void> {
-    return this.#lifecycle.start()
-  }
-
-  joined(): Promise<void> {
-    return this.#lifecycle.joined()
-  }
-
-  drain(options?: DrainOptions): Promise<void> {
-    return this.#lifecycle.draining.drain(options)
-  }
-
-  leave(options?: LeaveOptions): Promise<void> {
-    return this.#lifecycle.leave(options)
-  }
-
   delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable {
-    return this.#lifecycle.draining.addWork(name, isRunning)
-  }
-
-  stop(): Promise<void> {
-    return this.#lifecycle.stop()
+    return this.draining.addWork(name, isRunning)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -141,30 +78,26 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void {
-    if (this.#lifecycle.isStopping) this.#reportLateWrite('set', key)
-    else this.#own.set(key, value, expiry)
+    if (this.isStopping) this.#reportLateWrite('set', key)
+    else this.own.set(key, value, expiry)
   }
 
   delete(key: keyof V & string): void {
-    if (this.#lifecycle.isStopping) this.#reportLateWrite('delete', key)
-    else this.#own.delete(key)
+    if (this.isStopping) this.#reportLateWrite('delete', key)
+    else this.own.delete(key)
   }
 
   sink<K extends keyof V & string>(key: K): Observer<Writable<V[K]>> {
-    this.#values.checkKey(key)
-    return sinkInto(
-      key,
-      (value) => this.set(key, value),
-      (diagnostic) => this.#lifecycle.report(diagnostic),
-    )
+    this.values.checkKey(key)
+    return sinkInto(key, (value) => this.set(key, value), this.driver.report)
   }
 
   get<K extends keyof V & string>(key: K): V[K] | undefined {
-    return this.#own.get(key)
+    return this.own.get(key)
   }
 
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined {
-    this.#values.checkKey(key)
+    this.values.checkKey(key)
     return this.#views.decoded(peer, key)?.value
   }
 
@@ -176,9 +109,9 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     const gossip = this as unknown as GossipInstance<AnyValues> // `V` does not apply to reserved keys
     return createNamespace(name, {
       gossip,
-      updates$: gossip.#streams.allUpdates$,
+      updates$: gossip.streams.events$('updates'),
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
-      report: (diagnostic) => this.#lifecycle.report(diagnostic),
+      report: this.driver.report,
       scheduler: this.environment.scheduler,
       clock: this.environment.clock,
     })
@@ -189,19 +122,25 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   owner(key: string, options?: OwnerOptions): PeerName | undefined {
-    return this.#ownership.owner(key, options)
+    return highestScoring(key, this.#candidates(checkedRole(key, options)))
   }
 
   owners(key: string, options?: OwnerOptions): readonly PeerName[] {
-    return this.#ownership.owners(key, options)
+    return rankedByScore(key, this.#candidates(checkedRole(key, options)))
   }
 
   owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined> {
-    return this.#ownership.owner$(key, options)
+    const role = checkedRole(key, options)
+    return this.states
+      .follow$([changes.peers, changes.status], () => highestScoring(key, this.#candidates(role)))
+      .pipe(
+        skipWhile((owner) => owner === undefined),
+        distinctUntilChanged(),
+      )
   }
 
   suspect(peer: PeerName): void {
-    this.#lifecycle.running?.suspect(peer)
+    this.driver.feed({ kind: 'suspected', peer })
   }
 
   get members(): ReadonlyMap<PeerName, Peer> {
@@ -209,17 +148,10 @@ export class GossipInstance<V extends object> implements Gossip<V> {
   }
 
   values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>> {
-    this.#values.checkKey(key)
-    return merge(this.#streams.changesOf$(key), this.#streams.peerChanges$).pipe(
-      currentState(() => this.#views.byPeer(key)),
-      distinctUntilChanged(sameValues),
-      map(valuesOf),
-    )
-  }
-
-  /** Starts synchronously over a transport that is already bound. Simulations call this instead of `start`. */
-  run(bound: Address): void {
-    this.#lifecycle.run(bound)
+    this.values.checkKey(key)
+    return this.states
+      .follow$([key, changes.peers], () => this.#views.byPeer(key))
+      .pipe(distinctUntilChanged(sameValues), map(valuesOf))
   }
 
   /** Like `entries`, with each value as the JSON that travels. */
@@ -234,24 +166,30 @@ export class GossipInstance<V extends object> implements Gossip<V> {
 
   /** Emits when a member, also this node, has changed one of these keys; by default any key of the application. */
   changedKeys$(keys?: readonly string[]): Observable<Required<KeyChange>> {
-    const streams = this.#streams
-    const changes$ = keys === undefined ? streams.keyChanges$ : merge(...keys.map((key) => streams.changesOf$(key)))
+    const { streams } = this
+    const changes$ =
+      keys === undefined
+        ? streams.events$('keyChanges').pipe(ofApplication())
+        : merge(...keys.map((key) => streams.changesOf$(key)))
     return changes$.pipe(map(({ peer = this.name, key }) => ({ peer, key })))
   }
 
-  /** The state machine, for simulations and dashboards; `undefined` before `start`. */
-  get node(): GossipNode | undefined {
-    return this.#lifecycle.running?.node
+  #candidates(role: string | undefined): readonly PeerName[] {
+    const { node } = this
+    if (node === undefined || !this.streams.hasJoined || this.isStopping) return []
+    const takesWork = !this.isDraining && !node.isObserver && !node.isViewStale(this.environment.clock())
+    return candidates(node, takesWork, role)
   }
 
-  /** For `openChannels`; `undefined` unless the node runs. */
-  get network(): NodeNetwork | undefined {
-    return this.#lifecycle.network
-  }
-
-  /** The wire format. See `Lifecycle.codec`. */
-  codec(): Codec {
-    return this.#lifecycle.codec()
+  /** A node computes phi only when asked, so this stream asks while it has a subscriber. */
+  #phiSamples(): Observable<PhiSample> {
+    const samples$ = this.streams.events$('phi')
+    const asking$ = interval(this.config.settings.evaluationIntervalMs, this.environment.scheduler).pipe(
+      tap(() => this.driver.feed({ kind: 'sample' })),
+      ignoreElements(),
+      takeUntil(samples$.pipe(ignoreElements(), endWith('end'))),
+    )
+    return merge(samples$, asking$).pipe(share())
   }
 
   /** A write after the stop does not throw: timers of the application often outlive the node, and would end the process. */
@@ -261,6 +199,6 @@ export class GossipInstance<V extends object> implements Gossip<V> {
     const message =
       `${method}(${JSON.stringify(key)}) after this node has stopped: this write and all later ones are ignored; ` +
       'stop writing when status$ emits "stopped"'
-    this.#lifecycle.report({ kind: 'stopped', message, key })
+    this.driver.report({ kind: 'stopped', message, key })
   }
 }

@@ -1,41 +1,45 @@
 import {
-  auditTime,
+  count,
   defer,
+  distinctUntilChanged,
   filter,
   firstValueFrom,
   interval,
   merge,
-  queueScheduler,
   skip,
+  take,
   takeUntil,
-  tap,
   throwIfEmpty,
 } from 'rxjs'
-import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
-import type { Diagnostic as Reported } from '../core/events.js'
-import type { Codec } from '../core/protocol/codec.js'
 import type { GossipNode } from '../core/node.js'
-import type { Effect } from '../core/step.js'
+import type { Codec } from '../core/protocol/codec.js'
+import { rolesKey } from '../core/state/member-entries.js'
+import type { Command, Effect } from '../core/step.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
+import { TaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
-import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
-import type { NodeNetwork } from './channels.js'
-import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
-import { codecOf } from './security/codec-of.js'
-import type { GossipEnvironment } from './environment.js'
-import { advertisedAddress, isDiscovered, movedHost, type Place } from './local-address.js'
-import { seedLists } from './seeds.js'
-import { NodeKeys } from './security/node-keys.js'
-import { type OwnValues } from './own-values.js'
-import { Running } from './running.js'
-import { Draining, invalidTimeout, isTimeout } from './draining.js'
-import { StatusStream } from './status.js'
-import { type Streams } from './streams.js'
-import { TrafficCounter } from './traffic.js'
-import type { LeaveOptions, NodeStatus } from './types.js'
-import type { Transport } from '../network/transport/transport.js'
 import { messageOf, stackOf } from '../lib/show.js'
+import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
+import type { Transport } from '../network/transport/transport.js'
+import { jsonSizes } from '../network/wire/sizes.js'
+import type { NodeNetwork } from './channels.js'
+import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
+import { Draining, invalidTimeout, isTimeout } from './draining.js'
+import { createNode, Driver } from './driver.js'
+import type { GossipEnvironment } from './environment.js'
+import { addressMoves, advertisedAddress, isDiscovered, type Place } from './local-address.js'
+import type { Config } from './options/config.js'
+import { OwnValues } from './own-values.js'
+import { problemInput } from './problem-input.js'
+import { codecOf } from './security/codec-of.js'
+import { NodeKeys } from './security/node-keys.js'
+import { seedLists } from './seed-lookup.js'
+import { changes, States } from './states.js'
+import { Streams } from './streams.js'
+import { TrafficCounter } from './traffic.js'
+import { TypedValues } from './typed-values.js'
+import type { DrainOptions, LeaveOptions, NodeStatus } from './types.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
@@ -45,10 +49,6 @@ const flushMs = 500
  * a process that may hold the name, `start` waits for the result.
  */
 const nameCheckMs = 1000
-
-/** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
-const addressCheckMs = 5000
-const promptCheckMs = 100
 
 /** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
 const leaveTimeoutMs = 8000
@@ -62,16 +62,28 @@ const stoppedWhileStarting = 'stopped while starting'
 /** The first node that listened with each transport. A second node that gets the same transport by mistake must not close it. */
 const transportOwners = new WeakMap<Transport, object>()
 
-/** Starts and stops a node. While the node runs, this class subscribes to the protocol and carries out its effects. */
-export class Lifecycle<V extends object> {
-  readonly status = new StatusStream()
-  readonly keys: NodeKeys
-  readonly draining: Draining
-  readonly trafficCounter = new TrafficCounter()
-  #running: Running | undefined
+/** The part of `GossipInstance` that puts a node together, starts it and stops it. `Gossip` documents the public members. */
+export abstract class Lifecycle<V extends object> {
+  readonly #queue = new TaskQueue((cause) => this.#abort(cause))
+  protected readonly states = new States(this.#queue)
+  protected readonly trafficCounter = new TrafficCounter()
+  protected readonly values: TypedValues<V>
+  protected readonly streams: Streams<V>
+  protected readonly driver: Driver
+  protected readonly own: OwnValues<V>
+  protected readonly keys: NodeKeys
+  protected readonly draining: Draining
+  /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
+  protected isDraining = false
+  /** True from the first call of `stop` on. */
+  protected isStopping = false
+
+  readonly status$ = this.states.follow$([changes.status], () => this.status).pipe(distinctUntilChanged())
+  readonly #stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+  /** Emits once, also to later subscribers, and also if the node joins while it drains. */
+  readonly #joined$ = this.states.follow$([changes.status], () => this.streams.hasJoined).pipe(filter(Boolean), take(1))
   #bound: Address | undefined
   #starting: Promise<void> | undefined
-  #isStopping = false
   /** Why the node stops, unless the application asked for it. */
   #reason: Error | undefined
   #close: (() => void) | undefined
@@ -80,45 +92,41 @@ export class Lifecycle<V extends object> {
   })
 
   constructor(
-    private readonly config: Config,
-    private readonly environment: GossipEnvironment,
-    private readonly streams: Streams<V>,
-    private readonly own: OwnValues<V>,
+    readonly config: Config,
+    readonly environment: GossipEnvironment,
   ) {
-    this.keys = new NodeKeys(config, streams.peerChanges$, environment.clock, (diagnostic) => this.report(diagnostic))
-    this.draining = new Draining(this, this.status, environment.scheduler, (diagnostic) => this.report(diagnostic))
+    this.values = new TypedValues(config, jsonSizes)
+    this.streams = new Streams(this.states, this.values, () => this.node?.own)
+    this.driver = new Driver(environment, this.#queue, {
+      stepped: (effects) => this.#stepped(effects),
+      reported: (diagnostic) => this.streams.report(diagnostic),
+      failed: (cause) => this.#abort(cause),
+    })
+    this.own = new OwnValues(this.values, this.driver, config.settings.maxKeysPerPeer, environment.clock)
+    this.keys = new NodeKeys(config, this.driver, this.states, environment.clock)
+    this.draining = new Draining(this.driver, this.#stopped$, environment.scheduler)
   }
 
-  /** `undefined` until the transport is bound. */
-  get running(): Running | undefined {
-    return this.#running
+  get status(): NodeStatus {
+    return this.streams.status
   }
 
+  /** The state machine, for simulations and dashboards; `undefined` before `start`. */
+  get node(): GossipNode | undefined {
+    return this.driver.node
+  }
+
+  /** For `openChannels`; `undefined` unless the node runs. */
   get network(): NodeNetwork | undefined {
-    const [bound, running] = [this.#bound, this.#running]
-    if (bound === undefined || running === undefined || this.isStopping) return undefined
+    const { driver, trafficCounter } = this
+    if (this.#bound === undefined || this.isStopping) return undefined
     return {
-      bound,
+      bound: this.#bound,
       keyring: this.keys.keyring,
-      trafficCounter: this.trafficCounter,
-      report: (diagnostic) => this.report(diagnostic),
-      reportProblem: (problem) => running.reportProblem(problem),
+      trafficCounter,
+      report: driver.report,
+      reportProblem: (problem) => driver.feed(problemInput(problem)),
     }
-  }
-
-  /** True from the first call of `stop` on. */
-  get isStopping(): boolean {
-    return this.#isStopping
-  }
-
-  get joinedNode(): GossipNode | undefined {
-    const node = this.#running?.node
-    return node?.hasJoined === true && !this.isStopping ? node : undefined
-  }
-
-  get takesWork(): boolean {
-    if (this.draining.hasBegun || this.config.settings.isObserver) return false
-    return this.#running?.node.isViewStale(this.environment.clock()) === false
   }
 
   start(): Promise<void> {
@@ -134,60 +142,70 @@ export class Lifecycle<V extends object> {
   }
 
   async joined(): Promise<void> {
-    await firstValueFrom(this.status.joined$.pipe(takeUntil(this.status.stopped$)), { defaultValue: undefined })
-    const { kind, reason } = this.status.current
+    await firstValueFrom(this.#joined$, { defaultValue: undefined })
+    const { kind, reason } = this.status
     if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+  }
+
+  async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
+    if (timeoutMs !== undefined && !isTimeout(timeoutMs)) throw invalidTimeout(timeoutMs)
+    this.#beginToDrain()
+    await this.draining.untilNoticed()
+    if (timeoutMs !== undefined) await this.draining.untilAtRest$(timeoutMs, false).forEach(() => undefined)
   }
 
   leave({ timeoutMs = leaveTimeoutMs }: LeaveOptions = {}): Promise<void> {
     if (!isTimeout(timeoutMs)) return Promise.reject(invalidTimeout(timeoutMs))
-    const running = this.#running
-    if (running === undefined || this.isStopping) return this.stop()
-    this.draining.beforeGoodbye$(timeoutMs).subscribe({
-      error: (cause: unknown) => this.#abort(cause),
-      complete: () => {
-        if (!this.isStopping) running.command({ kind: 'leave' })
-        void this.stop()
-      },
-    })
+    if (this.node === undefined || this.isStopping) return this.stop()
+    this.#beginToDrain()
+    // The subscribers of the status may begin a handover, so the wait begins after them.
+    this.#queue.run(() =>
+      this.driver.follow(this.draining.untilAtRest$(timeoutMs, true).pipe(count()), () => this.#sayGoodbye()),
+    )
     return this.#closed
   }
 
   stop(): Promise<void> {
-    if (!this.#isStopping) {
-      this.#isStopping = true
-      if (this.#running === undefined) queueScheduler.schedule(() => this.#end())
-      else this.#running.stop()
-    }
+    if (this.isStopping) return this.#closed
+    this.isStopping = true
+    // Each part is a task of its own, so that an error in one does not keep the port open.
+    this.#queue.runNow(() => {
+      this.#queue.run(() => this.driver.close())
+      this.#queue.run(() => this.keys.close())
+      this.#queue.run(() => this.streams.reach({ kind: 'stopped', ...(this.#reason && { reason: this.#reason }) }))
+      this.#queue.run(() => this.streams.complete())
+      this.#queue.run(() => this.#close?.())
+    })
     return this.#closed
   }
 
-  /** Begins to gossip over a transport that is bound already. `start` calls this after binding. */
+  /** Begins to gossip over a transport that is bound already. `start` calls this after binding, and a simulation instead of `start`. */
   run(bound: Address): void {
-    const { config, environment } = this
+    const { config, environment, driver } = this
     const address = advertisedAddress(config, bound)
     refuseLoopbackOnNetwork(config, address)
     refuseTooSmallMessages(config, address)
     const now = environment.clock()
     const place = { advertised: address, bound }
-    const running = new Running(config, environment, place, now)
-    this.#running = running
+    const node = createNode(config, place, environment.random, now)
     this.#bound = bound
     this.#starting ??= Promise.resolve() // `start` has nothing left to do
-    running
-      .steps$()
-      .pipe(tap((effects) => effects.forEach((effect) => this.#carryOut(running, effect))))
-      .subscribe({ error: (cause: unknown) => this.#abort(cause), complete: () => this.#end() })
-    running.publishRoles()
-    if (this.draining.hasBegun) running.command({ kind: 'drain' })
-    this.status.reach({ kind: running.node.hasJoined ? 'joined' : 'joining' })
-    this.streams.changeSelf()
-    this.keys.run(running)
-    this.own.start(running, now)
-    if (!this.isStopping) this.#followSeeds(running, place)
-    if (isDiscovered(config, bound)) this.#watchAddress(running, bound)
+    // As one task, so that the calls of subscribers follow all of this.
+    this.#queue.runNow(() => {
+      driver.start(node, config)
+      // The roles are the first write, so that peers learn them together with the node.
+      const { roles } = config
+      if (roles.length > 0) this.#command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+      if (this.isDraining) this.#command({ kind: 'drain' })
+      this.#reach(node.hasJoined ? 'joined' : 'joining')
+      this.keys.publish()
+      this.own.start(now)
+    })
+    if (this.isStopping) return
+    this.#followSeeds(node, place)
+    if (isDiscovered(config, bound)) this.#followAddress(node, bound)
     for (const found of [selfAsOnlySeed(config, address), unencrypted(config, place, environment.transport)]) {
-      if (found !== undefined) running.report(found)
+      if (found !== undefined) driver.report(found)
     }
   }
 
@@ -196,24 +214,17 @@ export class Lifecycle<V extends object> {
     return this.trafficCounter.counted(codecOf(this.config, this.keys.keyring, () => this.environment.clock().wallMs))
   }
 
-  /** Reports in order: after all subscribers have received the event that caused the report. */
-  report(diagnostic: Reported): void {
-    if (this.#running === undefined || this.isStopping) {
-      queueScheduler.schedule(() => this.streams.report(diagnostic))
-    } else this.#running.report(diagnostic)
-  }
-
   async #startOnce(): Promise<void> {
     await this.#listen()
-    const isUncontested = (): boolean => this.#running?.node.isNameContested !== true
+    const isUncontested = (): boolean => this.node?.isNameContested !== true
     const timeout$ = interval(nameCheckMs, this.environment.scheduler).pipe(filter(isUncontested))
-    await firstValueFrom(merge(this.status.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
+    await firstValueFrom(merge(this.status$.pipe(filter(isSettled)), timeout$), { defaultValue: undefined })
     if (this.#reason !== undefined) throw this.#reason
   }
 
   async #listen(): Promise<void> {
     const { config, environment } = this
-    this.status.reach({ kind: 'joining' })
+    this.#reach('joining')
     if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
     await this.#unlessStopped(() => this.keys.open())
     const codec = this.codec()
@@ -228,46 +239,53 @@ export class Lifecycle<V extends object> {
   #unlessStopped<T>(step: () => Promise<T>): Promise<T> {
     const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(defer(step).pipe(takeUntil(this.status.stopped$), throwIfEmpty(stopped)))
+    return firstValueFrom(defer(step).pipe(takeUntil(this.#stopped$), throwIfEmpty(stopped)))
   }
 
-  #followSeeds(running: Running, place: Place): void {
-    const { config } = this
-    const report = (diagnostic: Reported): void => this.report(diagnostic)
-    const hasJoined = (): boolean => running.node.hasJoined
-    seedLists({ ...this.environment, ...place, config, joined$: this.status.joined$, hasJoined, report })
-      .pipe(skip(config.seedSource === undefined ? 1 : 0), takeUntil(this.status.stopped$)) // the node was created with the fixed seeds
-      .subscribe({ next: (seeds) => running.replaceSeeds(seeds), error: (cause: unknown) => this.#abort(cause) })
+  #followSeeds(node: GossipNode, place: Place): void {
+    const { config, driver } = this
+    const joining = { joined$: this.#joined$, hasJoined: (): boolean => node.hasJoined }
+    const seeds$ = seedLists({ ...this.environment, ...place, ...joining, config, report: driver.report })
+    const known = config.seedSource === undefined ? 1 : 0 // the node was created with the fixed seeds
+    driver.follow(seeds$.pipe(skip(known)), (seeds) => driver.feed({ kind: 'seeds', seeds }))
   }
 
-  #watchAddress(running: Running, bound: Address): void {
-    const check = (): void => {
-      try {
-        const host = movedHost(running.node.own.address, bound)
-        if (host === undefined) return
-        sharedByTransport.get(bound)?.port?.resetConnections()
-        running.moveTo(Object.freeze({ host, port: bound.port }))
-        this.streams.changeSelf()
-      } catch (cause) {
-        running.report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
-      }
-    }
-    const { scheduler } = this.environment
-    // Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
-    merge(interval(addressCheckMs, scheduler), running.evaluations$.pipe(auditTime(promptCheckMs, scheduler)))
-      .pipe(takeUntil(this.status.stopped$))
-      .subscribe({ next: check, error: (cause: unknown) => this.#abort(cause) })
+  #followAddress(node: GossipNode, bound: Address): void {
+    const { driver } = this
+    const moves$ = addressMoves(() => node.own.address, bound, driver, this.environment.scheduler)
+    driver.follow(moves$, (address) => {
+      sharedByTransport.get(bound)?.port?.resetConnections()
+      driver.feed({ kind: 'moved', address })
+    })
   }
 
-  #carryOut(running: Running, effect: Effect): void {
-    running.perform(effect)
-    this.streams.emit(effect)
-    this.keys.take(effect)
-    if (effect.kind === 'joined' || effect.kind === 'draining') {
-      this.status.reach({ kind: effect.kind })
-      if (this.draining.hasBegun) this.streams.changeSelf()
-    }
-    if (effect.kind === 'yielded') void this.#stopBecause(new NameConflictError(effect.message, effect.rival))
+  #stepped(effects: readonly Effect[]): void {
+    this.streams.emit(effects)
+    const yielded = effects.find((effect) => effect.kind === 'yielded')
+    if (yielded !== undefined) void this.#stopBecause(new NameConflictError(yielded.message, yielded.rival))
+  }
+
+  #command(command: Command): void {
+    this.driver.feed({ kind: 'command', command })
+  }
+
+  #reach(kind: NodeStatus['kind']): void {
+    this.#queue.run(() => this.streams.reach({ kind }))
+  }
+
+  #beginToDrain(): void {
+    if (this.isDraining || this.isStopping) return
+    this.isDraining = true
+    if (this.node === undefined) this.#reach('draining')
+    else this.#command({ kind: 'drain' })
+  }
+
+  /** As one task, so that no write of a subscriber follows the goodbye. */
+  #sayGoodbye(): void {
+    this.#queue.runNow(() => {
+      this.#command({ kind: 'leave' })
+      void this.stop()
+    })
   }
 
   /** Stops as `stop` does. If the transport cannot close, `stop` tells its caller; that must not hide the reason given here. */
@@ -276,24 +294,15 @@ export class Lifecycle<V extends object> {
     return this.stop().catch(() => undefined)
   }
 
-  /** All subscribers have received everything: completes the streams and closes the transport. */
-  #end(): void {
-    const reason = this.#reason
-    this.keys.close()
-    this.streams.complete()
-    this.status.reach(reason === undefined ? { kind: 'stopped' } : { kind: 'stopped', reason })
-    this.#close?.()
-  }
-
   /** The core or a part of the environment threw. The state is no longer reliable, so the node stops. The process continues. */
   #abort(cause: unknown): void {
     this.#reason ??= asError(cause)
-    void this.#stopBecause(cause)
+    this.driver.close()
     const message =
       'this node stops because of an unexpected error; create a new node, and report a bug unless the error comes from a ' +
       `custom transport or environment: ${stackOf(cause)}`
-    this.report({ kind: 'internal-error', message })
-    this.#end()
+    this.driver.report({ kind: 'internal-error', message })
+    void this.#stopBecause(cause)
   }
 
   async #closeTransport(): Promise<void> {

@@ -1,5 +1,7 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
+import { auditTime, interval, merge, mergeMap, type Observable, type SchedulerLike } from 'rxjs'
+import type { Diagnostic } from '../core/events.js'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'
@@ -25,6 +27,33 @@ export const movedHost = (current: Address, bound: Address): string | undefined 
   const external = externalHosts(bound)
   return external.length === 1 && external[0] !== current.host ? external[0] : undefined
 }
+
+/** How often a node checks that the machine still has the discovered address. A new DHCP lease or another network changes it. */
+const addressCheckMs = 5000
+const promptCheckMs = 100
+
+/**
+ * Each new address of a node that has discovered its own.
+ *
+ * Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
+ */
+export const addressMoves = (
+  current: () => Address,
+  bound: Address,
+  { unanswered$, report }: { readonly unanswered$: Observable<void>; readonly report: (found: Diagnostic) => void },
+  scheduler: SchedulerLike,
+): Observable<Address> =>
+  merge(interval(addressCheckMs, scheduler), unanswered$.pipe(auditTime(promptCheckMs, scheduler))).pipe(
+    mergeMap(() => {
+      try {
+        const host = movedHost(current(), bound)
+        return host === undefined ? [] : [Object.freeze({ host, port: bound.port })]
+      } catch (cause) {
+        report({ kind: 'transport', message: `the node keeps its address for now: ${messageOf(cause)}` })
+        return []
+      }
+    }),
+  )
 
 /** Whether a host is an address of this machine. A node that is bound to every interface listens there. */
 export const isOfThisMachine = (host: string): boolean => {

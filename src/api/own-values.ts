@@ -4,28 +4,34 @@ import type { Json } from '../core/lib/json.js'
 import { GossipError, ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Diagnostic } from '../core/events.js'
-import type { Running } from './running.js'
+import type { Command } from '../core/step.js'
+import type { Driver } from './driver.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
 
+/** A write that the core has not handled yet. `value` is `undefined` for a deletion, and `expiresAt` is in Unix ms. */
+interface WaitingWrite {
+  readonly value: Json | undefined
+  readonly expiresAt: number
+}
+
 /** Writes and reads this node's values. A read returns the latest write, even if the core has not handled that write yet. */
 export class OwnValues<V extends object> {
-  /** Values set before `start`, in the order of writing. `expiresAt` is in Unix ms. */
-  readonly #beforeStart = new Map<string, { readonly value: Json; readonly expiresAt: number }>()
-  #running: Running | undefined
+  /** The latest write of each key from before the start, or from a subscriber. In the order of writing. */
+  readonly #waiting = new Map<string, WaitingWrite>()
 
   constructor(
     private readonly values: TypedValues<V>,
+    private readonly driver: Driver,
     private readonly maxKeys: number,
     private readonly clock: Clock,
   ) {}
 
-  /** Publishes the values that were set before the start. Subscribers may read and write during this loop. */
-  start(running: Running, now: Instant): void {
-    this.#running = running
-    for (const [key, { value, expiresAt }] of this.#beforeStart) {
-      this.#beforeStart.delete(key)
-      if (expiresAt > now.wallMs) running.command({ kind: 'set', key, value, expiresInMs: expiresAt - now.wallMs })
+  /** Publishes the values that were set before the start. */
+  start({ wallMs }: Instant): void {
+    for (const [key, { value, expiresAt }] of [...this.#waiting]) {
+      if (value === undefined || expiresAt <= wallMs) this.#waiting.delete(key)
+      else this.#write({ kind: 'set', key, value, expiresInMs: expiresAt - wallMs }, expiresAt)
     }
   }
 
@@ -38,15 +44,13 @@ export class OwnValues<V extends object> {
         limit: { name: 'maxKeysPerPeer', max: this.maxKeys },
       })
     }
-    this.#beforeStart.delete(key)
-    if (this.#running === undefined) this.#beforeStart.set(key, { value: json, expiresAt: wallMs + inMs })
-    else this.#running.command({ kind: 'set', key, value: json, expiresInMs: inMs, bytes })
+    this.#write({ kind: 'set', key, value: json, expiresInMs: inMs, bytes }, wallMs + inMs)
   }
 
   delete(key: keyof V & string): void {
     this.values.checkKey(key)
-    this.#beforeStart.delete(key)
-    this.#running?.command({ kind: 'delete', key })
+    if (this.driver.node === undefined) this.#waiting.delete(key)
+    else this.#write({ kind: 'delete', key }, Infinity)
   }
 
   get<K extends keyof V & string>(key: K): V[K] | undefined {
@@ -55,27 +59,36 @@ export class OwnValues<V extends object> {
     return json === undefined ? undefined : (this.values.valueOf('this node', key, json) as V[K] | undefined)
   }
 
+  #write(command: Extract<Command, { key: string }>, expiresAt: number): void {
+    const { node, queue } = this.driver
+    if (node === undefined || queue.isBusy) {
+      const { key } = command
+      const write = { value: command.kind === 'set' ? command.value : undefined, expiresAt }
+      this.#waiting.delete(key)
+      this.#waiting.set(key, write)
+      if (node === undefined) return
+      queue.run(() => this.#waiting.get(key) === write && this.#waiting.delete(key))
+    }
+    this.driver.feed({ kind: 'command', command })
+  }
+
   /** Whether the key would exceed `maxKeysPerPeer`. Only keys with a value count, even if their writes still wait. */
   #exceedsMaxKeys(key: string): boolean {
-    const running = this.#running
-    const waiting = this.#beforeStart.size
-    if (this.#beforeStart.has(key)) return false
-    if (running === undefined) return waiting >= this.maxKeys
-    const { queued } = running
-    const { writes } = running.node
-    if (waiting + writes.keyCount + queued.size < this.maxKeys) return false
-    const latest = queued.get(key)
-    if (latest === undefined ? writes.has(key) : latest.value !== undefined) return false
-    return waiting + writes.keyCount + queued.addedKeys((other) => writes.has(other)) >= this.maxKeys
+    const writes = this.driver.node?.writes
+    let keys = writes?.keyCount ?? 0
+    if (keys + this.#waiting.size < this.maxKeys) return false
+    const latest = this.#waiting.get(key)
+    if (latest === undefined ? writes?.has(key) === true : latest.value !== undefined) return false
+    for (const [other, { value }] of this.#waiting)
+      keys += Number(value !== undefined) - Number(writes?.has(other) === true)
+    return keys >= this.maxKeys
   }
 
   #json(key: string): Json | undefined {
     const now = this.clock()
-    const running = this.#running
-    const early = this.#beforeStart.get(key)
-    if (early !== undefined) return early.expiresAt > now.wallMs ? early.value : undefined
-    const queued = running?.queued.get(key)
-    return queued === undefined ? running?.node.ownValue(key, now) : queued.value
+    const waiting = this.#waiting.get(key)
+    if (waiting === undefined) return this.driver.node?.ownValue(key, now)
+    return waiting.expiresAt > now.wallMs ? waiting.value : undefined
   }
 }
 

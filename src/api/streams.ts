@@ -1,24 +1,14 @@
-import {
-  endWith,
-  filter,
-  ignoreElements,
-  interval,
-  merge,
-  type Observable,
-  type SchedulerLike,
-  share,
-  Subject,
-  takeUntil,
-  tap,
-} from 'rxjs'
-import type { Diagnostic as Reported, Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/events.js'
+import { type Observable, Subject } from 'rxjs'
+import type { Diagnostic as Reported, Heartbeat, MembershipEvent, Round } from '../core/events.js'
 import type { PeerName } from '../core/protocol/message.js'
+import { isMemberKey } from '../core/state/member-entries.js'
+import type { PeerState } from '../core/state/peer-state.js'
 import type { Effect } from '../core/step.js'
 import { KeyedSubject } from '../lib/keyed-subject.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
-import { isReserved } from './namespace.js'
+import { changes, type States } from './states.js'
 import type { TypedValues } from './typed-values.js'
-import type { PhiSample, Update } from './types.js'
+import type { NodeStatus, PhiSample, Update } from './types.js'
 
 /** A published value has changed. */
 export interface KeyChange {
@@ -27,121 +17,144 @@ export interface KeyChange {
   readonly key: string
 }
 
-/** Turns the effects of a node into the streams of the application. All are hot and replay nothing. */
+/** The events of a node, by the name of their stream. Updates and key changes include the reserved keys. */
+interface Events<V extends object> {
+  readonly updates: Update<V>
+  readonly keyChanges: KeyChange
+  readonly membership: MembershipEvent
+  readonly diagnostics: Diagnostic
+  readonly rounds: Round
+  readonly heartbeats: Heartbeat
+  readonly phi: PhiSample
+}
+
+/** A node may skip a status, but never returns to one. */
+const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined', 'draining', 'stopped']
+
+/**
+ * Turns the effects of each step into the streams of the application. This class alone decides their order:
+ *
+ * 1. The step has changed the state already, so all getters show its result.
+ * 2. Each stream of a changed state emits once.
+ * 3. The events follow, in the order in which they happened.
+ * 4. If the node has joined, its status changes last, so that `joined` follows the events that brought the cluster's state.
+ *
+ * Call the methods that emit only from a task of the node's queue.
+ */
 export class Streams<V extends object> {
-  readonly #updates = new Subject<Update<V>>()
-  readonly #keyChanges = new Subject<KeyChange>()
+  status: NodeStatus = { kind: 'idle' }
+  /** Unlike the status, this also shows that a node has joined while it drains. */
+  hasJoined = false
+
+  readonly #events: { readonly [Name in keyof Events<V>]: Subject<Events<V>[Name]> } = {
+    updates: new Subject(),
+    keyChanges: new Subject(),
+    membership: new Subject(),
+    diagnostics: new Subject(),
+    rounds: new Subject(),
+    heartbeats: new Subject(),
+    phi: new Subject(),
+  }
   readonly #changesByKey = new KeyedSubject<KeyChange>()
-  readonly #membership = new Subject<MembershipEvent>()
-  readonly #peerChanges = new Subject<void>()
-  readonly #selfChanges = new Subject<void>()
-  readonly #diagnostics = new Subject<Diagnostic>()
-  readonly #rounds = new Subject<Round>()
-  readonly #heartbeats = new Subject<Heartbeat>()
-  readonly #pressure = new Subject<Pressure>()
-  readonly #phi = new Subject<PhiSample>()
+  /** This node as `members$` has last shown it. */
+  #self: Pick<PeerState, 'address' | 'generation' | 'status'> | undefined
 
-  /** Updates of the application's keys and of reserved keys. */
-  readonly allUpdates$ = this.#updates.asObservable()
-  readonly updates$ = this.#updates.pipe(filter(({ key }) => !isReserved(key)))
-  /** The changes of the application's keys, on all members. */
-  readonly keyChanges$ = this.#keyChanges.pipe(filter(({ key }) => !isReserved(key)))
-  readonly membership$ = this.#membership.asObservable()
-  readonly failures$ = this.#membership.pipe(filter((event): event is Failure => event.kind === 'failed'))
-  /** Emits after each change of the peer table. */
-  readonly peerChanges$ = this.#peerChanges.asObservable()
-  /** Emits when this node gets its address, when the address changes, and when the node drains. */
-  readonly selfChanges$ = this.#selfChanges.asObservable()
-  readonly diagnostics$ = this.#diagnostics.asObservable()
-  readonly rounds$ = this.#rounds.asObservable()
-  readonly heartbeats$ = this.#heartbeats.asObservable()
-  readonly pressure$ = this.#pressure.asObservable()
-  readonly phi$ = this.#phi.asObservable()
+  constructor(
+    private readonly states: States,
+    private readonly values: TypedValues<V>,
+    /** Returns `undefined` before the start. */
+    private readonly own: () => PeerState | undefined,
+  ) {}
 
-  constructor(private readonly values: TypedValues<V>) {}
+  events$<Name extends keyof Events<V>>(name: Name): Observable<Events<V>[Name]> {
+    return this.#events[name].asObservable()
+  }
 
   /** The changes of one key, on all members. A subscriber costs nothing when other keys change. */
   changesOf$(key: string): Observable<KeyChange> {
     return this.#changesByKey.of$(key)
   }
 
-  /** Emits an effect on the matching stream, if there is one. */
-  emit(effect: Effect): void {
-    switch (effect.kind) {
-      case 'update': {
-        const { update, refused } = this.values.update(effect.update)
-        if (update !== undefined) {
-          this.#updates.next(update)
-          this.#changeKey(update)
-        }
-        if (refused !== undefined) this.report(refused)
-        return
-      }
-      case 'own-update':
-        return this.#changeKey(effect)
-      case 'membership':
-        return this.#membership.next(effect.event)
-      case 'peers':
-        return this.#peerChanges.next()
-      case 'diagnostic':
-        return this.report(effect.diagnostic)
-      case 'round':
-        return this.#rounds.next(effect.round)
-      case 'heartbeat':
-        return this.#heartbeats.next(effect.heartbeat)
-      case 'pressure':
-        return this.#pressure.next(effect.pressure)
-      case 'phi':
-        return this.#phi.next(effect.phis)
-      case 'send':
-      case 'reply':
-      case 'joined':
-      case 'draining':
-      case 'yielded': // the application sees these three in the status
-    }
+  /** Emits the effects of one step. */
+  emit(effects: readonly Effect[]): void {
+    for (const effect of effects) this.#noteChange(effect)
+    this.#emitStates()
+    for (const effect of withoutVoidUpdates(effects)) this.#emitEvent(effect)
+    if (effects.some(({ kind }) => kind === 'joined')) this.reach({ kind: 'joined' })
   }
 
-  changeSelf(): void {
-    this.#selfChanges.next()
+  /** Changes the status outside of a step. */
+  reach(status: NodeStatus): void {
+    this.#setStatus(status)
+    this.#emitStates()
   }
 
   report(reported: Reported): void {
-    this.#diagnostics.next(withSeverity(reported))
+    this.#events.diagnostics.next(withSeverity(reported))
   }
 
   /** Completes all streams except `diagnostics$`, which also reports writes that come after the stop. */
   complete(): void {
-    this.#updates.complete()
-    this.#keyChanges.complete()
+    this.states.complete()
+    for (const [name, events] of Object.entries(this.#events)) if (name !== 'diagnostics') events.complete()
     this.#changesByKey.complete()
-    this.#membership.complete()
-    this.#peerChanges.complete()
-    this.#selfChanges.complete()
-    this.#rounds.complete()
-    this.#heartbeats.complete()
-    this.#pressure.complete()
-    this.#phi.complete()
+  }
+
+  #setStatus(status: NodeStatus): void {
+    if (statusOrder.indexOf(status.kind) > statusOrder.indexOf(this.status.kind)) this.status = status
+    this.hasJoined ||= status.kind === 'joined'
+    this.states.change(changes.status)
+  }
+
+  #noteChange(effect: Effect): void {
+    const { states } = this
+    if (effect.kind === 'update') states.change(effect.update.key)
+    else if (effect.kind === 'own-update') states.change(isMemberKey(effect.key) ? changes.self : effect.key)
+    else if (effect.kind === 'peers' || effect.kind === 'pressure') states.change(changes[effect.kind])
+    else if (effect.kind === 'draining') this.#setStatus({ kind: 'draining' })
+  }
+
+  #emitStates(): void {
+    const [own, self] = [this.own(), this.#self]
+    if (own && (own.address !== self?.address || own.generation !== self.generation || own.status !== self.status)) {
+      this.#self = { address: own.address, generation: own.generation, status: own.status }
+      this.states.change(changes.self)
+    }
+    this.states.emit()
+  }
+
+  #emitEvent(effect: Effect): void {
+    const events = this.#events
+    if (effect.kind === 'update') {
+      const { update, refused } = this.values.update(effect.update)
+      if (update !== undefined) {
+        events.updates.next(update)
+        this.#changeKey(update)
+      }
+      if (refused !== undefined) this.report(refused)
+    } else if (effect.kind === 'own-update') this.#changeKey(effect)
+    else if (effect.kind === 'membership') events.membership.next(effect.event)
+    else if (effect.kind === 'diagnostic') this.report(effect.diagnostic)
+    else if (effect.kind === 'round') events.rounds.next(effect.round)
+    else if (effect.kind === 'heartbeat') events.heartbeats.next(effect.heartbeat)
+    else if (effect.kind === 'phi') events.phi.next(effect.phis)
   }
 
   #changeKey(change: KeyChange): void {
-    if (this.#keyChanges.observed) this.#keyChanges.next(change)
+    if (this.#events.keyChanges.observed) this.#events.keyChanges.next(change)
     this.#changesByKey.next(change.key, change)
   }
 }
 
+const removesValues = (effect: Effect): effect is Extract<Effect, { kind: 'membership' }> =>
+  effect.kind === 'membership' && (effect.event.kind === 'restarted' || effect.event.kind === 'forgotten')
+
 /**
- * Samples of phi, one each `intervalMs` from the first subscription on. A node computes phi only when asked, so this calls `ask`
- * while somebody is subscribed; the sample then arrives on `samples$`.
- *
- * Shared; completes with `samples$`.
+ * Drops the updates of a peer that restarts or is forgotten later in the same step. That event removes the values anyway, and
+ * `peers` would list another process for such an update, or none.
  */
-export function phiSamples(
-  samples$: Observable<PhiSample>,
-  ask: () => void,
-  intervalMs: number,
-  scheduler: SchedulerLike,
-): Observable<PhiSample> {
-  const end$ = samples$.pipe(ignoreElements(), endWith('end'))
-  const asking$ = interval(intervalMs, scheduler).pipe(tap(ask), ignoreElements(), takeUntil(end$))
-  return merge(samples$, asking$).pipe(share())
+const withoutVoidUpdates = (effects: readonly Effect[]): readonly Effect[] => {
+  if (!effects.some(removesValues)) return effects
+  const removedAt = new Map(effects.flatMap((effect, i) => (removesValues(effect) ? [[effect.event.peer, i]] : [])))
+  return effects.filter((effect, i) => effect.kind !== 'update' || i > (removedAt.get(effect.update.peer) ?? -1))
 }

@@ -122,8 +122,16 @@ export type PhiSample = ReadonlyMap<PeerName, number>
 /**
  * One node of a gossip cluster. `V` maps each key to the type of its values.
  *
- * All streams are hot and never error. They complete when the node stops, except `diagnostics$`. A subscriber may call any method:
- * the call takes effect after all subscribers have received the current event.
+ * All streams are hot and never error. They complete when the node stops, except `diagnostics$`.
+ *
+ * The node handles one message, timer or call at a time, and each such step follows one order:
+ *
+ * 1. The getters show the result of the step.
+ * 2. The streams that give a new subscriber the current state emit, each at most once, in the order of their subscriptions.
+ * 3. The streams without replay emit the events, in the order in which they happened.
+ * 4. The calls that subscribers have made take effect. A subscriber may call any method.
+ *
+ * So `updates$.pipe(withLatestFrom(peers$))` sees the current peers, and so does `values$(key).pipe(withLatestFrom(peers$))`.
  *
  * The node freezes the values that it returns. To change one, `set` a copy.
  */
@@ -269,9 +277,9 @@ export interface Gossip<V extends object = AnyValues> {
    */
   suspect(peer: PeerName): void
 
-  /** `status`: the current one to a new subscriber, then each change. Ends with `stopped`. */
+  /** `status`: the current one to a new subscriber, then each change. `joined` follows the events of the join. Ends with `stopped`. */
   readonly status$: Observable<NodeStatus>
-  /** Changes of the keys of all other nodes, in the order in which their owner made them, each once. No replay. */
+  /** Changes of the keys of all other nodes, in the order in which their owner made them, each once. `peers` lists their peer. No replay. */
   readonly updates$: Observable<Update<V>>
   /** `peers`: the current map to a new subscriber, then one for each change. */
   readonly peers$: Observable<ReadonlyMap<PeerName, Peer>>

@@ -1,7 +1,7 @@
 import { concatMap, defer, filter, map, type Observable, Subject } from 'rxjs'
 import { KeyedSubject } from '../lib/keyed-subject.js'
 import { MapView, SortedMap } from '../lib/sorted-map.js'
-import { currentState, inOrder } from '../runtime/in-order.js'
+import { currentState, inOrder } from '../lib/in-order.js'
 import type { PresenceChange, PresenceEntry, PresenceList } from './types.js'
 
 /** The entries of one topic, by id and then by ref. */

@@ -13,7 +13,7 @@ export {
   incomingMessages,
   protocol,
   type ProtocolSources,
-} from '../runtime/protocol.js'
+} from './protocol.js'
 export { gossipRounds, heartbeatTicks, phiEvaluations, type RoundTiming, wakeUps } from '../runtime/timers.js'
 export type { Channel, Command, Effect, Input, StateMachine } from '../core/step.js'
 export type { Message } from '../core/protocol/message.js'

@@ -104,7 +104,7 @@ export class Replica {
   /** How many peers have this map and stay in the cluster, and how many of them have acknowledged. */
   holders(asked: number): { readonly staying: number; readonly acknowledged: number } {
     const staying = [...this.node.peers.values()].filter(
-      ({ name, isDraining }) => !isDraining && this.#peers.get(name)?.isLive === true,
+      ({ name, status, isDraining }) => status === 'alive' && !isDraining && this.#peers.get(name)?.isLive === true,
     )
     const acks = staying.map(({ name }) => Number(this.space.value(name, keys.ack(this.node.name))))
     return { staying: staying.length, acknowledged: acks.filter((ack) => ack >= asked && ack <= this.#asked).length }

@@ -6,7 +6,7 @@ import { jsonEqual } from '../core/lib/json.js'
 import { type Json, type Namespace, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { KeyedSubject } from '../lib/keyed-subject.js'
 import { messageOf, reasonOf, show } from '../lib/show.js'
-import { inOrder } from '../runtime/in-order.js'
+import { inOrder } from '../lib/in-order.js'
 import { type Entry, valueAt } from './entry.js'
 import type { SharedMapChange, SharedMapOptions } from './types.js'
 

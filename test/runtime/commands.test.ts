@@ -1,5 +1,5 @@
 import type { Command } from '../../src/core/step.js'
-import { commandInputs } from '../../src/runtime/protocol.js'
+import { commandInputs } from '../../src/protocol/protocol.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
 const set: Command = { kind: 'set', key: 'load', value: 1, expiresInMs: Infinity }

@@ -1,5 +1,5 @@
 import { left, right } from 'fp-ts/lib/Either.js'
-import { type Incoming, incomingMessages } from '../../src/runtime/protocol.js'
+import { type Incoming, incomingMessages } from '../../src/protocol/protocol.js'
 import { digestFrom } from '../support/messages.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 

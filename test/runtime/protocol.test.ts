@@ -1,6 +1,6 @@
 import { NEVER, Subject } from 'rxjs'
 import type { Effect, Input } from '../../src/core/step.js'
-import { protocol, type ProtocolSources } from '../../src/runtime/protocol.js'
+import { protocol, type ProtocolSources } from '../../src/protocol/protocol.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
 const inputs = { r: { kind: 'round' }, h: { kind: 'heartbeat' } } as const

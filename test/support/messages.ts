@@ -12,7 +12,7 @@ import type {
   ReplyMessage,
   DigestRow,
 } from '../../src/core/protocol/message.js'
-import type { Incoming } from '../../src/runtime/protocol.js'
+import type { Incoming } from '../../src/protocol/protocol.js'
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 
 // Messages, rows and deltas in one line each. A peer `b` listens at `b:9000`; all begin in the same millisecond.

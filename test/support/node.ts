@@ -6,7 +6,7 @@ import { formatAddress, parseAddress } from '../../src/core/lib/address.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { Settings } from '../../src/core/settings.js'
 import type { Command, Input } from '../../src/core/step.js'
-import { effectsOf, protocol, type Stepper, type Incoming } from '../../src/runtime/protocol.js'
+import { effectsOf, protocol, type Stepper, type Incoming } from '../../src/protocol/protocol.js'
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { at, cluster, epochMs, firstRun } from './messages.js'
 

@@ -1,15 +1,13 @@
 import * as t from 'io-ts'
 import { isDeepStrictEqual } from 'node:util'
-import { distinctUntilChanged, merge, type Observable, Subject } from 'rxjs'
+import { distinctUntilChanged, type Observable } from 'rxjs'
 import type { Clock } from '../../core/lib/clock.js'
-import type { Diagnostic } from '../../core/events.js'
 import type { PeerName } from '../../core/protocol/message.js'
-import type { Effect } from '../../core/step.js'
 import type { Config } from '../options/config.js'
 import type { KeyId } from '../../network/security/key.js'
 import { idOf, type Keyring, plain } from '../../network/security/keyring.js'
-import { currentState } from '../../runtime/in-order.js'
-import type { Running } from '../running.js'
+import type { Driver } from '../driver.js'
+import { changes, type States } from '../states.js'
 import type { PeerTable } from '../../core/membership/peer-table.js'
 import { jsonEqual } from '../../core/lib/json.js'
 import { KeySource } from './key-source.js'
@@ -19,20 +17,17 @@ export class NodeKeys {
   /** Live peers whose keys differ from those of this node. See `Gossip.otherKeys$`. */
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly KeyId[]>>
   readonly #source: KeySource | undefined
-  readonly #changes = new Subject<void>()
-  #running: Running | undefined
 
   constructor(
     { keys }: Config,
-    peerChanges$: Observable<void>,
+    private readonly driver: Driver,
+    private readonly states: States,
     private readonly clock: Clock,
-    report: (diagnostic: Diagnostic) => void,
   ) {
-    if (keys !== undefined) this.#source = new KeySource(keys, () => this.#publish(), report)
-    this.otherKeys$ = merge(this.#changes, peerChanges$).pipe(
-      currentState(() => this.#otherKeys()),
-      distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)),
-    )
+    if (keys !== undefined) this.#source = new KeySource(keys, () => this.publish(), driver.report)
+    this.otherKeys$ = states
+      .follow$([changes.peers, keyIdsEntry], () => this.#otherKeys())
+      .pipe(distinctUntilChanged((before, after) => isDeepStrictEqual(before, after)))
   }
 
   /** Resolves when there are keys, at once if the node needs none. */
@@ -46,36 +41,29 @@ export class NodeKeys {
     return this.#source?.keyring
   }
 
-  /** Publishes the key ids, now and after each change. */
-  run(running: Running): void {
-    this.#running = running
-    this.#publish()
-  }
-
-  /** Updates `otherKeys$` if the effect changes the key ids of a peer. */
-  take(effect: Effect): void {
-    // Stryker disable next-line ConditionalExpression: comparing after every effect gives the same result, only more slowly
-    if (effect.kind === 'update' && effect.update.key === keyIdsEntry) this.#changes.next()
+  /** Publishes the key ids, at the start and after each change. */
+  publish(): void {
+    const { driver } = this
+    if (this.#source === undefined || driver.node === undefined) return
+    driver.queue.run(() => this.states.change(keyIdsEntry)) // flow control may delay the write, but not `otherKeys$`
+    driver.feed({
+      kind: 'command',
+      command: { kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity },
+    })
   }
 
   close(): void {
     this.#source?.close()
-    this.#changes.complete()
   }
 
   get #ids(): readonly KeyId[] {
     return this.#source === undefined ? [plain] : this.#source.keyring.keys.map(idOf)
   }
 
-  #publish(): void {
-    if (this.#source === undefined || this.#running === undefined) return
-    this.#running.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
-    this.#changes.next()
-  }
-
   #otherKeys(): ReadonlyMap<PeerName, readonly KeyId[]> {
-    if (this.#running === undefined) return new Map<PeerName, readonly KeyId[]>()
-    return peersWithOtherKeys(this.#running.node.peers, this.#ids, this.clock().monotonicMs)
+    const { node } = this.driver
+    if (node === undefined) return new Map<PeerName, readonly KeyId[]>()
+    return peersWithOtherKeys(node.peers, this.#ids, this.clock().monotonicMs)
   }
 }
 

@@ -1,7 +1,7 @@
 import { delay, filter, map, merge, Subject, takeUntil, timer } from 'rxjs'
 import type { DigestMessage } from '../../../src/core/protocol/message.js'
 import { gossipRounds, heartbeatTicks } from '../../../src/runtime/timers.js'
-import type { Incoming } from '../../../src/runtime/protocol.js'
+import type { Incoming } from '../../../src/protocol/protocol.js'
 import { delta, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { nodeA, play, type Sources } from '../../support/node.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'

@@ -1,6 +1,6 @@
 import { Subject, VirtualTimeScheduler } from 'rxjs'
 import type { Command, Effect } from '../../../src/core/step.js'
-import { protocol, type Incoming } from '../../../src/runtime/protocol.js'
+import { protocol, type Incoming } from '../../../src/protocol/protocol.js'
 import { delta, digestFrom, entry, epochMs, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
 import { leave, nodeA, play, set } from '../../support/node.js'
 import { inVirtualTime } from '../../support/virtual-time.js'

@@ -17,8 +17,8 @@ import type { Clock } from '../core/lib/clock.js'
 import type { WireError } from '../core/protocol/codec.js'
 import type { Message } from '../core/protocol/message.js'
 import type { Channel, Command, Effect, Input, StateMachine } from '../core/step.js'
-import { inOrder } from './in-order.js'
-import { phiEvaluations, wakeUps } from './timers.js'
+import { inOrder } from '../lib/in-order.js'
+import { phiEvaluations, wakeUps } from '../runtime/timers.js'
 
 /** A decoded message or a decoding error, with the channel for the reply. */
 export interface Incoming extends Channel {

@@ -1,5 +1,5 @@
 import { Observable, share, Subject, take } from 'rxjs'
-import { inOrder } from '../../src/runtime/in-order.js'
+import { inOrder } from '../../src/lib/in-order.js'
 import { inVirtualTime } from '../support/virtual-time.js'
 
 describe('inOrder', () => {

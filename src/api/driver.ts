@@ -1,0 +1,169 @@
+import { isLeft } from 'fp-ts/lib/Either.js'
+import { map, merge, type Observable, Subject, Subscription, tap } from 'rxjs'
+import type { Diagnostic } from '../core/events.js'
+import { makeGeneration } from '../core/generation.js'
+import { formatAddress } from '../core/lib/address.js'
+import type { Instant } from '../core/lib/clock.js'
+import type { Random } from '../core/lib/random.js'
+import { GossipNode } from '../core/node.js'
+import type { Effect, Input } from '../core/step.js'
+import type { TaskQueue } from '../lib/in-order.js'
+import type { Received } from '../network/transport/transport.js'
+import { jsonSizes } from '../network/wire/sizes.js'
+import { gossipRounds, heartbeatTicks, phiEvaluations } from '../runtime/timers.js'
+import type { GossipEnvironment } from './environment.js'
+import type { Place } from './local-address.js'
+import type { Config } from './options/config.js'
+import { problemInput } from './problem-input.js'
+import { admitted } from './security/admission.js'
+import { Handshake } from './security/handshake.js'
+import { describeSeeds } from './seed-lookup.js'
+
+/** Creates the state machine of a new generation. */
+export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode => {
+  const { settings } = config
+  const address = place.advertised
+  const name = config.name ?? formatAddress(address)
+  const seeds = config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined
+  const generation = makeGeneration(now.wallMs, random)
+  // A late reply to an earlier generation must not match an exchange of this one.
+  const firstExchange = 1 + (generation % 2 ** 16)
+  const identity = { name, address, generation, seeds, firstExchange }
+  return new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
+}
+
+/** One day. Node's timers overflow after 24 days. */
+const maxDelayMs = 86_400_000
+
+/** Gets what a node tells the application. Each call happens in a task of the node's queue. */
+export interface DriverListener {
+  /** The effects of one step, after its messages have been sent. */
+  readonly stepped: (effects: readonly Effect[]) => void
+  /** A diagnostic from before the start or after the stop, when no state machine takes it. */
+  readonly reported: (diagnostic: Diagnostic) => void
+  /** A source of inputs has failed. */
+  readonly failed: (cause: unknown) => void
+}
+
+/** Runs the state machine: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
+export class Driver {
+  /** `undefined` before `start`. */
+  node: GossipNode | undefined
+  readonly #unanswered = new Subject<void>()
+  /** Emits when a peer does not answer in time. */
+  readonly unanswered$ = this.#unanswered.asObservable()
+  readonly #sources = new Subscription()
+  readonly #nextEvaluationMs = new Subject<number>()
+  #wakeMs = Infinity
+  #wakeTimer: Subscription | undefined
+  #isClosed = false
+  /** Only a node with keys has one. */
+  #handshake: Handshake | undefined
+
+  constructor(
+    private readonly environment: GossipEnvironment,
+    readonly queue: TaskQueue,
+    private readonly listener: DriverListener,
+  ) {}
+
+  /** Connects a state machine to the transport, which is bound already. */
+  start(node: GossipNode, config: Config): void {
+    const { transport, clock } = this.environment
+    this.node = node
+    if (config.keys !== undefined) this.#handshake = new Handshake(transport, node, config, clock)
+    const received$ = this.#handshake?.received$ ?? admitted(transport.received$, config.admit)
+    const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
+    this.follow(inputs$, (input) => this.feed(input))
+    this.#startProtocolTimers(config)
+    this.#setWakeTimer(node.nextWakeMs)
+  }
+
+  /** Subscribes to a source until the node stops. An error of the source, or of `next`, stops the node. */
+  follow<T>(source$: Observable<T>, next: (value: T) => void): void {
+    const error = (cause: unknown): void => this.queue.run(() => this.listener.failed(cause))
+    this.#sources.add(source$.pipe(tap(next)).subscribe({ error }))
+  }
+
+  /** Lets the node handle an input after the earlier ones. Does nothing unless the node runs by then. */
+  feed(input: Input): void {
+    this.queue.run(() => this.#step(input))
+  }
+
+  /** Reports in order: after all subscribers have received the event that caused the report. */
+  readonly report = (diagnostic: Diagnostic): void =>
+    this.queue.run(() => {
+      if (this.node === undefined || this.#isClosed) this.listener.reported(diagnostic)
+      else this.#step({ kind: 'reported', diagnostic })
+    })
+
+  /** The node takes no further step, not even for inputs that wait. */
+  close(): void {
+    this.#isClosed = true
+    // A task of its own, because the teardown of a custom transport may throw.
+    this.queue.run(() => {
+      this.#wakeTimer?.unsubscribe()
+      this.#sources.unsubscribe()
+    })
+  }
+
+  #startProtocolTimers({ settings: { heartbeatIntervalMs, roundIntervalMs }, roundJitterMs }: Config): void {
+    const { scheduler, clock, random } = this.environment
+    const timers$ = merge(
+      phiEvaluations(this.#nextEvaluationMs, () => clock().monotonicMs, scheduler),
+      heartbeatTicks(heartbeatIntervalMs, scheduler),
+      gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
+    )
+    this.follow(timers$, (input) => {
+      this.feed(input)
+      if (input.kind === 'evaluation') this.#unanswered.next()
+    })
+  }
+
+  #step(input: Input): void {
+    const { node, environment } = this
+    if (node === undefined || this.#isClosed) return
+    const effects = node.step(input, environment.clock())
+    environment.watch(node, input, effects)
+    const { nextWakeMs } = node
+    if (nextWakeMs !== this.#wakeMs) this.#setWakeTimer(nextWakeMs)
+    this.#nextEvaluationMs.next(node.nextEvaluationMs)
+    for (const effect of effects) this.#perform(effect)
+    this.listener.stepped(effects)
+  }
+
+  /** Carries out the effects that concern the network. */
+  #perform(effect: Effect): void {
+    const { transport } = this.environment
+    if (effect.kind === 'send') {
+      const { to, receiver, message, route } = effect
+      if (this.#handshake === undefined) transport.send(to, message, route)
+      else this.#handshake.send(to, message, receiver, route)
+    } else if (effect.kind === 'reply') effect.channel.reply(effect.message)
+    else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
+      transport.prefetch?.(effect.event.address.host)
+    }
+  }
+
+  /** This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for each. */
+  #setWakeTimer(wakeMs: number): void {
+    const { clock, scheduler } = this.environment
+    this.#wakeTimer?.unsubscribe()
+    this.#wakeMs = wakeMs
+    if (wakeMs === Infinity) return
+    const delayMs = Math.max(0, Math.min(maxDelayMs, Math.ceil(wakeMs - clock().monotonicMs)))
+    this.#wakeTimer = scheduler.schedule(() => this.queue.run(() => this.#wake()), delayMs)
+  }
+
+  #wake(): void {
+    if (this.#isClosed) return
+    const isEarly = this.environment.clock().monotonicMs < this.#wakeMs
+    this.#setWakeTimer(isEarly ? this.#wakeMs : Infinity)
+    if (!isEarly) this.#step({ kind: 'wake' })
+  }
+}
+
+/** A message of a peer as an input. Data that could not be decoded becomes an `undecodable` input. */
+const receivedInput = (channel: Received): Input =>
+  isLeft(channel.content)
+    ? { kind: 'undecodable', error: channel.content.left, channel }
+    : { kind: 'message', message: channel.content.right, channel }
