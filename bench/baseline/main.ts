@@ -14,18 +14,17 @@ import {
   type RunOptions,
   seconds,
 } from '../lib/report.js'
-import { grapevineRx, protocols, type Variant } from '../lib/systems.js'
+import { grapevineRx, type Variant } from '../lib/systems.js'
 
 const nodes = 10
 const crashesPerCluster = 5
-/** Detection over UDP begins when some node happens to contact the dead peer. It varies widely, so it needs more samples. */
-const clustersPerProcess = { TCP: 3, UDP: 20 }
+const clustersPerProcess = 3
 const settleMs = 10_000
 
 /** Compares the idle CPU and the crash detection of this checkout with those of another one, which runs at the same time. */
 export const compareWith = async (baseline: string, options: RunOptions): Promise<string> => {
   if (!existsSync(join(baseline, 'dist'))) throw new Error(`${baseline} is not built: run "npm run build" there`)
-  const variants = protocols.flatMap((protocol): Variant[] => [{ protocol }, { protocol, checkout: baseline }])
+  const variants: Variant[] = [{}, { checkout: baseline }]
   const { costs, method } = await measureIdle(variants.map(nodeGroup), options)
 
   const crashesMs = variants.map((): number[] => [])
@@ -34,23 +33,19 @@ export const compareWith = async (baseline: string, options: RunOptions): Promis
     progress(`crashes, turn ${turn} of ${turns}`)
     await Promise.all(
       variants.map(async (variant, i) => {
-        const clusters = options.quick ? 1 : clustersPerProcess[variant.protocol]
+        const clusters = options.quick ? 1 : clustersPerProcess
         crashesMs[i]!.push(...(await inChildProcess(import.meta.url, measureCrashes, { ...variant, clusters })))
       }),
     )
   }
 
-  const rows = (title: string, samples: readonly number[][], show: (value: number) => string): string[][] =>
-    protocols.map((protocol, i) => {
-      const [ours = [], theirs = []] = samples.slice(2 * i)
-      return [
-        `${title}, ${protocol}`,
-        show(mean(ours)),
-        show(mean(theirs)),
-        ratioOfMeans(ours, theirs),
-        `${ours.length}`,
-      ]
-    })
+  const row = (title: string, [ours = [], theirs = []]: readonly number[][], show: (value: number) => string) => [
+    title,
+    show(mean(ours)),
+    show(mean(theirs)),
+    ratioOfMeans(ours, theirs),
+    `${ours.length}`,
+  ]
   const cpuMs = costs.map(({ cpuMsPerSecond }) => cpuMsPerSecond)
   return paragraphs(
     method,
@@ -58,7 +53,7 @@ export const compareWith = async (baseline: string, options: RunOptions): Promis
     'All figures are means. The margins are two standard errors.',
     markdown(
       ['', 'this checkout', baseline, 'ratio', 'samples'],
-      [...rows('idle CPU per second', cpuMs, milliseconds), ...rows('all nodes report a crash', crashesMs, seconds)],
+      [row('idle CPU per second', cpuMs, milliseconds), row('all nodes report a crash', crashesMs, seconds)],
     ),
   )
 }

@@ -11,11 +11,11 @@ import {
   sideBySide,
   whole,
 } from '../lib/report.js'
-import { grapevine1, grapevineRx, protocols } from '../lib/systems.js'
+import { grapevine1, grapevineRx } from '../lib/systems.js'
 import { cpuMs, liveHeapBytes, Traffic } from '../lib/usage.js'
 import { Cluster } from './cluster.js'
 
-const systems = [...protocols, 'grapevine 1.0.6'] as const
+const systems = ['grapevine-rx', 'grapevine 1.0.6'] as const
 
 interface Plan {
   readonly system: (typeof systems)[number]
@@ -45,7 +45,7 @@ export const run: Run = async ({ quick, runs }) => {
 
 export const measure = async ({ system, nodes, writes, crashes, settleS, idleS }: Plan) => {
   const traffic = new Traffic()
-  const cluster = new Cluster(system === 'grapevine 1.0.6' ? grapevine1() : grapevineRx({ protocol: system }))
+  const cluster = new Cluster(system === 'grapevine 1.0.6' ? grapevine1() : grapevineRx({}))
   const emptyHeapBytes = liveHeapBytes()
   const startMs = await cluster.start(nodes)
 

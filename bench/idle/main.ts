@@ -18,8 +18,7 @@ export const run: Run = async (options) => {
   const hasSerf = spawnSync('serf', ['version']).status === 0
   if (!hasSerf) progress('no Serf to compare with: apt-get install serf')
   const groups = {
-    'a node over TCP': nodeGroup({ protocol: 'TCP' }),
-    'a node over UDP': nodeGroup({ protocol: 'UDP' }),
+    'a node': nodeGroup({}),
     'only RxJS and one connection': floor,
     ...(hasSerf && { 'a Serf agent': serf }),
   }

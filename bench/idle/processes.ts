@@ -28,8 +28,7 @@ export const nodeGroup = (setup: NodeSetup): Group => {
     check: async (child) => {
       child.send('report')
       const { livePeers } = await nextMessage<NodeReport>(child)
-      if (livePeers !== size - 1)
-        throw new Error(`a node sees ${livePeers} of ${size - 1} peers over ${setup.protocol}`)
+      if (livePeers !== size - 1) throw new Error(`a node sees ${livePeers} of ${size - 1} peers`)
     },
   }
 }

@@ -4,23 +4,18 @@ import { type AddressInfo, createServer } from 'node:net'
 import { resolve } from 'node:path'
 import type * as Library from '../../src/index.js'
 
-export const protocols = ['TCP', 'UDP'] as const
-
-/** A build of this library, and its transport. */
+/** A build of this library, and its certificates. */
 export interface Variant {
-  readonly protocol: (typeof protocols)[number]
   /** The folder of a built checkout; by default this one. */
   readonly checkout?: string
   readonly tls?: Library.TlsCredentials
 }
 
 /** Loads the built package, and returns a function that creates nodes. */
-export const loadLibrary = ({ protocol, checkout = '.', tls }: Variant) => {
+export const loadLibrary = ({ checkout = '.', tls }: Variant) => {
   const library = createRequire(resolve(checkout, 'package.json'))('grapevine-rx') as typeof Library
   return (options: Library.GossipOptions): Library.Gossip =>
-    library.createGossip(options, {
-      transport: protocol === 'UDP' ? library.udpTransport() : library.nssocketTransport(tls && { tls }),
-    })
+    library.createGossip(options, { transport: library.nssocketTransport(tls && { tls }) })
 }
 
 /** A running node of this library or of grapevine 1.0.6. */

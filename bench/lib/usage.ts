@@ -1,9 +1,8 @@
 import { subscribe } from 'node:diagnostics_channel'
-import { Socket as DatagramSocket } from 'node:dgram'
 import { Socket } from 'node:net'
 
 /**
- * Counts the bytes that this process hands to its sockets, whoever opened them: the payload of TCP and UDP, without the
+ * Counts the bytes that this process hands to its sockets, whoever opened them: the payload of TCP, without the
  * headers that the system adds.
  */
 export class Traffic {
@@ -15,9 +14,6 @@ export class Traffic {
     const watch = (socket: Socket): void => void this.#open.add(socket)
     subscribe('net.server.socket', (message) => watch((message as { socket: Socket }).socket))
     patch(Socket.prototype, 'connect', (socket) => watch(socket))
-    patch(DatagramSocket.prototype, 'send', (_socket, [payload]) => {
-      this.#bytes += Buffer.byteLength(payload as string | Buffer)
-    })
   }
 
   /** Bytes sent so far. */
@@ -39,10 +35,10 @@ export class Traffic {
 }
 
 /** Calls `before` ahead of each call of a method. */
-const patch = <T extends object>(of: T, method: keyof T, before: (self: T, parameters: unknown[]) => void): void => {
+const patch = <T extends object>(of: T, method: keyof T, before: (self: T) => void): void => {
   const original = of[method] as (...parameters: unknown[]) => unknown
   const patched = function (this: T, ...parameters: unknown[]): unknown {
-    before(this, parameters)
+    before(this)
     return original.apply(this, parameters)
   }
   of[method] = patched as T[keyof T]

@@ -7,18 +7,16 @@ import { markdown, mean, megabytes, milliseconds, paragraphs, ratioOfMeans, type
 export const run: Run = async (runOptions) => {
   const options = { encryptionKeys: [generateKey()] }
   const tls = await (await makeAuthority()).issue('node')
-  // The plain variant of each protocol comes first.
+  // The plain variant comes first.
   const variants: readonly (NodeSetup & { readonly title: string })[] = [
-    { title: 'TCP, plain', protocol: 'TCP' },
-    { title: 'TCP with a key', protocol: 'TCP', options },
-    { title: 'TCP with certificates', protocol: 'TCP', tls },
-    { title: 'UDP, plain', protocol: 'UDP' },
-    { title: 'UDP with a key', protocol: 'UDP', options },
+    { title: 'plain' },
+    { title: 'with a key', options },
+    { title: 'with certificates', tls },
   ]
   const { costs, method } = await measureIdle(variants.map(nodeGroup), runOptions)
-  const rows = variants.map(({ title, protocol }, i) => {
+  const rows = variants.map(({ title }, i) => {
     const cost = costs[i]!
-    const plain = costs[variants.findIndex((other) => other.protocol === protocol)]!
+    const plain = costs[0]!
     const ratio = cost === plain ? '' : ratioOfMeans(cost.cpuMsPerSecond, plain.cpuMsPerSecond)
     return [title, milliseconds(mean(cost.cpuMsPerSecond)), ratio, megabytes(cost.privateBytes)]
   })

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Gossip } from '../../src/index.js'
 import { inChildProcess } from '../lib/child.js'
-import { megabytes, milliseconds, paragraphs, progress, type Run, seconds, sideBySide, whole } from '../lib/report.js'
-import { loadLibrary, protocols, type Variant } from '../lib/systems.js'
+import { megabytes, milliseconds, paragraphs, type Run, seconds, sideBySide, whole } from '../lib/report.js'
+import { loadLibrary } from '../lib/systems.js'
 import { cpuMs, heapBytes, liveHeapBytes } from '../lib/usage.js'
 
 const nodes = 10
@@ -13,20 +13,16 @@ const timeoutMs = 30_000
 
 export const run: Run = async ({ quick, runs }) => {
   const writingS = quick ? 1 : 10 * runs
-  const results: Record<string, string>[] = []
-  for (const protocol of protocols) {
-    progress(protocol)
-    results.push(await inChildProcess(import.meta.url, measure, { protocol, writingS }))
-  }
+  const result = await inChildProcess(import.meta.url, measure, { writingS })
   return paragraphs(
     `${nodes} nodes run in one process. One of them sets ${writesPerSecond} values per second over ${keys.length} keys ` +
       `for ${writingS} s. CPU and heap are those of the whole process.`,
-    sideBySide(protocols, results),
+    sideBySide(['result'], [result]),
   )
 }
 
-export const measure = async ({ writingS, ...variant }: Variant & { readonly writingS: number }) => {
-  const create = loadLibrary(variant)
+export const measure = async ({ writingS }: { readonly writingS: number }) => {
+  const create = loadLibrary({})
   const writer = create({ cluster: 'bench' })
   await writer.start()
   const readers = Array.from({ length: nodes - 1 }, () => create({ cluster: 'bench', seeds: [writer.name] }))

@@ -20,7 +20,7 @@ import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { TaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
-import { sharedByTransport } from '../network/transport/tcp/tcp-port.js'
+import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import type { NodeNetwork } from './channels.js'
@@ -254,7 +254,7 @@ export abstract class Lifecycle<V extends object> {
     const { driver } = this
     const moves$ = addressMoves(() => node.own.address, bound, driver, this.environment.scheduler)
     driver.follow(moves$, (address) => {
-      sharedByTransport.get(bound)?.port?.resetConnections()
+      boundPorts.get(bound)?.resetConnections()
       driver.feed({ kind: 'moved', address })
     })
   }

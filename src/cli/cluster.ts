@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { isRight } from 'fp-ts/lib/Either.js'
 import { filter, firstValueFrom, map, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
-import { createGossip, nssocketTransport, udpTransport } from '../index.js'
+import { createGossip, nssocketTransport } from '../index.js'
 import type { Diagnostic, Gossip, PeerName, Transport } from '../index.js'
 import type { Message } from '../protocol/index.js'
 import { collect, readSecret, UsageError, whenAborted } from './command.js'
@@ -11,7 +11,6 @@ export interface ClusterFlags {
   readonly cluster: string
   readonly seed?: readonly string[]
   readonly key?: string
-  readonly udp?: boolean
 }
 
 /** Adds a command that has the `ClusterFlags`. */
@@ -25,7 +24,6 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
       collect,
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
-    .option('--udp', 'the nodes use udpTransport()')
 
 /** The options of a node that finds this cluster. */
 export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
@@ -37,17 +35,18 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
   }
 }
 
-/** The transport that the nodes of this cluster use. */
-export const transportOf = ({ udp }: ClusterFlags): Transport => (udp === true ? udpTransport() : nssocketTransport())
-
 /** How long a command waits for a reply. An exchange takes a few milliseconds; a lost message costs a second. */
 export const replyTimeoutMs = 3500
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
-const anyState = { maxKeyBytes: 4096, maxDepth: 500, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
-const overTcp = { maxMessageBytes: 2 ** 24, maxEntryBytes: 2 ** 22 }
-/** The digests fit the smallest `maxMessageBytes`. */
-const overUdp = { maxEntryBytes: 2 ** 14, maxDigestBytes: 512 }
+const limits = {
+  maxMessageBytes: 2 ** 24,
+  maxEntryBytes: 2 ** 22,
+  maxKeyBytes: 4096,
+  maxDepth: 500,
+  maxKeysPerPeer: 10_000_000,
+  maxStateBytes: 2 ** 30,
+}
 
 /**
  * Calls `use` with a node that observes the cluster and already knows its members. Stops the node afterwards.
@@ -61,12 +60,10 @@ export const observe = async (
 ): Promise<void> => {
   const { seeds, ...options } = nodeOptions(flags)
   if (seeds.length === 0) throw new UsageError('--seed <host:port> is missing: a node of the cluster')
-  const source = new Source(transportOf(flags), flags.why)
-  // Nobody connects to an observer. Only the replies over UDP need an address that other machines reach.
-  const host = flags.udp === true ? '0.0.0.0' : undefined
-  const limits = { ...anyState, ...(flags.udp === true ? overUdp : overTcp) }
+  const source = new Source(nssocketTransport(), flags.why)
+  // Nobody connects to an observer.
   const gossip = createGossip(
-    { ...options, host, limits, seeds, observer: true, advertise: '127.0.0.1' },
+    { ...options, limits, seeds, observer: true, advertise: '127.0.0.1' },
     { transport: source.transport },
   )
   const problems: Diagnostic[] = []
@@ -100,7 +97,7 @@ const advice = {
   'refused-by-peer': 'check --cluster and --key',
   'other-key': 'check --key',
   'refused-message': 'another program listens there',
-  unreachable: 'check the address, and whether the nodes need --udp',
+  unreachable: 'check the address',
 } satisfies Partial<Record<Diagnostic['kind'], string>>
 
 const reasonOf = (problems: readonly Diagnostic[]): string => {
@@ -109,7 +106,7 @@ const reasonOf = (problems: readonly Diagnostic[]): string => {
     // A diagnostic ends with advice about options, which a command does not have.
     if (problem !== undefined) return `${problem.message.replace(/; [^;]*$/, '')}; ${check}`
   }
-  return 'nobody answers; check that this is the gossip port, and check --key and --udp (with a key, also the clock)'
+  return 'nobody answers; check that this is the gossip port, and check --key'
 }
 
 /** The member that answers an observer, as its replies show it. */

@@ -35,6 +35,3 @@ export {
 export type { Action, Actions } from './marbles/actions.js'
 /** A simulated network without faults, by default in real time. */
 export { memoryNetwork, type MemoryNetworkOptions } from './memory-network.js'
-/** Conformance checks for custom transports. */
-export { type ConformanceCheck, transportConformance } from './conformance/transport-conformance.js'
-export type { TransportHarness } from './conformance/fixture.js'

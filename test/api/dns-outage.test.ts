@@ -1,14 +1,11 @@
 import { BehaviorSubject } from 'rxjs'
-import { createGossip, nssocketTransport, type Transport, udpTransport } from '../../src/index.js'
+import { createGossip, nssocketTransport, type Transport } from '../../src/index.js'
 import { message } from '../network/transport/messages.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 afterEach(closeAll)
 
-test.each([
-  ['TCP', nssocketTransport],
-  ['UDP', udpTransport],
-])('over %s a node reaches a peer for the first time while DNS hangs', async (_, transportOf) => {
+test('a node reaches a peer for the first time while DNS hangs', async () => {
   const start = async (options: object, transport: Transport) => {
     const node = createGossip({ cluster: 'test', ...options }, { transport })
     cleanUp(() => node.stop())
@@ -21,7 +18,7 @@ test.each([
     hasAnswered.next(true)
     return ['127.0.0.1']
   }
-  const [transport, ofPeer] = [transportOf({ lookup: answerOnce }), transportOf()]
+  const [transport, ofPeer] = [nssocketTransport({ lookup: answerOnce }), nssocketTransport()]
   // In a large cluster a node has never sent anything to most of its peers.
   const node = await start({}, { ...transport, send: () => undefined })
   const peer = await start({ advertise: 'peer.test', seeds: [`127.0.0.1:${node.address.port}`] }, ofPeer)

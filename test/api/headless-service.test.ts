@@ -1,17 +1,13 @@
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Transport } from '../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
-import { udpTransport } from '../../src/network/transport/udp/transport.js'
 import { next } from '../network/transport/sockets.js'
 
 /** Real sockets. The seed's name resolves to any of the nodes, including the one that asks. */
 const service = { host: 'gossip.test', hosts: ['127.0.0.10', '127.0.0.11', '127.0.0.12'] }
 const lookup = async (): Promise<readonly string[]> => service.hosts
 
-const transports: Record<string, (random: () => number) => Transport> = {
-  nssocket: (random) => nssocketTransport({ lookup, random }),
-  UDP: (random) => udpTransport({ lookup, random }),
-}
+const transportOf = (random: () => number): Transport => nssocketTransport({ lookup, random })
 
 const pace = { tuning: { roundIntervalMs: 50, heartbeatIntervalMs: 50 } }
 
@@ -21,21 +17,18 @@ const itselfFirst = (index: number): (() => number) => {
   return () => ((index + Math.max(0, draws++ - 1)) % 3) / 3
 }
 
-test.each(Object.entries(transports))(
-  'nodes of a headless service meet although DNS first returns their own address: over %s',
-  async (_, transportOf) => {
-    const scout = createGossip({ cluster: 'test', host: service.hosts[0]! }, { transport: transportOf(itselfFirst(0)) })
-    await scout.start()
-    const { port } = scout.address
-    await scout.stop()
-    const nodes = service.hosts.map((host, index) =>
-      createGossip(
-        { ...pace, cluster: 'test', host, port, seeds: [`${service.host}:${port}`] },
-        { transport: transportOf(itselfFirst(index)) },
-      ),
-    )
-    await Promise.all(nodes.map((node) => node.start()))
-    await Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === 2)))
-    await Promise.all(nodes.map((node) => node.stop()))
-  },
-)
+test('nodes of a headless service meet although DNS first returns their own address', async () => {
+  const scout = createGossip({ cluster: 'test', host: service.hosts[0]! }, { transport: transportOf(itselfFirst(0)) })
+  await scout.start()
+  const { port } = scout.address
+  await scout.stop()
+  const nodes = service.hosts.map((host, index) =>
+    createGossip(
+      { ...pace, cluster: 'test', host, port, seeds: [`${service.host}:${port}`] },
+      { transport: transportOf(itselfFirst(index)) },
+    ),
+  )
+  await Promise.all(nodes.map((node) => node.start()))
+  await Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === 2)))
+  await Promise.all(nodes.map((node) => node.stop()))
+})

@@ -6,7 +6,6 @@ import { BindError, LifecycleError, NameConflictError } from '../../src/lib/erro
 import { memoryNetwork } from '../../src/testing/memory-network.js'
 import type { Transport } from '../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
-import { udpTransport } from '../../src/network/transport/udp/transport.js'
 import { unhandledDuring } from '../support/unhandled.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -95,13 +94,8 @@ describe('start', () => {
     await expect(cluster.start('a')).resolves.toBeDefined()
   })
 
-  test.each([
-    ['stop', 'nssocketTransport', nssocketTransport],
-    ['leave', 'nssocketTransport', nssocketTransport],
-    ['stop', 'udpTransport', udpTransport],
-    ['leave', 'udpTransport', udpTransport],
-  ] as const)('rejects if %s is called while %s binds its sockets', async (end, _, transport) => {
-    const gossip = createGossip({ cluster: 'test' }, { transport: transport() })
+  test.each(['stop', 'leave'] as const)('rejects if %s is called while the transport binds its socket', async (end) => {
+    const gossip = createGossip({ cluster: 'test' }, { transport: nssocketTransport() })
     const refusal = gossip.start().catch((cause: unknown) => cause)
     await gossip[end]()
     expect(await refusal).toEqual(new LifecycleError('stopped while starting'))

@@ -3,7 +3,7 @@ import type { Diagnostic } from '../../src/core/events.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Gossip } from '../../src/api/types.js'
-import { udpTransport } from '../../src/network/transport/udp/transport.js'
+import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
@@ -67,8 +67,8 @@ describe('createGossip refuses at once, with a ConfigError that names the option
   })
 
   test.each<[string, object]>([
-    ['a part that there is not', { trasnport: udpTransport() }],
-    ['a transport in its place', udpTransport()],
+    ['a part that there is not', { trasnport: nssocketTransport() }],
+    ['a transport in its place', nssocketTransport()],
   ])('an environment: %s', (_, environment) => {
     expect(() => createGossip({ cluster: 'orders' }, environment)).toThrow(ConfigError)
     expect(() => createGossip({ cluster: 'orders' }, environment)).toThrow(
@@ -78,11 +78,15 @@ describe('createGossip refuses at once, with a ConfigError that names the option
 
   test.each<[string, unknown, string]>([
     ['null in its place', null, 'an environment must be an object, not null'],
-    ['a text in its place', 'udp', 'an environment must be an object, not "udp"'],
-    ['what makes a transport', { transport: udpTransport }, 'listen, send, close, not the function udpTransport'],
+    ['a text in its place', 'tcp', 'an environment must be an object, not "tcp"'],
+    [
+      'what makes a transport',
+      { transport: nssocketTransport },
+      'listen, send, close, not the function nssocketTransport',
+    ],
     [
       'a transport that cannot close',
-      { transport: { ...udpTransport(), close: 1 } },
+      { transport: { ...nssocketTransport(), close: 1 } },
       'the methods listen, send, close',
     ],
     ['null for a part', { transport: null }, 'listen, send, close, not null'],
@@ -96,7 +100,7 @@ describe('createGossip refuses at once, with a ConfigError that names the option
 
   test.each([
     [
-      { transport: udpTransport() },
+      { transport: nssocketTransport() },
       {},
       '"transport" belongs in the environment, not in the options: createGossip(options, {',
     ],

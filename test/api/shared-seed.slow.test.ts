@@ -1,7 +1,7 @@
 // Real sockets. `STARTS=400 npx jest test/api/shared-seed` repeats each start that often.
 import { randomInt } from 'node:crypto'
-import { createGossip, type Gossip, nssocketTransport, udpTransport } from '../../src/index.js'
-import { tcpProxy, udpProxy } from '../network/transport/proxies.js'
+import { createGossip, type Gossip, nssocketTransport } from '../../src/index.js'
+import { tcpProxy } from '../network/transport/proxies.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
 
 const starts = Number(process.env['STARTS'] ?? 2)
@@ -14,59 +14,51 @@ afterEach(closeAll)
 const allKnow = (nodes: readonly Gossip[], count: number) =>
   Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === count)))
 
-describe.each([
-  ['TCP', nssocketTransport, tcpProxy],
-  ['UDP', udpTransport, udpProxy],
-])('over %s', (_, transportOf, proxyOf) => {
-  describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', (seedKind) => {
-    /** `shownTo` says which hosts the seed stands for at the moment, for the node with that index. */
-    const start = (size: number, shownTo: (hosts: string[], index: number) => string[]): Promise<Gossip[]> => {
-      const hosts = Array.from({ length: size }, (_, i) => `${subnet}.${i + 1}`)
-      return Promise.all(
-        hosts.map(async (host, index) => {
-          const shown = () => shownTo(hosts, index)
-          const backend = () => ({ host: shown()[randomInt(shown().length)]!, port })
-          const seed = seedKind === 'a DNS name' ? `pods.test:${port}` : (await proxyOf(backend)).address
-          const options = { cluster: 'test', host, port, seeds: [seed], tuning: { roundIntervalMs: 50 } }
-          const node = createGossip(options, { transport: transportOf({ lookup: async () => shown() }) })
-          cleanUp(() => node.stop())
-          await node.start()
-          return node
-        }),
-      )
-    }
-
-    test.each([4, 6])(
-      'form one cluster when %i start together',
-      async (size) => {
-        for (let i = 0; i < starts; i++) {
-          expect(await allKnow(await start(size, (hosts) => hosts), size - 1)).toHaveLength(size)
-          await closeAll()
-        }
-      },
-      starts * 30_000,
+describe.each(['a DNS name', 'a load balancer'])('nodes whose only seed is %s', (seedKind) => {
+  /** `shownTo` says which hosts the seed stands for at the moment, for the node with that index. */
+  const start = (size: number, shownTo: (hosts: string[], index: number) => string[]): Promise<Gossip[]> => {
+    const hosts = Array.from({ length: size }, (_, i) => `${subnet}.${i + 1}`)
+    return Promise.all(
+      hosts.map(async (host, index) => {
+        const shown = () => shownTo(hosts, index)
+        const backend = () => ({ host: shown()[randomInt(shown().length)]!, port })
+        const seed = seedKind === 'a DNS name' ? `pods.test:${port}` : (await tcpProxy(backend)).address
+        const options = { cluster: 'test', host, port, seeds: [seed], tuning: { roundIntervalMs: 50 } }
+        const node = createGossip(options, { transport: nssocketTransport({ lookup: async () => shown() }) })
+        cleanUp(() => node.stop())
+        await node.start()
+        return node
+      }),
     )
+  }
 
-    test('merge two groups once the seed leads to both', async () => {
-      let showsAll = false
-      const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
-      await allKnow(nodes, 1)
-      showsAll = true
-      expect(await allKnow(nodes, 3)).toHaveLength(4)
-    }, 60_000)
-  })
+  test.each([4, 6])(
+    'form one cluster when %i start together',
+    async (size) => {
+      for (let i = 0; i < starts; i++) {
+        expect(await allKnow(await start(size, (hosts) => hosts), size - 1)).toHaveLength(size)
+        await closeAll()
+      }
+    },
+    starts * 30_000,
+  )
+
+  test('merge two groups once the seed leads to both', async () => {
+    let showsAll = false
+    const nodes = await start(4, (hosts, index) => hosts.filter((_, i) => showsAll || i % 2 === index % 2))
+    await allKnow(nodes, 1)
+    showsAll = true
+    expect(await allKnow(nodes, 3)).toHaveLength(4)
+  }, 60_000)
 })
 
-describe.each([
-  ['TCP', nssocketTransport],
-  ['UDP', udpTransport],
-])('over %s, behind one DNS name', (_, transportOf) => {
+describe('behind one DNS name', () => {
   const hosts = [1, 2, 3, 4, 5].map((i) => `${subnet}.${i}`)
   const keyOf = (byte: number): string[] => [Buffer.alloc(32, byte).toString('base64')]
 
   const pod = (host: string, encryptionKeys = keyOf(1)): Gossip => {
     const options = { cluster: 'test', host, port, seeds: [`pods.test:${port}`], encryptionKeys }
-    const node = createGossip(options, { transport: transportOf({ lookup: async () => hosts }) })
+    const node = createGossip(options, { transport: nssocketTransport({ lookup: async () => hosts }) })
     cleanUp(() => node.stop())
     return node
   }
@@ -100,14 +92,14 @@ describe.each([
   test('a pod with the wrong key owns nothing, although it may found a cluster at once', async () => {
     const old = createGossip(
       { cluster: 'test', host: hosts[0]!, port, encryptionKeys: keyOf(1) },
-      { transport: transportOf() },
+      { transport: nssocketTransport() },
     )
     cleanUp(() => old.stop())
     await old.start()
     const options = { cluster: 'test', host: hosts[1]!, port, seeds: [`pods.test:${port}`], encryptionKeys: keyOf(2) }
     const wrong = createGossip(
       { ...options, bootstrap: { aloneAfterMs: 0 } },
-      { transport: transportOf({ lookup: async () => hosts.slice(0, 2) }) },
+      { transport: nssocketTransport({ lookup: async () => hosts.slice(0, 2) }) },
     )
     cleanUp(() => wrong.stop())
     await Promise.all([wrong.start(), next(wrong.heartbeats$, ({ heartbeat }) => heartbeat === 5)])

@@ -4,7 +4,6 @@ import { defaults } from '../../src/api/options/defaults.js'
 import { optionPaths } from '../../src/api/options/option-codecs.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
-import { udpDefaults } from '../../src/network/transport/udp/options.js'
 import { codeSpans, read, rowsUnder } from './support.js'
 
 const api = read('docs/reference/api.md')
@@ -44,16 +43,13 @@ describe('the options in docs/reference/api.md', () => {
   })
 })
 
-describe.each<[string, object]>([
-  ['nssocketTransport', nssocketDefaults],
-  ['udpTransport', udpDefaults],
-])('the options of %s in docs/reference/api.md', (transport, transportDefaults) => {
-  const rows = rowsUnder(api, new RegExp(`^option of ${transport}$`))
+describe('the options of nssocketTransport in docs/reference/api.md', () => {
+  const rows = rowsUnder(api, /^option of nssocketTransport$/)
   const documented = new Map(rows.map(([name = '', value]) => [name, value]))
 
   it('are those of the sources, with their defaults', () => {
-    const numbers = Object.entries(transportDefaults).filter(([, value]) => typeof value === 'number')
-    expect([...documented.keys()].sort()).toEqual(Object.keys(transportDefaults).sort())
+    const numbers = Object.entries(nssocketDefaults).filter(([, value]) => typeof value === 'number')
+    expect([...documented.keys()].sort()).toEqual(Object.keys(nssocketDefaults).sort())
     for (const [name, value] of numbers) expect([name, documented.get(name)]).toEqual([name, String(value)])
   })
 })

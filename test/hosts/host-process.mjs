@@ -16,7 +16,7 @@ export class HostProcess {
   lacksSeeds = false
   startError = undefined
 
-  constructor(host, transport, overrides = {}) {
+  constructor(host, overrides = {}) {
     this.name = host.name
     const place = {
       name: host.name,
@@ -28,8 +28,6 @@ export class HostProcess {
     const options = JSON.stringify({
       cluster: 'hosts',
       ...place,
-      transport,
-      limits: { maxMessageBytes: 60_000 },
       ...overrides,
     })
     const command = ['netns', 'exec', host.space, process.execPath, script, options]

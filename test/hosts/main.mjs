@@ -1,5 +1,5 @@
-// npm run test:hosts [-- --dns-outage SECONDS] [--only tcp,sidecars] [--seed NUMBER]
-// Clusters of five processes on five hosts go through the faults of real networks, over TCP and over UDP.
+// npm run test:hosts [-- --dns-outage SECONDS] [--only gossip,sidecars] [--seed NUMBER]
+// Clusters of five processes on five hosts go through the faults of real networks.
 import { performance } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -9,14 +9,7 @@ import { messageScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
 import { scenarios, srvScenarios } from './scenarios.mjs'
 
-const suites = {
-  tcp: ['tcp', scenarios],
-  udp: ['udp', scenarios],
-  'tcp-messages': ['tcp', messageScenarios],
-  'udp-messages': ['udp', messageScenarios],
-  srv: ['tcp', srvScenarios],
-  sidecars: ['tcp', sidecarScenarios],
-}
+const suites = { gossip: scenarios, messages: messageScenarios, srv: srvScenarios, sidecars: sidecarScenarios }
 
 const { values } = parseArgs({
   options: {
@@ -27,7 +20,7 @@ const { values } = parseArgs({
 })
 
 /** What the scenarios work with. Everything that it creates ends with this process. */
-const clusterOver = (suite, transport) => {
+const clusterOver = (suite) => {
   const network = new Network(suite, 5)
   const processes = []
   const nodes = []
@@ -53,7 +46,7 @@ const clusterOver = (suite, transport) => {
     random: seededRandom(Number(values.seed)),
     waitFor,
     spawn: (host, options) => {
-      processes.push(new HostProcess(host, transport, options))
+      processes.push(new HostProcess(host, options))
       return processes.at(-1)
     },
     until: (what, holds, withinMs) => timed(what, () => waitFor(what, holds, withinMs)),
@@ -72,8 +65,7 @@ try {
   checkRequirements()
   const clusters = values.only.split(',').map((suite) => {
     if (!Object.hasOwn(suites, suite)) throw new Error(`--only takes ${Object.keys(suites).join(', ')}, not "${suite}"`)
-    const [transport, steps] = suites[suite]
-    return { cluster: clusterOver(suite, transport), steps }
+    return { cluster: clusterOver(suite), steps: suites[suite] }
   })
   await Promise.all(
     clusters.map(async ({ cluster, steps }) => {

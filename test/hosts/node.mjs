@@ -2,16 +2,13 @@
 // Each line of its input is a command in JSON.
 import { createInterface } from 'node:readline'
 import { clearInterval, setInterval } from 'node:timers'
-import { createGossip, nssocketTransport, udpTransport } from 'grapevine-rx'
+import { createGossip } from 'grapevine-rx'
 import { BehaviorSubject } from 'rxjs'
 import { startAccounting } from './accounting.mjs'
 
-const { transport, key = 'plain', hasMessages, ...options } = JSON.parse(process.argv[2])
+const { key = 'plain', hasMessages, ...options } = JSON.parse(process.argv[2])
 const keys = new BehaviorSubject([key])
-const gossip = createGossip(
-  { ...options, encryptionKeys: keys },
-  { transport: transport === 'udp' ? udpTransport() : nssocketTransport() },
-)
+const gossip = createGossip({ ...options, encryptionKeys: keys })
 const print = (line) => console.log(JSON.stringify(line))
 
 gossip.membership$.subscribe(({ kind, peer }) => {

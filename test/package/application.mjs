@@ -1,6 +1,6 @@
 // Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
-import { createGossip, nssocketTransport, udpTransport } from 'grapevine-rx'
+import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { inspect } from 'grapevine-rx/inspector'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -18,7 +18,6 @@ const encryptionKeys = [randomBytes(32).toString('base64')]
 const networks = {
   TCP: { transport: () => nssocketTransport() },
   'TCP with a key': { transport: () => nssocketTransport(), options: { encryptionKeys } },
-  'UDP with a key': { transport: () => udpTransport(), options: { encryptionKeys } },
   TLS: { transport: (name) => nssocketTransport({ tls: certificates[name] }) },
 }
 

@@ -8,8 +8,6 @@ import {
   type Lookup,
   nssocketTransport,
   type NssocketTransportOptions,
-  udpTransport,
-  type UdpTransportOptions,
   type ValuesOf,
 } from '../../src/index.js'
 
@@ -49,11 +47,9 @@ declare const environment: Absent<Required<NonNullable<Parameters<typeof createG
 createGossip({ cluster: 'orders' }, environment)
 
 declare const tcp: Absent<NssocketTransportOptions>
-declare const udp: Absent<UdpTransportOptions>
 nssocketTransport(tcp)
-udpTransport(udp)
-// @ts-expect-error -- an option of the other transport
-udpTransport({ connectTimeoutMs: 5 })
+// @ts-expect-error -- there is no such option
+nssocketTransport({ connectMs: 5 })
 
 declare const lookup: Lookup | undefined
 nssocketTransport({ lookup })

@@ -3,7 +3,7 @@ import { merge, takeUntil } from 'rxjs'
 import { toolRole } from '../../api/ownership.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { createGossip, type Gossip } from '../../index.js'
-import { clusterCommand, type ClusterFlags, nodeOptions, transportOf } from '../cluster.js'
+import { clusterCommand, type ClusterFlags, nodeOptions } from '../cluster.js'
 import { type AddCommand, collect, integerIn, type Output, parseAssignment, whenAborted } from '../command.js'
 import { lineOf } from '../text.js'
 
@@ -33,7 +33,7 @@ export const agent: AddCommand = (program, { stdin, stdout, stderr, signal }) =>
     .option('--json', 'print one JSON object per line')
     .action(async ({ name, host, advertise, port = 0, ...flags }: AgentFlags) => {
       const options = { ...nodeOptions(flags), name, host, advertise, port, roles: [toolRole] }
-      const gossip = createGossip(options, { transport: transportOf(flags) })
+      const gossip = createGossip(options)
       gossip.diagnostics$.subscribe(({ severity, message }) => void stderr.write(`${severity}: ${message}\n`))
       for (const assignment of flags.set ?? []) gossip.set(...parseAssignment(assignment))
       const events = merge(gossip.updates$, gossip.membership$)

@@ -1,6 +1,6 @@
 import { BoundedMap } from './bounded-map.js'
 
-/** Where a peer listens: a host (name, IPv4, or IPv6 without brackets) and a TCP or UDP port. */
+/** Where a peer listens: a host (name, IPv4, or IPv6 without brackets) and a TCP port. */
 export interface Address {
   readonly host: string
   readonly port: number

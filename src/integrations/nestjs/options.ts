@@ -43,7 +43,7 @@ export interface GossipFeatureOptions {
 /** The options of `createGossip`, and those of the parts around the node. */
 export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> &
   GossipFeatureOptions & {
-    /** The second parameter of `createGossip`, for example `{ transport: udpTransport() }`. */
+    /** The second parameter of `createGossip`, for example `{ transport: nssocketTransport({ tls }) }`. */
     readonly environment?: Partial<GossipEnvironment> | undefined
   }
 

@@ -3,8 +3,7 @@ import { BindError } from '../../lib/errors.js'
 import type { Connection, Handler } from '../transport/tcp/connection.js'
 import { binaryFrame, binaryHeaderBytes, isBinary } from '../transport/tcp/frame.js'
 import { nssocketDefaults } from '../transport/tcp/options.js'
-import { sharedByTransport, TcpPort } from '../transport/tcp/tcp-port.js'
-import { hostNamesFor } from '../transport/tcp/transport.js'
+import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
 import type { TransportProblem } from '../transport/transport.js'
 import type { ChannelEvents } from './channel.js'
 import type { Attach, Connections } from './connections.js'
@@ -14,27 +13,21 @@ import { maxHandshakeBytes } from './records.js'
 const maxBacklogBytes = 64 * 1024 * 1024
 
 /**
- * Connections over the node's TCP port. If the gossip transport has none, this opens the TCP port of the same number.
+ * Connections over the node's TCP port. With a custom transport, this opens the TCP port of the same number.
  *
  * @param report Takes the problems of such a port. A transport reports those of its own.
  */
 export const tcpConnections = (bound: Address, report: (problem: TransportProblem) => void): Connections => {
-  const shared = sharedByTransport.get(bound)
-  const names = shared?.names ?? hostNamesFor(nssocketDefaults)
-  const port = shared?.port ?? new TcpPort(nssocketDefaults, names, report)
-  const ownsPort = port !== shared?.port
+  const shared = boundPorts.get(bound)
+  const port = shared ?? new TcpPort(nssocketDefaults, report)
   return {
     listen: async (at, attach) => {
       const accept = (connection: Connection): Handler => handlerOf(connection, attach)
       const stopServing = port.serve({ maxFirstFrameBytes: maxHandshakeBytes, matches: isBinary, accept })
-      if (ownsPort) await port.listen(at).catch(explain)
-      sharedByTransport.set(bound, { names, port })
+      if (shared === undefined) await port.listen(at).catch(explain)
       return async () => {
         stopServing()
-        if (ownsPort) await port.close(nssocketDefaults.flushMs)
-        if (shared !== undefined) return void sharedByTransport.set(bound, shared)
-        sharedByTransport.delete(bound)
-        names.close()
+        if (shared === undefined) await port.close(nssocketDefaults.flushMs)
       }
     },
     dial: (to, attach, failed) =>

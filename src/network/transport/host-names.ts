@@ -10,18 +10,9 @@ const maxNames = 16_384
 /** How long a caller waits for a new lookup of a name whose addresses are known. DNS usually answers in a few milliseconds. */
 const refreshWaitMs = 50
 
-export interface HostNamesOptions {
-  readonly lookup: Lookup
-  /** How long addresses are used without a new lookup. */
-  readonly lookupCacheMs: number
-  /** How long a caller waits for the addresses of a name that has none yet. */
-  readonly lookupTimeoutMs: number
-}
-
 interface HostName {
   /** The result of the last successful lookup. */
   addresses: readonly string[]
-  freshUntilMs: number
   /** The lookup in progress. It never rejects. */
   lookup: Promise<void> | undefined
   /** Why the last lookup failed. */
@@ -31,39 +22,35 @@ interface HostName {
 }
 
 /**
- * The IP addresses of host names, for one transport.
+ * The IP addresses of host names. Each new connection resolves its host again, so that it finds a peer that has moved.
  *
  * A DNS outage must not look like a failure of the peers: a name keeps its last known addresses while lookups fail or hang, and
  * nobody waits for them. One lookup runs at a time, so that a silent name server never occupies all threads that Node has for
  * lookups: the application needs them, too.
  */
 export class HostNames {
-  readonly #options: HostNamesOptions
   readonly #names = new BoundedMap<string, HostName>(maxNames)
   readonly #closing = new AbortController()
   readonly #toPrefetch = new Set<string>()
   #queue: Promise<void> = Promise.resolve()
 
-  constructor(options: HostNamesOptions) {
-    this.#options = options
-  }
+  constructor(private readonly options: { readonly lookup: Lookup; readonly connectTimeoutMs: number }) {}
 
   /** Returns at least one IP address, in the order of the resolver; rejects if none is known in time. `signal` stops waiting. */
   async resolve(host: string, signal?: AbortSignal): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host]
     const name = this.#nameOf(host)
-    if (performance.now() < name.freshUntilMs) return name.addresses
     name.lookup ??= this.#enqueue(host, name)
     if (name.addresses.length > 0) {
       if (!name.isFailing && !(await isSettledIn(refreshWaitMs, name.lookup, signal))) name.isFailing = true
       return name.addresses
     }
-    const { lookupTimeoutMs } = this.#options
-    const isSettled = await isSettledIn(lookupTimeoutMs, name.lookup, signal)
+    const { connectTimeoutMs } = this.options
+    const isSettled = await isSettledIn(connectTimeoutMs, name.lookup, signal)
     if (name.addresses.length > 0) return name.addresses
     throw isSettled && name.error !== undefined
       ? name.error
-      : new Error(`${host} did not resolve in ${lookupTimeoutMs} ms`)
+      : new Error(`${host} did not resolve in ${connectTimeoutMs} ms`)
   }
 
   /** Resolves a name in the background, so that it has addresses if DNS fails before its first use. */
@@ -91,7 +78,7 @@ export class HostNames {
   #nameOf(host: string): HostName {
     const known = this.#names.get(host)
     if (known !== undefined) return known
-    const added = { addresses: [], freshUntilMs: -Infinity, lookup: undefined, error: undefined, isFailing: false }
+    const added = { addresses: [], lookup: undefined, error: undefined, isFailing: false }
     this.#names.set(host, added)
     return added
   }
@@ -114,7 +101,6 @@ export class HostNames {
       name.isFailing = true
     }
     name.lookup = undefined
-    if (name.addresses.length > 0) name.freshUntilMs = performance.now() + this.#options.lookupCacheMs
   }
 
   #lookUp(host: string): Promise<readonly string[]> {
@@ -125,7 +111,7 @@ export class HostNames {
       signal.addEventListener('abort', abort)
       const done = (): void => signal.removeEventListener('abort', abort)
       // The application's function may also throw, or return no promise.
-      const found = new Promise<readonly string[]>((settle) => settle(this.#options.lookup(host, signal)))
+      const found = new Promise<readonly string[]>((settle) => settle(this.options.lookup(host, signal)))
       found.finally(done).then(resolve, reject)
     })
   }

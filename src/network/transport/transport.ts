@@ -22,7 +22,7 @@ export interface Received {
  * How a message gets to its address.
  *
  * - `any`: over the connection that is open, if there is one.
- * - `new`: by a new name lookup and a new connection (over UDP: from a new source port). An address may stand for several nodes, as a
+ * - `new`: by a new name lookup and a new connection. An address may stand for several nodes, as a
  *   DNS name or a load balancer does: only a new route can lead to another one of them.
  */
 export type Route = 'any' | 'new'

@@ -6,7 +6,7 @@ const burst = 64
 /** How many more it may contact each second. */
 const perSecond = 16
 
-/** An unknown address counts once in this time. Over UDP a peer that only gets rumors never replies, so it stays unknown. */
+/** An unknown address counts once in this time. */
 const admittedForMs = 5000
 
 const maxRemembered = 4096

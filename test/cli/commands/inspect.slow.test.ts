@@ -8,7 +8,7 @@ import { PassThrough } from 'node:stream'
 import { filter, firstValueFrom, merge, NEVER, Subject, takeUntil } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createGossip, type Gossip, nssocketTransport, type Transport, udpTransport } from '../../../src/index.js'
+import { createGossip, type Gossip, nssocketTransport, type Transport } from '../../../src/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -280,15 +280,12 @@ test('why asks its question again after the handshake of a cluster with a key', 
   expect(out).toContain('It was silent')
 })
 
-test('get reads a cluster with a key over UDP', async () => {
+test('get reads a cluster with a key', async () => {
   const key = (await run(['key'])).out
-  await using ada = createGossip(
-    { cluster: 'shop', name: 'ada', encryptionKeys: [key.trim()] },
-    { transport: udpTransport() },
-  )
+  await using ada = createGossip({ cluster: 'shop', name: 'ada', encryptionKeys: [key.trim()] })
   ada.set('text', 'x'.repeat(5000))
   await ada.start()
-  const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`, '--udp', '-k', fileWith('key', key)]
+  const flags = ['-c', 'shop', '-s', `127.0.0.1:${ada.address.port}`, '-k', fileWith('key', key)]
   expect(await run(['get', 'ada', 'text', ...flags])).toEqual({ status: 0, out: `"${'x'.repeat(5000)}"\n`, err: '' })
 })
 

@@ -1,4 +1,3 @@
-import { Socket as UdpSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
@@ -13,11 +12,11 @@ import {
   nssocketTransport,
   type TlsCredentials,
   type Transport,
-  udpTransport,
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
+import { memoryNetwork } from '../../../src/testing/memory-network.js'
 import { reservePorts } from '../../support/ports.js'
 import { makeAuthority } from '../security/certificates.js'
 import { cleanUp, closeAll, next, rawClient, rawServer } from '../transport/sockets.js'
@@ -83,6 +82,9 @@ const proxyTo = async (target: Address) => {
   return { address, recording: () => Buffer.concat(chunks) }
 }
 
+/** It has no TCP port, so channels open their own. */
+const custom = (): Transport => wrapped(memoryNetwork().transport())
+
 const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({
   listen,
   send,
@@ -94,7 +96,7 @@ const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Tran
 describe.each<[string, (name: string) => Transport | Promise<Transport>]>([
   ['TCP', () => nssocketTransport()],
   ['TLS', certified],
-  ['UDP', () => udpTransport()],
+  ['a custom transport', custom],
   ['a wrapper around TCP', () => wrapped(nssocketTransport())],
 ])('with gossip over %s, a channel to the gossip address', (_, transportOf) => {
   const open = async () => {
@@ -237,22 +239,8 @@ test('channels without keys refuse to bypass a transport that has its own encryp
   await expect(start('a', {}, { ...nssocketTransport(), isProtected: true })).rejects.toThrow('option "encryptionKeys"')
 })
 
-test('with gossip over UDP, a TCP port in use is a BindError that says why the port is needed', async () => {
+test('with a custom transport, a TCP port in use is a BindError that says why the port is needed', async () => {
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
-  await expect(start('a', { port }, udpTransport())).rejects.toThrow(/messages need the TCP port.*in use/)
-})
-
-test('with gossip over UDP, port 0 skips a number that is in use for TCP', async () => {
-  const taken = await reservePorts()
-  await rawServer({ host: '127.0.0.1', port: taken })
-  // The system offers the taken number first.
-  let offered = taken
-  const bind = Reflect.get(UdpSocket.prototype, 'bind')
-  const spy = jest.spyOn(UdpSocket.prototype, 'bind').mockImplementation(function (this: UdpSocket, options) {
-    return bind.call(this, { ...options, port: offered++ })
-  })
-  cleanUp(() => spy.mockRestore())
-  const { gossip } = await start('a', { port: 0 }, udpTransport())
-  expect(gossip.address.port).toBe(taken + 1)
+  await expect(start('a', { port }, custom())).rejects.toThrow(/messages need the TCP port.*in use/)
 })

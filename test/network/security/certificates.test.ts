@@ -11,7 +11,6 @@ import {
   type TlsCredentials,
 } from '../../../src/index.js'
 import { ConfigError } from '../../../src/lib/errors.js'
-import { transportConformance } from '../../../src/testing/index.js'
 import { readCertificate } from '../../../src/network/transport/tcp/tls/certificate.js'
 import { jsonCodec } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
@@ -209,13 +208,4 @@ test('names with special characters are read as one name', () => {
     names: ['a', 'b, DNS:c', '10.0.0.1'],
     fault: undefined,
   })
-})
-
-describe('the transport with certificates', () => {
-  const harness = {
-    bind: { host: '127.0.0.1', port: 0 },
-    patienceMs: 20_000,
-    create: () => nssocketTransport({ tls: a! }),
-  }
-  for (const { name, run } of transportConformance(harness)) test(name, run, 30_000)
 })

@@ -6,10 +6,9 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { from, lastValueFrom, mergeMap, reduce } from 'rxjs'
 import type { Encoded } from '../../../src/core/protocol/codec.js'
 import { generateKey } from '../../../src/network/security/key.js'
-import { numbered } from '../../../src/testing/conformance/messages.js'
 import { toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { rawUdp } from '../transport/datagrams.js'
+import { message } from '../transport/messages.js'
 import { cleanUp, closeAll } from '../transport/sockets.js'
 import type { Report } from './target-process.js'
 
@@ -18,18 +17,17 @@ afterEach(closeAll)
 // Addresses that no other test uses, so that a port stays free during a restart.
 const [host, attackerHost] = ['127.0.30.1', '127.0.30.2']
 const common = {
-  cluster: numbered(0).cluster,
+  cluster: message(0).cluster,
   host,
   encryptionKeys: [generateKey()],
-  limits: { maxMessageBytes: 60_000 },
 }
 const json = jsonCodec()
 
-/** Delivers messages to a port, and returns the number of bytes that came back. */
-type Attack = (port: number, messages: readonly Encoded[]) => Promise<number>
-
-/** Opens one connection for each message, because a node closes it after an invalid one. */
-const overTcp: Attack = (port, messages) => {
+/**
+ * Delivers messages to a port, and returns the number of bytes that came back. It opens one connection for each message, because a node
+ * closes it after an invalid one.
+ */
+const attack = (port: number, messages: readonly Encoded[]): Promise<number> => {
   const deliver = (message: Encoded) =>
     new Promise<number>((resolve) => {
       const socket = connect({ host, port, localAddress: attackerHost }).resume()
@@ -45,25 +43,9 @@ const overTcp: Attack = (port, messages) => {
   )
 }
 
-/** Ends each batch with an address challenge. Its answer shows that the node has read the batch. */
-const overUdp: Attack = async (port, messages) => {
-  const { socket } = await rawUdp(attackerHost)
-  const batchSize = 50
-  let bytes = 0
-  socket.on('message', (answer) => (answer.indexOf('\n!') === 0 ? socket.emit('read') : (bytes += answer.length)))
-  for (let i = 0; i < messages.length; i += batchSize) {
-    for (const message of [...messages.slice(i, i + batchSize), '\n?0123456789abcdef']) socket.send(message, port, host)
-    await once(socket, 'read')
-  }
-  return bytes
-}
-
-describe.each([
-  ['TCP', overTcp],
-  ['UDP', overUdp],
-])('processes with a key over %s', (protocol, attack) => {
+describe('processes with a key', () => {
   const start = async (options: object) => {
-    const args = [protocol, JSON.stringify({ ...common, ...options })]
+    const args = [JSON.stringify({ ...common, ...options })]
     const child = fork('test/network/security/target-process.ts', args, { execArgv: ['--import', 'tsx'] })
     cleanUp(() => child.kill('SIGKILL'))
     const report = async (): Promise<Report> => {
@@ -106,8 +88,8 @@ describe.each([
 
   test('stay a cluster under 20,000 invented peers, garbage and changed messages, and admit a newcomer', async () => {
     const { a, b, seeds, recording } = await startPair()
-    const invented = (i: number) => ({ ...numbered(i).sender, name: `invented-${i}` })
-    const announcements = Array.from({ length: 20_000 }, (_, i) => json.encode({ ...numbered(i), sender: invented(i) }))
+    const invented = (i: number) => ({ ...message(i).sender, name: `invented-${i}` })
+    const announcements = Array.from({ length: 20_000 }, (_, i) => json.encode({ ...message(i), sender: invented(i) }))
     const changed = recording.map((bytes) => bytes.map((byte, i) => (i === 30 ? byte ^ 1 : byte)))
     expect(await attack(a.port, changed)).toBe(0)
     const flood = attack(a.port, [...announcements, ...Array.from({ length: 1000 }, () => randomBytes(200))])

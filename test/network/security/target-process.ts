@@ -1,12 +1,6 @@
 // A node in a process of its own. It answers each IPC message with a `Report`.
 import { merge } from 'rxjs'
-import {
-  createGossip,
-  type GossipOptions,
-  nssocketTransport,
-  type Transport,
-  udpTransport,
-} from '../../../src/index.js'
+import { createGossip, type GossipOptions, nssocketTransport, type Transport } from '../../../src/index.js'
 
 export interface Report {
   readonly port: number
@@ -18,11 +12,11 @@ export interface Report {
   readonly sent: readonly string[]
 }
 
-const [protocol, options = ''] = process.argv.slice(2)
+const [options = ''] = process.argv.slice(2)
 const events: string[] = []
 const sent: string[] = []
 
-const inner = protocol === 'UDP' ? udpTransport() : nssocketTransport()
+const inner = nssocketTransport()
 const listen: Transport['listen'] = (codec, bind) => {
   const encode: typeof codec.encode = (message) => {
     const encoded = codec.encode(message)

@@ -4,10 +4,7 @@ import type { Gossip } from '../../../src/api/types.js'
 import { generateKey, readKey } from '../../../src/network/security/key.js'
 import type { Transport } from '../../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
-import { udpTransport } from '../../../src/network/transport/udp/transport.js'
-import { message } from '../transport/messages.js'
-import { rawUdp } from '../transport/datagrams.js'
-import { type Proxy, tcpProxy, udpProxy } from '../transport/proxies.js'
+import { tcpProxy } from '../transport/proxies.js'
 import { cleanUp, closeAll, next } from '../transport/sockets.js'
 
 afterEach(closeAll)
@@ -16,26 +13,26 @@ const secrets = ['the-cluster-name', 'the-value', 'the-key', 'the-peer-name']
 const [clusterName, value, key, name] = secrets as [string, string, string, string]
 const host = '127.0.0.1'
 
-const startNode = async (options: object, transport: Transport): Promise<Gossip<Record<string, string>>> => {
+const startNode = async (
+  options: object,
+  transport: Transport = nssocketTransport(),
+): Promise<Gossip<Record<string, string>>> => {
   const gossip = createGossip({ cluster: clusterName, tuning: { roundIntervalMs: 100 }, ...options }, { transport })
   cleanUp(() => gossip.stop())
   await gossip.start()
   return gossip as unknown as Gossip<Record<string, string>>
 }
 
-describe.each<[string, Proxy, () => Transport]>([
-  ['TCP', tcpProxy, () => nssocketTransport()],
-  ['UDP', udpProxy, () => udpTransport({ refusalWaitMs: 0 })],
-])('an eavesdropper on %s', (_, tap, transport) => {
+describe('an eavesdropper', () => {
   test.each([
     ['reads everything without keys: the control', undefined],
     ['finds neither names nor values with a key', [generateKey()]],
   ])('%s', async (_case, keys) => {
-    const options = { encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } }
-    const first = await startNode({ ...options, name }, transport())
+    const options = { encryptionKeys: keys }
+    const first = await startNode({ ...options, name })
     first.set(key, value) // before the other node comes: so it travels in the answer to its first question
-    const wire = await tap(() => first.address)
-    const second = await startNode({ ...options, seeds: [wire.address] }, transport())
+    const wire = await tcpProxy(() => first.address)
+    const second = await startNode({ ...options, seeds: [wire.address] })
     await next(second.values$(key), ({ size }) => size > 0)
     await next(second.rounds$)
     const found = secrets.filter((secret) => wire.heard().includes(secret))
@@ -45,11 +42,11 @@ describe.each<[string, Proxy, () => Transport]>([
 
   test('finds the id of a key that the nodes hold while they still send plain text, but never the key', async () => {
     const newKey = generateKey()
-    const options = { encryptionKeys: ['plain', newKey], limits: { maxMessageBytes: 60_000 } }
-    const first = await startNode(options, transport())
+    const options = { encryptionKeys: ['plain', newKey] }
+    const first = await startNode(options)
     first.set(key, value)
-    const wire = await tap(() => first.address)
-    const second = await startNode({ ...options, seeds: [wire.address] }, transport())
+    const wire = await tcpProxy(() => first.address)
+    const second = await startNode({ ...options, seeds: [wire.address] })
     await next(second.values$(key), ({ size }) => size > 0)
     const forms = [readKey(newKey)!.id, newKey, Buffer.from(newKey, 'base64').toString('hex')]
     expect(forms.map((form) => wire.heard().includes(form))).toEqual([true, false, false])
@@ -59,10 +56,10 @@ describe.each<[string, Proxy, () => Transport]>([
     const newKey = generateKey()
     const keys = new BehaviorSubject(['plain'])
     const startTapped = async (seeds: readonly string[]) => {
-      const inner = transport()
+      const inner = nssocketTransport()
       let bound = { host, port: 1 }
       const listen: Transport['listen'] = async (codec, bind) => (bound = await inner.listen(codec, bind))
-      const wire = await tap(() => bound)
+      const wire = await tcpProxy(() => bound)
       return {
         wire,
         node: await startNode({ encryptionKeys: keys, seeds, advertise: wire.address }, { ...inner, listen }),
@@ -81,20 +78,16 @@ describe.each<[string, Proxy, () => Transport]>([
   })
 })
 
-describe.each<[string, () => Transport]>([
-  ['TCP', () => nssocketTransport()],
-  ['UDP', () => udpTransport()],
-])('over %s', (_, transport) => {
+describe('a wrong key', () => {
   const [oneKey, otherKey] = [generateKey(), generateKey()]
   test('each process that a host starts with a wrong key learns the reason', async () => {
-    const seed = await startNode({ encryptionKeys: [oneKey], limits: { maxMessageBytes: 60_000 } }, transport())
+    const seed = await startNode({ encryptionKeys: [oneKey] })
     const options = {
       encryptionKeys: [otherKey],
       seeds: [`${host}:${seed.address.port}`],
-      limits: { maxMessageBytes: 60_000 },
     }
     for (let i = 0; i < 2; i++) {
-      const newcomer = createGossip({ cluster: clusterName, ...options }, { transport: transport() })
+      const newcomer = createGossip({ cluster: clusterName, ...options })
       cleanUp(() => newcomer.stop())
       const [told] = await Promise.all([next(newcomer.diagnostics$), newcomer.start()])
       expect(told).toMatchObject({ kind: 'refused-by-peer' })
@@ -106,13 +99,10 @@ describe.each<[string, () => Transport]>([
     ['a key on one side only', [oneKey], undefined],
     ['a key on the other side only', undefined, [otherKey]],
   ])('nodes with %s refuse each other, and both say why', async (_case, keys, otherKeys) => {
-    const seed = await startNode({ encryptionKeys: keys, limits: { maxMessageBytes: 60_000 } }, transport())
+    const seed = await startNode({ encryptionKeys: keys })
     const refused = next(seed.diagnostics$, ({ kind }) => kind === 'other-key')
     const seeds = [`${host}:${seed.address.port}`]
-    const stranger = createGossip(
-      { cluster: clusterName, encryptionKeys: otherKeys, seeds, limits: { maxMessageBytes: 60_000 } },
-      { transport: transport() },
-    )
+    const stranger = createGossip({ cluster: clusterName, encryptionKeys: otherKeys, seeds })
     cleanUp(() => stranger.stop())
     const told = next(stranger.diagnostics$, ({ kind }) => kind === 'refused-by-peer')
     await stranger.start()
@@ -124,17 +114,4 @@ describe.each<[string, () => Transport]>([
     }
     expect([seed.peers.size, stranger.peers.size]).toEqual([0, 0])
   })
-})
-
-test('a stranger who sends 100 datagrams to a node with a key gets 9 bytes in all, so it cannot flood a third host', async () => {
-  const options = { encryptionKeys: [generateKey()], limits: { maxMessageBytes: 60_000 } }
-  const node = await startNode(options, udpTransport())
-  node.set(key, value.repeat(500))
-  const { socket } = await rawUdp()
-  let bytes = 0
-  socket.on('message', (datagram) => (bytes += datagram.length))
-  for (let i = 0; i < 100; i++) socket.send(JSON.stringify(message(i)), node.address.port, host)
-  const member = await startNode({ ...options, seeds: [`${host}:${node.address.port}`] }, udpTransport())
-  await next(member.values$(key), ({ size }) => size > 0)
-  expect(bytes).toBe(9)
 })

@@ -1,34 +1,92 @@
+// What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
+import { lastValueFrom, merge, toArray } from 'rxjs'
+import { type Address, BindError, nssocketTransport, type TlsCredentials, type Transport } from '../../../src/index.js'
 import { memoryNetwork } from '../../../src/testing/memory-network.js'
-import { transportConformance, type TransportHarness } from '../../../src/testing/index.js'
-import { generateKey } from '../../../src/network/security/key.js'
-import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
-import { udpTransport } from '../../../src/network/transport/udp/transport.js'
+import { makeAuthority } from '../security/certificates.js'
+import { jsonCodec } from './json-codec.js'
+import { message } from './messages.js'
+import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 
-const common: Omit<TransportHarness, 'create'> = {
-  // Some checks use a port again after closing it. No other test binds this address, which only Linux has.
-  bind: { host: process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1', port: 0 },
-  bindIpv6: { host: '::1', port: 0 },
-  bindName: { host: 'localhost', port: 0 },
-}
-const passing = memoryNetwork()
-const encoding = memoryNetwork({ encode: true, latencyMs: 2 })
+afterEach(closeAll)
 
-const datagrams = { ...common, maxMessageBytes: 60_000 }
-const plain = { ...datagrams, noticesUnreachable: false }
+// Some tests use a port again after closing it. No other test binds this address, which only Linux has.
+const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
+const memory = memoryNetwork({ encode: true, latencyMs: 2 })
+const wire = jsonCodec()
 
-const keys = [generateKey()]
+let tls: TlsCredentials
+beforeAll(async () => (tls = await (await makeAuthority()).issue('peer')))
 
-const harnesses: readonly (readonly [string, TransportHarness])[] = [
-  ['nssocket', { ...common, create: () => nssocketTransport() }],
-  ['UDP', { ...datagrams, create: () => udpTransport() }],
-  ['UDP that knows no refusals', { ...plain, create: () => udpTransport({ refusalWaitMs: 0 }) }],
-  ['nssocket with a key', { ...common, keys, create: () => nssocketTransport() }],
-  ['UDP with a key', { ...datagrams, keys, create: () => udpTransport() }],
-  ['memory network with a key', { ...common, keys, create: () => encoding.transport() }],
-  ['memory network', { ...common, create: () => passing.transport() }],
-  ['memory network that encodes, with latency', { ...common, create: () => encoding.transport() }],
-]
+describe.each<[string, () => Transport]>([
+  ['TCP', () => nssocketTransport()],
+  ['TLS', () => nssocketTransport({ tls })],
+  ['the network in memory', () => memory.transport()],
+])('%s', (_, create) => {
+  const listening = async (bind: Address = { host, port: 0 }) => {
+    const transport = create()
+    cleanUp(() => transport.close(0))
+    return { transport, address: await transport.listen(wire, bind) }
+  }
 
-describe.each(harnesses)('%s', (_name, harness) => {
-  for (const { name, run } of transportConformance(harness)) test(name, run)
+  test.each([host, '::1', 'localhost'])('carries a message, its reply and the answer to that at %s', async (at) => {
+    const [a, b] = [await listening({ host: at, port: 0 }), await listening({ host: at, port: 0 })]
+    let sent = 1
+    const received$ = merge(a.transport.received$, b.transport.received$)
+    const received = several(received$, 3)
+    received$.subscribe(({ reply }) => sent < 3 && reply(message(++sent)))
+    a.transport.send(b.address, message(1), 'new')
+    const from = expect.stringMatching(/^(\[[^\]]+\]|[^:]+):\d+$/) as string
+    expect(await received).toMatchObject([1, 2, 3].map((i) => ({ from, content: { right: message(i) } })))
+  })
+
+  test('delivers a message to its own address', async () => {
+    const { transport, address } = await listening()
+    transport.send(address, message(1))
+    expect((await next(transport.received$)).content).toMatchObject({ right: message(1) })
+  })
+
+  test('delivers in order what was sent before close, also on a new connection, and nothing after it', async () => {
+    const [a, b, c] = [await listening(), await listening(), await listening()]
+    const [flushed, all] = [several(b.transport.received$, 3), several(b.transport.received$, 4)]
+    for (const i of [0, 1, 2]) a.transport.send(b.address, message(i))
+    await Promise.all([a.transport.close(10_000), flushed])
+    a.transport.send(b.address, message(9))
+    c.transport.send(b.address, message(3))
+    expect(await all).toMatchObject([0, 1, 2, 3].map((i) => ({ content: { right: message(i) } })))
+  })
+
+  test('reports a peer that closed and then cannot be reached, and reaches its successor', async () => {
+    const [a, first] = [await listening(), await listening()]
+    a.transport.send(first.address, message(1))
+    await next(first.transport.received$)
+    await Promise.all([problem(a, 'disconnected'), first.transport.close()])
+    a.transport.send(first.address, message(2))
+    expect(await problem(a, 'unreachable')).toMatchObject({ outbound: true })
+    const second = await listening(first.address)
+    a.transport.send(first.address, message(3))
+    expect((await next(second.transport.received$)).content).toMatchObject({ right: message(3) })
+  })
+
+  test('reports addresses that cannot be dialled', async () => {
+    const { transport } = await listening()
+    const impossible = [{ host: '', port: 9000 }, ...[0, 99_999, -1, 1.5, NaN].map((port) => ({ host, port }))]
+    const problems = several(transport.problems$, impossible.length)
+    for (const to of impossible) transport.send(to, message(1))
+    expect(await problems).toMatchObject(impossible.map(() => ({ kind: 'unreachable' })))
+  })
+
+  test('rejects a port in use, a second listen and a listen after close', async () => {
+    const { transport, address } = await listening()
+    await expect(create().listen(wire, address)).rejects.toThrow(BindError)
+    await expect(transport.listen(wire, { host, port: 0 })).rejects.toThrow(BindError)
+    await transport.close()
+    await expect(transport.listen(wire, { host, port: 0 })).rejects.toThrow(BindError)
+  })
+
+  test('completes its streams when it closes, however often that is', async () => {
+    const { transport } = await listening()
+    const events = lastValueFrom(merge(transport.received$, transport.problems$).pipe(toArray()))
+    await Promise.all([transport.close(), transport.close(), create().close()])
+    expect(await events).toEqual([])
+  })
 })

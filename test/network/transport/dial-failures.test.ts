@@ -2,7 +2,6 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
 import { HostNames } from '../../../src/network/transport/host-names.js'
 import { dial, type DialFailure } from '../../../src/network/transport/tcp/dial.js'
-import { isOutOfResources } from '../../../src/network/transport/transport-streams.js'
 
 afterEach(() => jest.restoreAllMocks())
 
@@ -16,7 +15,7 @@ const failure = async (codes: readonly string[]): Promise<DialFailure> => {
     return socket
   })
   const lookup = async (): Promise<string[]> => codes.map((_, i) => `127.0.0.${i + 1}`)
-  const names = new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: 60_000 })
+  const names = new HostNames({ lookup, connectTimeoutMs: 60_000 })
   const options = { random: () => 0, connectTimeoutMs: 60_000 }
   const result = await dial({ host: 'peer.test', port: 9000 }, names, options, new AbortController().signal)
   if (isLeft(result)) return result.left
@@ -43,8 +42,6 @@ test('a name counts as refusing only if all its addresses were tried', async () 
   expect(await failure(Array.from({ length: 4 }, () => 'ECONNREFUSED'))).toMatchObject({ refused: false })
 })
 
-test('only a lack of descriptors, buffers, memory or ports counts as a local failure', () => {
-  const codes = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL', 'ECONNREFUSED', 'ETIMEDOUT', 'ENETUNREACH']
-  const own = codes.filter((code) => isOutOfResources(Object.assign(new Error(code), { code })))
-  expect(own).toEqual(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])
+test.each(['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL'])('%s counts as a local failure', async (code) => {
+  expect(await failure([code])).toMatchObject({ kind: 'not-sent' })
 })

@@ -1,6 +1,5 @@
 import { NEVER, Observable } from 'rxjs'
 import { BindError, nssocketTransport, type TlsCredentials } from '../../../src/index.js'
-import { listeningUdp, loopback } from './datagrams.js'
 import { jsonCodec } from './json-codec.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
@@ -12,16 +11,13 @@ const fail = (): never => {
 }
 const lookup = async (): Promise<string[]> => ['127.0.0.1', '::ffff:127.0.0.1']
 
-describe.each([
-  ['TCP', listening],
-  ['UDP', listeningUdp],
-])('the %s transport', (_, listen) => {
+describe('the transport', () => {
   test.each([
     ['lookup', { lookup: fail }, jsonCodec()],
     ['random', { lookup, random: fail }, jsonCodec()],
     ['encode', { lookup }, { ...jsonCodec(), encode: fail }],
   ])('reports a problem if %s throws, and holds nothing that delays its close', async (_name, options, codec) => {
-    const { transport, address } = await listen(options, codec)
+    const { transport, address } = await listening(options, codec)
     transport.send({ host: 'peer.test', port: address.port }, message(1))
     expect((await next(transport.problems$)).detail).toContain('a bug of the application')
     await transport.close(1_000_000)
@@ -33,7 +29,7 @@ test.each([
   ['throws in its teardown', new Observable<TlsCredentials>(() => fail)],
 ])('close rejects a listen that waits for a stream of certificates which %s', async (_, tls) => {
   const transport = nssocketTransport({ tls })
-  const rejected = expect(transport.listen(jsonCodec(), loopback)).rejects.toThrow(BindError)
+  const rejected = expect(transport.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })).rejects.toThrow(BindError)
   await transport.close()
   await rejected
 })

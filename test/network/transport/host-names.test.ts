@@ -8,7 +8,7 @@ import { cleanUp, closeAll } from './sockets.js'
 afterEach(closeAll)
 
 const make = (lookup: Lookup, options = {}) => {
-  const names = new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: 10_000, ...options })
+  const names = new HostNames({ lookup, connectTimeoutMs: 10_000, ...options })
   cleanUp(() => names.close())
   return names
 }
@@ -62,7 +62,7 @@ describe('the addresses of a host', () => {
   })
 
   it('are not waited for longer than allowed', async () => {
-    const names = make(() => new Promise(() => undefined), { lookupTimeoutMs: 20 })
+    const names = make(() => new Promise(() => undefined), { connectTimeoutMs: 20 })
     await expect(names.resolve('peer.test')).rejects.toThrow('peer.test did not resolve in 20 ms')
     await expect(names.resolve('peer.test', AbortSignal.timeout(5))).rejects.toThrow('did not resolve')
   })

@@ -194,7 +194,7 @@ describe('an unterminated last line', () => {
 })
 
 describe('a codec that throws', () => {
-  test('makes the message invalid, and does not end the process', async () => {
+  test('closes the connection with a report, and does not end the process', async () => {
     const codec = {
       ...jsonCodec(),
       decode: () => {
@@ -202,10 +202,11 @@ describe('a codec that throws', () => {
       },
     }
     const node = await listening({}, codec)
-    const refused = next(node.transport.received$)
+    const told = problem(node, 'socket-error')
     const raw = await rawClient(node.address)
     raw.socket.write(lineOf(message(1)))
-    expect((await refused).content).toMatchObject({ left: { kind: 'wrong-shape' } })
+    expect((await told).detail).toContain('no codec does this')
+    await raw.closed
   })
 })
 

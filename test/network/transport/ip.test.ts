@@ -1,14 +1,4 @@
-import { asReached, canonicalIp, reachOf } from '../../../src/network/transport/ip.js'
-
-test.each([
-  ['0.0.0.0', ['127.0.0.1', undefined]],
-  ['127.0.0.1', ['127.0.0.1', undefined]],
-  ['::', ['::ffff:127.0.0.1', '::1']],
-  ['::1', [undefined, '::1']],
-  ['::ffff:127.0.0.1', ['::ffff:127.0.0.1', undefined]],
-])('a socket bound to %s reaches 127.0.0.1 and ::1 as %j', (bound, targets) => {
-  expect(['127.0.0.1', '::1'].map((ip) => asReached(ip, reachOf(bound)))).toEqual(targets)
-})
+import { canonicalIp } from '../../../src/network/transport/ip.js'
 
 test.each([
   ['0:0:0:0:0:0:0:1', '::1'],

@@ -1,14 +1,11 @@
 import { ConfigError } from '../../../src/lib/errors.js'
 import { completeNssocketOptions, nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
-import { udpTransport } from '../../../src/network/transport/udp/transport.js'
-import { completeUdpOptions, udpDefaults } from '../../../src/network/transport/udp/options.js'
 
 const absent = (defaults: object): object => Object.fromEntries(Object.keys(defaults).map((name) => [name, undefined]))
 
 test('a transport option that is undefined gets its default', () => {
   expect(completeNssocketOptions(absent(nssocketDefaults))).toEqual(nssocketDefaults)
-  expect(completeUdpOptions(absent(udpDefaults))).toEqual(udpDefaults)
 })
 
 test('a given transport option replaces its default', () => {
@@ -16,10 +13,8 @@ test('a given transport option replaces its default', () => {
   expect(completeNssocketOptions({ flushMs: 0, random })).toEqual({ ...nssocketDefaults, flushMs: 0, random })
 })
 
-describe.each<[string, (options: never) => unknown]>([
-  ['nssocketTransport', nssocketTransport],
-  ['udpTransport', udpTransport],
-])('%s refuses', (name, transport) => {
+describe('nssocketTransport refuses', () => {
+  const name = 'nssocketTransport'
   test.each<[string, unknown, string]>([
     ['an unknown option', { flashMs: 5 }, `${name} has no option "flashMs"; did you mean "flushMs"?`],
     ['one that is like none', { nagle: true }, `${name} has no option "nagle"`],
@@ -35,13 +30,9 @@ describe.each<[string, (options: never) => unknown]>([
     ['null in place of options', null, `the options of ${name} must be an object, not null`],
     ['a text in place of options', 'fast', `the options of ${name} must be an object, not "fast"`],
   ])('%s', (_, options, message) => {
-    expect(() => transport(options as never)).toThrow(ConfigError)
-    expect(() => transport(options as never)).toThrow(message)
+    expect(() => nssocketTransport(options as never)).toThrow(ConfigError)
+    expect(() => nssocketTransport(options as never)).toThrow(message)
   })
-})
-
-test('the options of one transport are refused by the other', () => {
-  expect(() => udpTransport({ connectTimeoutMs: 5 } as never)).toThrow('udpTransport has no option "connectTimeoutMs"')
 })
 
 test('nssocketTransport suggests the option "tls", although it has no default', () => {

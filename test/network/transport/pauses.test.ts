@@ -1,8 +1,5 @@
-import { once } from 'node:events'
-import { udpTransport } from '../../../src/network/transport/udp/transport.js'
-import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
-import { cleanUp, closeAll, listening, next, rawClient, rawServer } from './sockets.js'
+import { closeAll, listening, rawServer } from './sockets.js'
 
 afterEach(closeAll)
 
@@ -40,25 +37,5 @@ describe('a pause of the process that exceeds a timeout', () => {
     await closed
     await server.connections(1)
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1)))
-  })
-
-  test('does not lose a datagram whose name was resolved', async () => {
-    const server = await rawServer()
-    const client = await rawClient(server.address)
-    await server.connections(1)
-    const peer = udpTransport()
-    const node = udpTransport({ lookup: () => once(client.socket, 'data').then(() => ['127.0.0.1']) })
-    for (const transport of [peer, node]) cleanUp(() => transport.close(0))
-    const { port } = await peer.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })
-    await node.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })
-    const received = next(peer.received$)
-    node.send({ host: 'peer.test', port }, message(1))
-    await handedOver()
-    const closed = node.close(20)
-    await handedOver()
-    server.accepted[0]!.socket.write('resolved')
-    standStill(40)
-    await closed
-    expect(await received).toMatchObject({ content: { right: message(1) } })
   })
 })

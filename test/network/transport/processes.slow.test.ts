@@ -10,17 +10,14 @@ const printedBy = async (script: string, prelude = 'true'): Promise<string> => {
   return stdout
 }
 
-test.each([
-  ['TCP', 'exits.ts'],
-  ['UDP', 'udp-exits.ts'],
-])('a process exits once its %s transports are closed', async (_, script) => {
-  expect(await printedBy(script)).toBe('closed\n')
+test('a process exits once its transports are closed', async () => {
+  expect(await printedBy('exits.ts')).toBe('closed\n')
 })
 
 test('a worker of node:cluster shares its port with no other worker', async () => {
   const told = (await printedBy('cluster-workers.ts')).trim().split('\n')
   const refused = expect.stringMatching(/^second: .*the port is in use/) as string
-  expect(told).toEqual(['first: listens', 'first: listens', refused, refused])
+  expect(told).toEqual(['first: listens', refused])
 })
 
 test('a process without a free file descriptor sends nothing, and does not blame the peer', async () => {

@@ -1,17 +1,11 @@
 import { filter, take, toArray } from 'rxjs'
-import { listeningUdp } from './datagrams.js'
 import { message } from './messages.js'
-import { closeAll, listening, next, type Node, several } from './sockets.js'
+import { closeAll, listening, next } from './sockets.js'
 
 afterEach(closeAll)
 
-const transports: readonly (readonly [string, () => Promise<Node>])[] = [
-  ['TCP', listening],
-  ['UDP', () => listeningUdp({ refusalWaitMs: 0 })],
-]
-
-test.each(transports)('a node does not flood a host at which somebody invents peers: over %s', async (_, create) => {
-  const [node, peer] = [await create(), await create()]
+test('a node does not flood a host at which somebody invents peers', async () => {
+  const [node, peer] = [await listening(), await listening()]
   const known = next(peer.transport.received$)
   node.transport.send(peer.address, message(1))
   ;(await known).reply(message(2))
@@ -30,12 +24,3 @@ test.each(transports)('a node does not flood a host at which somebody invents pe
   node.transport.send(peer.address, message(3))
   await again
 })
-
-test.each(transports)(
-  'the limit counts addresses, so a peer that only listens to rumors gets all: over %s',
-  async (_, create) => {
-    const [node, peer] = [await create(), await create()]
-    for (let i = 0; i < 100; i++) node.transport.send(peer.address, message(i))
-    expect(await several(peer.transport.received$, 100)).toHaveLength(100)
-  },
-)

@@ -5,7 +5,7 @@ import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
 import type { Peers } from '../peers.js'
 import type { Connection, Handler } from '../../../network/transport/tcp/connection.js'
-import { sharedByTransport, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
+import { boundPorts, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
 import { decode, encode, linePrefix } from './messages.js'
 import { LegacyNode } from './node.js'
 
@@ -48,13 +48,13 @@ export class Legacy {
   readonly transport: Transport = {
     listen: async (codec, bind) => {
       const bound = await this.#inner.listen(codec, bind)
-      this.#port = sharedByTransport.get(bound)?.port
+      this.#port = boundPorts.get(bound)
       if (this.#isOn) await this.#start()
       return bound
     },
-    send: (to, message) => {
+    send: (to, message, route) => {
       const address = this.#isOn ? this.#newSpeaker(to) : to
-      if (address !== undefined) this.#inner.send(address, message)
+      if (address !== undefined) this.#inner.send(address, message, route)
       else this.#reportOld(formatAddress(to))
     },
     received$: this.#inner.received$,

@@ -3,7 +3,6 @@ import { connect, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { pickSome } from '../../../core/lib/random.js'
 import type { HostNames } from '../host-names.js'
-import { isOutOfResources } from '../transport-streams.js'
 import { setIoTimeout } from '../timeouts.js'
 import { withoutMapping } from '../ip.js'
 import { messageOf } from '../../../lib/show.js'
@@ -87,9 +86,12 @@ const connectToAny = async (
   return left(failureOf(failures, resolved.right.length - failures.length))
 }
 
+/** This process lacks a file descriptor, a port or a buffer. Such an error must not count as a failed probe of the peer. */
+const resourceCodes: readonly unknown[] = ['EMFILE', 'ENFILE', 'ENOBUFS', 'ENOMEM', 'EADDRNOTAVAIL']
+
 const failureOf = (failures: readonly NodeJS.ErrnoException[], untried = 0): DialFailure => ({
   refused: untried === 0 && failures.every(({ code }) => code === 'ECONNREFUSED'),
-  kind: failures.every(isOutOfResources) ? 'not-sent' : 'unreachable',
+  kind: failures.every(({ code }) => resourceCodes.includes(code)) ? 'not-sent' : 'unreachable',
   detail: failures.map(({ message }) => message).join('; '),
 })
 

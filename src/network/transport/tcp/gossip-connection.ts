@@ -1,9 +1,9 @@
-import { type Either, isLeft, isRight, left, right } from 'fp-ts/lib/Either.js'
+import { chain, type Either, isLeft, isRight, left, right } from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
 import { EventEmitter } from 'node:events'
 import nssocket from 'nssocket'
 import type { Message } from '../../../core/protocol/message.js'
 import { messageOf } from '../../../lib/show.js'
-import { decodeReceived } from '../transport-streams.js'
 import type { Codec, Encoded, Received, WireError } from '../transport.js'
 import type { Connection } from './connection.js'
 import { isBinary } from './frame.js'
@@ -120,7 +120,7 @@ export class GossipConnection {
     }
     const { remote, certificate } = connection.socket
     const fault = certificate?.fault
-    const content = fault === undefined ? decodeReceived(codec, encoded) : left(certificateError(fault))
+    const content = fault === undefined ? pipe(encoded, chain(codec.decode)) : left(certificateError(fault))
     this.emit({ from: remote, content, names: certificate?.names, reply: this.send })
     if (isLeft(content)) {
       // A subscriber has already queued its refusal.

@@ -2,7 +2,7 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { BindError } from '../../../lib/errors.js'
 import { messageOf } from '../../../lib/show.js'
-import type { HostNames } from '../host-names.js'
+import { HostNames } from '../host-names.js'
 import { setIoTimeout, Watchdog } from '../timeouts.js'
 import type { TransportProblem } from '../transport.js'
 import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
@@ -29,10 +29,10 @@ export interface DialEvents {
 }
 
 /**
- * What a transport shares with other protocols, by the address object that its `listen` resolved to. An application's wrapper around
- * the transport passes that object on, so it hides nothing.
+ * The port at each bound address, by the object that `listen` resolved to. An application's wrapper around the transport passes that
+ * object on, so other protocols still find the port.
  */
-export const sharedByTransport = new WeakMap<Address, { readonly names: HostNames; readonly port?: TcpPort }>()
+export const boundPorts = new WeakMap<Address, TcpPort>()
 
 /**
  * The one TCP port of a node, and all its connections in both directions.
@@ -41,6 +41,7 @@ export const sharedByTransport = new WeakMap<Address, { readonly names: HostName
  * has its own connections, so a large message cannot delay a probe. The first frame of an inbound connection chooses the protocol.
  */
 export class TcpPort {
+  readonly names: HostNames
   readonly #connections = new Set<Connection>()
   readonly #dials = new Set<AbortController>()
   readonly #context: ConnectionContext
@@ -52,10 +53,10 @@ export class TcpPort {
 
   constructor(
     readonly options: NssocketTransportOptions,
-    private readonly names: HostNames,
     readonly report: (problem: TransportProblem) => void,
     private readonly tls?: Tls,
   ) {
+    this.names = new HostNames(options)
     const limits = new InboundLimits(options, (address, kind, detail) =>
       report({ kind, address, outbound: false, refused: false, detail }),
     )
@@ -72,7 +73,9 @@ export class TcpPort {
     if (this.tls !== undefined) await this.#followCredentials(this.tls)
     if (this.#stage !== 'open') throw new BindError(`closed before ${formatAddress(bind)} was bound`)
     this.#listener = new Listener(bind, this.#context, this.tls, (socket) => this.#accept(socket))
-    return this.#listener.bound
+    const bound = await this.#listener.bound
+    boundPorts.set(bound, this)
+    return bound
   }
 
   /** Accepts a protocol until the returned function is called. If several match, the one that was added last wins. */
@@ -116,6 +119,7 @@ export class TcpPort {
     await Promise.all([this.#listener?.close(flushMs), emptied])
     cancelTimeout()
     this.#destroyAll()
+    this.names.close()
   }
 
   #followCredentials(tls: Tls): Promise<void> {

@@ -1,18 +1,16 @@
-import type { Observable } from 'rxjs'
+import { type Observable, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress } from '../../../core/lib/address.js'
 import type { Message } from '../../../core/protocol/message.js'
 import { BindError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/options.js'
-import { HostNames } from '../host-names.js'
-import { TransportStreams } from '../transport-streams.js'
-import type { Codec, Route, Transport } from '../transport.js'
+import type { Codec, Received, Route, Transport, TransportProblem } from '../transport.js'
 import { isBinary } from './frame.js'
 import { GossipConnection, maxLineBytes } from './gossip-connection.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Pool } from './pool.js'
 import type { TlsCredentials } from './tls/credentials.js'
 import { Tls } from './tls/tls.js'
-import { type Protocol, sharedByTransport, TcpPort } from './tcp-port.js'
+import { type Protocol, TcpPort } from './tcp-port.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */
 export interface TlsOption {
@@ -36,25 +34,21 @@ export const nssocketTransport = (options: Overrides<NssocketTransportOptions> &
   return new NssocketTransport(settings, options.tls === undefined ? undefined : new Tls(options.tls))
 }
 
-/** Over TCP each new connection resolves its host again, so that it finds a peer that has moved. */
-export const hostNamesFor = ({ lookup, connectTimeoutMs }: NssocketTransportOptions): HostNames =>
-  new HostNames({ lookup, lookupCacheMs: 0, lookupTimeoutMs: connectTimeoutMs })
-
 class NssocketTransport implements Transport {
-  readonly #streams = new TransportStreams()
-  readonly #names: HostNames
+  readonly #received = new Subject<Received>()
+  readonly #problems = new Subject<TransportProblem>()
   readonly #port: TcpPort
   /** Exists from the call of `listen` on, unless that fails. */
   #pool: Pool | undefined
   #closing: Promise<void> | undefined
 
   readonly isProtected: boolean
-  readonly received$ = this.#streams.received$
-  readonly problems$ = this.#streams.problems$
+  readonly received$ = this.#received.asObservable()
+  readonly problems$ = this.#problems.asObservable()
 
   constructor(options: NssocketTransportOptions, tls: Tls | undefined) {
-    this.#names = hostNamesFor(options)
-    this.#port = new TcpPort(options, this.#names, this.#streams.report, tls)
+    // Some problems occur inside `send`. A subscriber that sends at each problem would recurse, so they wait for a later turn.
+    this.#port = new TcpPort(options, (problem) => void setImmediate(() => this.#problems.next(problem)), tls)
     this.isProtected = this.#port.isProtected
   }
 
@@ -63,11 +57,9 @@ class NssocketTransport implements Transport {
     const refusal = this.#bindFault(bind)
     if (refusal !== undefined) throw new BindError(`cannot listen on ${formatAddress(bind)}: ${refusal}`)
     const stopServing = this.#port.serve(this.#gossip(codec))
-    this.#pool = new Pool(this.#port, codec, this.#streams.receive)
+    this.#pool = new Pool(this.#port, codec, (one) => this.#received.next(one))
     try {
-      const bound = await this.#port.listen(bind)
-      sharedByTransport.set(bound, { names: this.#names, port: this.#port })
-      return bound
+      return await this.#port.listen(bind)
     } catch (error) {
       stopServing()
       this.#pool = undefined
@@ -79,12 +71,12 @@ class NssocketTransport implements Transport {
     if (this.#closing !== undefined) return
     if (this.#pool !== undefined) return this.#pool.send(to, message, route)
     const detail = 'sent before listening'
-    this.#streams.report({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused: false, detail })
+    this.#port.report({ kind: 'unreachable', address: formatAddress(to), outbound: true, refused: false, detail })
   }
 
-  readonly prefetch = (host: string): void => this.#names.prefetch(host)
+  readonly prefetch = (host: string): void => this.#port.names.prefetch(host)
 
-  readonly resolve = (host: string): Promise<readonly string[]> => this.#names.resolve(host)
+  readonly resolve = (host: string): Promise<readonly string[]> => this.#port.names.resolve(host)
 
   readonly close = (flushMs = this.#port.options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
@@ -94,7 +86,7 @@ class NssocketTransport implements Transport {
       maxFirstFrameBytes: maxLineBytes(codec),
       matches: (frame) => !isBinary(frame),
       accept: (connection) => {
-        const { received, flush } = new GossipConnection(connection, codec, this.#streams.receive)
+        const { received, flush } = new GossipConnection(connection, codec, (one) => this.#received.next(one))
         return {
           maxFrameBytes: maxLineBytes(codec),
           idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
@@ -107,8 +99,9 @@ class NssocketTransport implements Transport {
 
   async #close(flushMs: number): Promise<void> {
     await this.#port.close(flushMs)
-    this.#names.close()
-    await this.#streams.complete()
+    await new Promise((resolve) => setImmediate(resolve)) // after the pending problems
+    this.#received.complete()
+    this.#problems.complete()
   }
 
   #bindFault(bind: Address): string | undefined {
