@@ -1,124 +1,131 @@
-import { ask, delta, deltasFrom, digestFrom, entry, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
-import { nodeA, play, set } from '../../support/node.js'
-import { inVirtualTime } from '../../support/virtual-time.js'
+import { addressOf, delta, row, set } from '../../core/support/make.js'
+import { generationAt } from '../../core/support/settings.js'
+import { deltasIn, from, RecordedCluster } from '../recorded-cluster.js'
 
-const update = { peer: 'b', key: 'role', kind: 'set', value: 'api', version: 1 }
-const writeLoad = set('load', 0.5)
-const load = entry('load', 1, 0.5)
-const role = entry('role', 1, 'api')
+describe('the reply to a digest', () => {
+  /** A node with two writes, which knows one write of the peer p. */
+  const responder = () => {
+    const a = new RecordedCluster().add('a')
+    a.gossip.set('load', 0.5)
+    a.gossip.set('role', 'api')
+    a.tell(delta({ heartbeat: 9, entries: [set(1, 'k')] }))
+    return a
+  }
 
-describe('a digest', () => {
-  test('is answered with a delta if its sender lacks a write', () =>
-    inVirtualTime((time) => {
-      const d = heard(digestFrom('b', { complete: false, rows: [row('a', 1)], exchange: 5 }))
-      const r = { to: 'b:40000', message: replyFrom('a', { exchange: 5, deltas: [delta('a', 1, [load])] }) }
-      const commands = time.hot('-w------', { w: writeLoad })
-      const received = time.hot('---d----', { d })
-      const replies = '          ---r----'
-      time.expectObservable(play(time, nodeA(), { commands, received }).replies$).toBe(replies, { r })
-    }))
+  it('has only the entries that the initiator lacks, also those of a third peer', () => {
+    const a = responder()
+    const rows = [row({ name: 'a', generation: a.sender.generation, maxVersion: 1 }), row({ heartbeat: 4 })]
+    const { exchange, deltas } = a.replyTo(rows, { exchange: 5 })
+    expect(exchange).toBe(5)
+    expect(Object.fromEntries(deltas.map((each) => [each.name, each]))).toMatchObject({
+      a: { fromVersion: 1, entries: [{ key: 'role', version: 2 }] },
+      p: { fromVersion: 0, heartbeat: 9, entries: [{ key: 'k', version: 1 }] },
+    })
+  })
 
-  test('is answered with only the entries that are newer than its row', () =>
-    inVirtualTime((time) => {
-      const d = heard(digestFrom('b', { complete: false, rows: [row('a', 1, { maxVersion: 1 })] }))
-      const newer = [entry('role', 2, 'api')]
-      const r = { to: 'b:40000', message: replyFrom('a', { deltas: [delta('a', 1, newer, { fromVersion: 1 })] }) }
-      const commands = time.hot('-wx-----', { w: writeLoad, x: set('role', 'api') })
-      const received = time.hot('---d----', { d })
-      const replies = '          ---r----'
-      time.expectObservable(play(time, nodeA(), { commands, received }).replies$).toBe(replies, { r })
-    }))
+  it('requests an unknown peer or generation, and the node adds no peer yet', () => {
+    const a = responder()
+    const { rows } = a.replyTo([row({ name: 'unknown', maxVersion: 9 }), row({ generation: generationAt(1) })])
+    expect(rows).toMatchObject([
+      { name: 'unknown', generation: 0 },
+      { name: 'p', generation: generationAt(0) },
+    ])
+    expect([a.statuses, a.valuesOf('p')]).toEqual([{ p: 'alive' }, { k: 1 }])
+  })
 
-  test('with an unknown peer is answered with a request for that peer', () =>
-    inVirtualTime((time) => {
-      const d = heard(digestFrom('b', { complete: false, rows: [row('c', 7, { maxVersion: 3 })] }))
-      const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('c')] }) }
-      const received = time.hot('-d---', { d })
-      const replies = '          -r---'
-      const nothing = '          -----'
-      const { replies$, events$ } = play(time, nodeA(), { received })
-      time.expectObservable(replies$).toBe(replies, { r })
-      time.expectObservable(events$).toBe(nothing) // a row adds no peer
-    }))
+  it.each([
+    [true, ['a', 'p']],
+    [false, []],
+  ])('introduces the unlisted peers only if the digest is complete: %p', (complete, names) => {
+    const { deltas } = responder().replyTo([row({ name: 'teller' })], { complete })
+    expect(deltas.map(({ name }) => name).sort()).toEqual(names)
+  })
 
-  test('that is complete gets a delta for a missing peer, even one without values', () =>
-    inVirtualTime((time) => {
-      const d = heard(digestFrom('b', { complete: true, rows: [row('b', 1)] }))
-      const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('b')], deltas: [delta('a', 1)] }) }
-      const received = time.hot('-d---', { d })
-      const replies = '          -r---'
-      time.expectObservable(play(time, nodeA(), { received }).replies$).toBe(replies, { r })
-    }))
-
-  test('that is partial gets no delta for a missing peer', () =>
-    inVirtualTime((time) => {
-      const d = heard(digestFrom('b', { complete: false, rows: [row('b', 1)] }))
-      const r = { to: 'b:40000', message: replyFrom('a', { rows: [ask('b')], deltas: [] }) }
-      const received = time.hot('-d---', { d })
-      const replies = '          -r---'
-      time.expectObservable(play(time, nodeA(), { received }).replies$).toBe(replies, { r })
-    }))
+  it('lists requests before newer heartbeats', () => {
+    const a = new RecordedCluster().add('a')
+    const names = ['p', 'q', 'r', 's']
+    a.tell(...names.map((name) => delta({ name, heartbeat: 9 })))
+    const { rows } = a.replyTo(names.map((name) => row({ name, maxVersion: name === 's' ? 5 : 0 })))
+    expect(rows.map(({ name }) => name)).toEqual(['s', 'p', 'q', 'r'])
+  })
 })
 
-describe('an exchange', () => {
-  test('has three messages when both sides lack something', () =>
-    inVirtualTime((time) => {
-      const digest = digestFrom('a', { to: 'b:9000', rows: [row('a', 1, { maxVersion: 1 })] })
-      const reply = replyFrom('b', { rows: [row('a', 1)], deltas: [delta('b', 4, [role])] })
-      const third = { to: 'b:40000', message: deltasFrom('a', delta('a', 1, [load])) }
+describe('exchanges without rumors', () => {
+  /** a and c reach each other only through b. */
+  const chain = () => {
+    const cluster = new RecordedCluster({ rumorFanout: 0, tombstoneGraceMs: 10_000 })
+    cluster.network.cut('a', 'c')
+    cluster.network.cut('c', 'a')
+    const [, a, c] = cluster.join('b', 'a', 'c')
+    return { cluster, a, c }
+  }
 
-      const commands = time.hot('  w--------', { w: writeLoad })
-      const rounds = time.hot('    -r-------')
-      const sends = '              -d-------'
-      const received = time.hot('  ----p----', { p: heard(reply) })
-      const events = '             ----j----'
-      const updates = '            ----u----'
-      const replies = '            ----t----'
-      const played = play(time, nodeA({ seeds: ['b:9000'] }), { commands, rounds, received })
-      time.expectObservable(played.sends$).toBe(sends, { d: { to: 'b:9000', message: digest } })
-      time.expectObservable(played.events$).toBe(events, { j: 'joined b' })
-      time.expectObservable(played.updates$).toBe(updates, { u: update })
-      time.expectObservable(played.replies$).toBe(replies, { t: third })
-    }))
+  it('carry writes in both directions, also through a third node', () => {
+    const { cluster, a, c } = chain()
+    a.gossip.set('load', 0.5)
+    c.gossip.set('role', 'api')
+    cluster.advanceBy(8000)
+    expect([a.updatesOf('c'), c.updatesOf('a')]).toEqual([['set role@1'], ['set load@1']])
+  })
 
-  test('without writes carries heartbeats in rows, and has no third message', () =>
-    inVirtualTime((time) => {
-      const known = heard(rumorFrom('b', delta('b', 1)))
-      const digest = heard(digestFrom('b', { rows: [row('b', 3), row('a', 1)] }))
-      const digestA = digestFrom('a', { to: 'b:9000', rows: [row('a', 2), row('b', 3)] })
-      const replyB = heard(replyFrom('b', { rows: [row('b', 4)] }))
+  it('replace a map by the empty one of a later generation', () => {
+    const { cluster, a, c } = chain()
+    c.gossip.set('k', 1)
+    cluster.until(() => a.updates.length > 0, 8000)
+    cluster.restart('c')
+    cluster.advanceBy(8000)
+    expect([a.valuesOf('c'), a.eventsOf('c')]).toEqual([{}, ['joined', 'restarted']])
+  })
 
-      const heartbeats = time.hot('-h------------')
-      const rounds = time.hot('    -----r--------')
-      const received = time.hot('  n--d----p-----', { n: known, d: digest, p: replyB })
-      const replies = '            ---r----------'
-      const sends = '              -----s--------'
-      const played = play(time, nodeA({ seeds: [] }), { heartbeats, rounds, received })
-      const onlyRows = { to: 'b:40000', message: replyFrom('a', { rows: [row('a', 2)], deltas: [] }) }
-      time.expectObservable(played.replies$).toBe(replies, { r: onlyRows })
-      time.expectObservable(played.sends$).toBe(sends, { s: { to: 'b:9000', message: digestA } })
-    }))
+  it('carry a newer gc version, so that all nodes drop their tombstones', () => {
+    const { cluster, a, c } = chain()
+    c.gossip.set('k', 1)
+    c.gossip.delete('k')
+    const replica = a.state.peers.get('c')!
+    cluster.until(() => replica.entries.size === 1, 8000)
+    cluster.advanceBy(20_000)
+    expect([replica.maxVersion, replica.gcVersion, replica.entries.size]).toEqual([2, 2, 0])
+  })
+})
 
-  test('relays the newer state of a third peer', () =>
-    inVirtualTime((time) => {
-      const known = heard(rumorFrom('c', delta('c', 9, [role])))
-      const behind = heard(digestFrom('b', { complete: false, rows: [row('c', 4)] }))
-      const answer = replyFrom('a', { rows: [row('c', 9, { maxVersion: 1 })], deltas: [delta('c', 9, [role])] })
-      const received = time.hot('n--d----', { n: known, d: behind })
-      const replies = '          ---r----'
-      const { replies$ } = play(time, nodeA(), { received })
-      time.expectObservable(replies$).toBe(replies, { r: { to: 'b:40000', message: answer } })
-    }))
+test('an exchange has two messages and no delta if only heartbeats have changed', () => {
+  const cluster = new RecordedCluster()
+  const [a, , c] = cluster.join('a', 'b', 'c')
+  const { heartbeat } = c.state.own
+  const sent = cluster.messagesWithin(10_000)
+  expect(new Set(sent.map(({ message }) => message.type))).toEqual(new Set(['digest', 'reply']))
+  expect(deltasIn(sent)).toEqual([])
+  expect(a.state.peers.get('c')?.heartbeat).toBeGreaterThan(heartbeat)
+})
 
-  test('emits no update for a repeated, late or non-contiguous delta', () =>
-    inVirtualTime((time) => {
-      const first = heard(rumorFrom('b', delta('b', 1, [role])))
-      const gap = heard(rumorFrom('b', delta('b', 2, [entry('load', 5, 1)], { fromVersion: 4 })))
-      const next = heard(rumorFrom('b', delta('b', 2, [entry('load', 2, 1)], { fromVersion: 1 })))
-      const received = time.hot('f-f-g-n-f-n--', { f: first, g: gap, n: next })
-      const updates = '          u-----v------'
-      const { updates$ } = play(time, nodeA(), { received })
-      const v = { peer: 'b', key: 'load', kind: 'set', value: 1, version: 2 }
-      time.expectObservable(updates$).toBe(updates, { u: update, v })
-    }))
+test('a node prefers the address that a peer sends itself to a relayed one', () => {
+  const a = new RecordedCluster().add('a')
+  a.tell(delta({ address: addressOf('relayed') }))
+  const hostAfter = (host: string, generation: number) => {
+    a.receive({ type: 'rumor', ...from({ name: 'p', address: addressOf(host), generation }), deltas: [] })
+    return a.gossip.peers.get('p')?.address.host
+  }
+  expect([hostAfter('former', generationAt(-1)), hostAfter('own', generationAt(0))]).toEqual(['relayed', 'own'])
+})
+
+test('a message that introduces two peers makes `peers$` emit once', () => {
+  const a = new RecordedCluster().add('a')
+  const sizes: number[] = []
+  a.gossip.peers$.subscribe(({ size }) => sizes.push(size))
+  a.tell(delta({ name: 'p' }), delta({ name: 'q' }))
+  expect(sizes).toEqual([0, 2])
+})
+
+test('a restarted node uses other exchange numbers, so a late refusal for its predecessor cannot stop it', () => {
+  const cluster = new RecordedCluster()
+  const numbers: number[] = []
+  cluster.network.tap((message, from) => {
+    if (message.type === 'digest' && from.host === 'b') numbers.push(message.exchange)
+  })
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(5000)
+  cluster.restart('b')
+  cluster.advanceBy(5000)
+  expect(numbers.length).toBeGreaterThan(8)
+  expect(new Set(numbers).size).toBe(numbers.length)
 })

@@ -1,7 +1,6 @@
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import type { LabNode } from '../../core/support/lab-node.js'
-import { Lab } from '../../core/support/lab.js'
 import { messagesWithin } from '../../support/messages-within.js'
+import { RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
 const names = hosts(8)
@@ -26,12 +25,6 @@ const expectWhole = (cluster: SimulatedCluster): void => {
     expect([observer, missing]).toEqual([observer, []])
   }
 }
-
-test('a one-way link causes no failure', () => {
-  const { cluster, failures } = withCuts([['n1', 'n2']])
-  expect(failures).toEqual([])
-  expectWhole(cluster)
-})
 
 test('several one-way links cause no failure', () => {
   const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
@@ -60,34 +53,32 @@ test('two nodes without a link exchange their writes through other nodes', () =>
   expect(failures.filter(({ at, peer }) => !['n1', 'n2'].includes(at) || !['n1', 'n2'].includes(peer))).toEqual([])
 })
 
-/** A cluster with small digests. The last node can dial all others, but cannot be dialled. */
+/** A cluster with small digests. The last node can dial all others, but its own address stops answering. */
 const behindFirewall = (seed: number) => {
-  const lab = new Lab({ rumorFanout: 3, maxDigestBytes: 400 }, seed)
-  const nodes = lab.cluster(...hosts(16))
-  lab.run(20_000)
-  const [last] = nodes.slice(-1) as [LabNode]
-  lab.reaches = (_, to, isAnswer) => to !== last || isAnswer
-  const before = lab.sent.length
-  const suspected = (): number =>
-    lab.sent.slice(before).filter(({ message }) => message.type === 'rumor' && (message.suspicions?.length ?? 0) > 0)
-      .length
-  return { lab, nodes, last, suspected }
+  const cluster = new RecordedCluster({ maxDigestBytes: 400 }, { seed })
+  cluster.network.setDns('firewall', ['last'])
+  const others = hosts(15).map((name) => cluster.add(name))
+  const last = cluster.add('last', { options: { advertise: 'firewall:7000' } })
+  cluster.advanceBy(20_000)
+  cluster.network.setDns('firewall', ['void'])
+  cluster.network.partition(['void'])
+  return { cluster, others, last }
 }
 
-describe.each([1, 100, 200])('a node behind a firewall that blocks inbound connections (seed %d)', (seed) => {
+describe.each([1, 2, 3])('a node behind a firewall that blocks inbound connections (seed %d)', (seed) => {
   it('learns of suspicions through replies, and is never declared failed', () => {
-    const { lab, nodes, suspected } = behindFirewall(seed)
-    lab.run(180_000)
-    expect(suspected()).toBeGreaterThan(0)
-    for (const node of nodes) expect(node.events.filter(({ kind }) => kind !== 'joined')).toEqual([])
+    const { cluster, others, last } = behindFirewall(seed)
+    const sent = cluster.messagesWithin(180_000)
+    expect(sent.some(({ message }) => message.type === 'rumor' && message.suspicions !== undefined)).toBe(true)
+    for (const { events } of [...others, last]) expect(events.filter(({ kind }) => kind !== 'joined')).toEqual([])
   })
 
   it('is declared failed by all peers within a minute after it stops', () => {
-    const { lab, nodes, last } = behindFirewall(seed)
-    lab.run(30_000)
-    last.stop()
-    lab.run(60_000)
-    for (const node of nodes.slice(0, -1)) expect(node.statuses[last.name]).toBe('failed')
+    const { cluster, others } = behindFirewall(seed)
+    cluster.advanceBy(30_000)
+    cluster.crash('last')
+    cluster.advanceBy(60_000)
+    for (const node of others) expect(node.statuses.last).toBe('failed')
   })
 })
 

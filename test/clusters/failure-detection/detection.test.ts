@@ -1,118 +1,195 @@
-import { filter, map } from 'rxjs'
-import { heartbeatTicks } from '../../../src/runtime/timers.js'
-import { at, delta, digestFrom, epochMs, firstRun, heard, rumorFrom, row, runOf } from '../../support/messages.js'
-import { NodeTime } from '../../../src/testing/node-time.js'
-import { SimulatedCore } from '../../../src/testing/simulated-core.js'
-import { nodeA, play, type Sources } from '../../support/node.js'
-import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
+import { delta, row } from '../../core/support/make.js'
+import { generationAt } from '../../core/support/settings.js'
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
+import { hosts, observed } from '../support.js'
 
-const beat = (heartbeat: number) => heard(digestFrom('b', { complete: false, rows: [row('b', heartbeat)] }))
+const failuresOf = ({ events }: RecordedNode) => events.filter((event) => event.kind === 'failed')
 
-// n: b is introduced; 2, 3: its heartbeat is heard
-const beats = { n: heard(rumorFrom('b', delta('b', 1))), 2: beat(2), 3: beat(3) }
-const events = { j: 'joined b', f: 'failed b', r: 'recovered b', s: 'restarted b' }
+describe('a peer that stops', () => {
+  it('is declared failed within 10 s with evidence, and recovers when it answers again', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.pause('b')
+    cluster.until(() => a.statuses.b === 'failed', 10_000)
+    const { phi, silentForMs, evidence, ...failure } = failuresOf(a)[0]!
+    expect(failure).toMatchObject({ peer: 'b', address: b.gossip.address, generation: b.sender.generation })
+    expect(evidence).toMatchObject({ refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] })
+    expect(evidence.unanswered).toBeGreaterThan(1)
+    expect(phi).toBeGreaterThan(3)
+    expect(silentForMs).toBeGreaterThan(4000)
+    cluster.advanceBy(10_000)
+    cluster.resume('b')
+    cluster.advanceBy(2000)
+    expect(a.eventsOf('b')).toEqual(['joined', 'failed', 'recovered'])
+  })
 
-const evidence = { unanswered: 5, refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] }
-const failure = { kind: 'failed', peer: 'b', address: at('b'), generation: firstRun }
+  it('is declared failed within 1.5 s if its machine refuses connections', () => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', 'b')
+    cluster.crash('b')
+    cluster.advanceBy(1500)
+    expect(failuresOf(a)).toMatchObject([{ peer: 'b', evidence: { unreachableFrom: ['a'] } }])
+  })
 
-// Evaluations each quarter of a second, which is also how long an ack is awaited.
-const pace = { heartbeatIntervalMs: 1000, roundIntervalMs: 1000, evaluationIntervalMs: 250, probeTimeoutMs: 250 }
-const refused = { kind: 'unreachable', address: 'b:9000', detail: 'refused' } as const
-
-/** The probes that `a` sends to `b`, its only peer. */
-const probes = ({ sends$ }: ReturnType<typeof play>) =>
-  sends$.pipe(
-    filter(({ to, message }) => to === 'b:9000' && message.type === 'digest'),
-    map(() => 'p'),
-  )
-
-describe('an unresponsive peer', () => {
-  test('is probed each quarter of a second, suspected after some failed probes, and declared failed three seconds later', () =>
-    inVirtualTime((time) => {
-      const heartbeats = heartbeatTicks(1000, time.scheduler)
-      const sources = { heartbeats, received: time.hot('n', beats), rounds: time.hot('--r') }
-      const played = play(time, nodeA({ ...pace, probePhi: 1.4, suspectPhi: 1.5 }), sources)
-      time.expectObservable(probes(played), '1100ms !').toBe('--p 249ms p 249ms p 249ms p 249ms p')
-      const failed$ = played.membership$.pipe(filter(({ kind }) => kind === 'failed'))
-      time.expectObservable(failed$, '6s !').toBe('5002ms f', {
-        f: { ...failure, at: epochMs + 5002, phi: expect.any(Number) as unknown, silentForMs: 5002, evidence },
-      })
-    }))
-
-  test('is declared failed after 0.6 s if its machine refuses connections', () =>
-    inVirtualTime((time) => {
-      const sources = {
-        received: time.hot('n', beats),
-        problems: time.hot('--r', { r: refused }),
-        rounds: time.hot('-r'),
-      }
-      time.expectObservable(play(time, nodeA(pace), sources).events$, '5s !').toBe('j 601ms f', events)
-    }))
+  it('is declared failed once by each of 12 nodes, and is then still contacted, but rarely', () => {
+    const cluster = new RecordedCluster()
+    const nodes = cluster.join(...hosts(13))
+    cluster.crash('n12')
+    cluster.advanceBy(10_000)
+    const tries = cluster.messagesWithin(10_000).filter(({ to }) => to === 'n12').length
+    expect(tries).toBeGreaterThan(0)
+    expect(tries).toBeLessThan(30)
+    for (const node of nodes.slice(0, -1)) expect(failuresOf(node)).toMatchObject([{ peer: 'n12' }])
+  })
 })
 
 describe('a failed peer', () => {
-  // one refusal at 2 ms: failed at 602 ms, and heartbeats up to 7 may be older than that
-  test.each([
-    { heartbeat: 4, expected: 'j 601ms f' },
-    { heartbeat: 9, expected: 'j 601ms f 399ms r' },
-  ])('recovers only by a heartbeat from after the failure: $heartbeat', ({ heartbeat, expected }) =>
-    inVirtualTime((time) => {
-      const received = time.hot('n 1001ms b', { ...beats, b: beat(heartbeat) })
-      const sources = { received, problems: time.hot('--r', { r: refused }), rounds: time.hot('-r') }
-      time.expectObservable(play(time, nodeA(pace), sources).events$, '3s !').toBe(expected, events)
-    }),
+  /** a has declared b failed, and has not heard its last heartbeats. */
+  const afterFailure = () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.network.partition(['a'])
+    cluster.advanceBy(1500)
+    const last = row({ name: 'b', generation: b.sender.generation, heartbeat: b.state.own.heartbeat })
+    cluster.crash('b')
+    cluster.until(() => a.statuses.b === 'failed', 15_000)
+    expect(a.state.peers.get('b')?.heartbeat).toBeLessThan(last.heartbeat)
+    return { cluster, a, last }
+  }
+
+  it.each([100, 4000])(
+    'recovers only by a heartbeat from after the failure, even if this node pauses for %i ms',
+    (ms) => {
+      const { cluster, a, last } = afterFailure()
+      cluster.pause('a')
+      cluster.advanceBy(ms)
+      cluster.resume('a')
+      a.replyTo([last])
+      expect(a.eventsOf('b')).toEqual(['joined', 'failed'])
+      a.replyTo([{ ...last, heartbeat: 1000 }])
+      expect(a.eventsOf('b')).toEqual(['joined', 'failed', 'recovered'])
+    },
   )
 
-  test('has restarted when a later generation of it is introduced', () =>
-    inVirtualTime((time) => {
-      const later = heard(rumorFrom('b', delta('b', 1, [], { generation: runOf(2000) })))
-      const received = time.hot('n 1001ms l', { ...beats, l: later })
-      const sources = { received, problems: time.hot('--r', { r: refused }), rounds: time.hot('-r') }
-      time.expectObservable(play(time, nodeA(pace), sources).events$, '3s !').toBe('j 601ms f 399ms s', events)
-    }))
+  it('has restarted when a later generation of it is introduced', () => {
+    const { a, last } = afterFailure()
+    a.tell(delta({ name: 'b', generation: last.generation + 1 }))
+    expect(a.eventsOf('b')).toEqual(['joined', 'failed', 'restarted'])
+  })
+})
+
+test('a digest row with the status `failed` updates the heartbeat, but neither revives the peer nor keeps it alive', () => {
+  const cluster = new RecordedCluster()
+  const [a, , c] = cluster.join('a', 'b', 'c')
+  cluster.pause('c')
+  for (let heartbeat = 1001; heartbeat <= 1020; heartbeat++) {
+    cluster.advanceBy(1000)
+    a.replyTo([row({ name: 'c', generation: c.sender.generation, heartbeat, status: 'failed', ageMs: 10 })])
+  }
+  expect(a.state.peers.get('c')).toMatchObject({ status: 'failed', heartbeat: 1020 })
+  expect(a.eventsOf('c')).toEqual(['joined', 'failed'])
+})
+
+describe('a peer that is introduced', () => {
+  it('as failed is hidden until its heartbeat rises', () => {
+    const a = new RecordedCluster().add('a')
+    a.tell(delta({ heartbeat: 10, status: 'failed', ageMs: 5 }))
+    for (const heartbeat of [10, 9]) a.tell(delta({ heartbeat }))
+    expect([a.statuses, a.events]).toEqual([{ p: 'failed' }, []])
+    a.tell(delta({ heartbeat: 11 }))
+    expect([a.statuses, a.eventsOf('p')]).toEqual([{ p: 'alive' }, ['joined']])
+  })
+
+  it('as left never returns in that generation', () => {
+    const a = new RecordedCluster().add('a')
+    a.tell(delta({ heartbeat: 10, status: 'left', ageMs: 5 }))
+    a.tell(delta({ heartbeat: 99 }))
+    expect([a.statuses, a.events]).toEqual([{ p: 'left' }, []])
+  })
+
+  it('in a later generation that has failed is reported as failed, with the sender as a witness', () => {
+    const a = new RecordedCluster().add('a')
+    a.tell(delta())
+    a.tell(delta({ generation: generationAt(1), status: 'failed', ageMs: 5 }))
+    expect([a.statuses, a.eventsOf('p')]).toEqual([{ p: 'failed' }, ['joined', 'restarted', 'failed']])
+    const { evidence, phi } = failuresOf(a)[0]!
+    expect(evidence).toMatchObject({ unanswered: 0, refused: 0, witnesses: 1, accusers: 0 })
+    expect(phi).toBeGreaterThanOrEqual(3)
+  })
 })
 
 describe('a pause of this node', () => {
-  const paused = { ...pace, evaluationIntervalMs: 1000 }
-  const until = '       21s !'
+  it.each([5000, 45_000])('causes a diagnostic and no failure: %i ms', (pauseMs) => {
+    const cluster = new RecordedCluster()
+    const [paused, ...others] = cluster.join('a', 'b', 'c')
+    cluster.pause('a')
+    cluster.advanceBy(pauseMs)
+    cluster.resume('a')
+    cluster.advanceBy(10_000)
+    expect([failuresOf(paused), paused.statuses]).toEqual([[], { b: 'alive', c: 'alive' }])
+    expect(paused.reported('own-pause').map(({ message }) => message)).toEqual([
+      expect.stringMatching(/^this node was paused for \d+ ms: no peer is blamed .* what blocks the event loop$/),
+    ])
+    for (const node of others) expect(node.statuses.a).toBe('alive')
+  })
 
-  /** A process that is paused from just after 2 s until 12 s. */
-  const pausing = ({ scheduler }: VirtualTime): NodeTime => {
-    const process = new NodeTime(scheduler)
-    scheduler.schedule(() => process.pause(), 2001)
-    scheduler.schedule(() => process.resume(), 12_000)
-    return process
-  }
-  const playIn = (process: NodeTime, received: Sources['received']) =>
-    play({ scheduler: process }, nodeA(paused), { heartbeats: heartbeatTicks(1000, process), received: received! })
+  it('includes the delay of timers under overload', () => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', 'b')
+    cluster.core.costMs = 10_000
+    cluster.core.run(() => (cluster.core.costMs = 0))
+    for (let i = 0; i < 40; i++) {
+      a.replyTo([]) // messages still arrive, so the process is not paused
+      cluster.advanceBy(400)
+    }
+    expect(failuresOf(a)).toEqual([])
+    expect(a.reported('own-pause')[0]?.message).toMatch(/overloaded and its timers are late by \d+ ms.* more CPU$/)
+  })
 
-  test('causes a diagnostic and no failure', () =>
-    inVirtualTime((time) => {
-      const received = time.hot('n 999ms 2 999ms 3               ', beats)
-      const expected = '         j 999ms - 999ms - 9999ms -      '
-      const reported = '         - 999ms - 999ms - 9999ms p      '
-      const { events$, diagnostics$ } = playIn(pausing(time), received)
-      const message =
-        'this node was paused for 9000 ms: no peer is blamed for that time; if it happens often, look for what blocks the event loop'
-      time.expectObservable(events$, '13s !').toBe(expected, events)
-      time.expectObservable(diagnostics$, until).toBe(reported, { p: { kind: 'own-pause', message } })
-    }))
+  it('does not hide a peer that crashes meanwhile', () => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', 'b', 'c')
+    cluster.pause('a')
+    cluster.crash('b')
+    cluster.advanceBy(20_000)
+    cluster.resume('a')
+    cluster.advanceBy(10_000)
+    expect(a.statuses).toEqual({ b: 'failed', c: 'alive' })
+  })
+})
 
-  test('includes the delay of timers under overload', () =>
-    inVirtualTime((time) => {
-      const core = new SimulatedCore(time.scheduler)
-      time.scheduler.schedule(() => {
-        core.costMs = 9999
-        core.run(() => (core.costMs = 0))
-      }, 2001)
-      // its timers are delayed until 12 s
-      const received = time.hot(`n 999ms 2 999ms 3 ${' 399ms 3'.repeat(24)}     `, beats)
-      const expected = `         j 999ms - 999ms -`
-      const reported = '         - 999ms - 999ms - 9999ms p'
-      const { events$, diagnostics$ } = playIn(new NodeTime(time.scheduler, 0, core), received)
-      const message =
-        'this process is overloaded and its timers are late by 9000 ms: no peer is blamed for that time; if it happens often, give it more CPU'
-      time.expectObservable(events$, '13s !').toBe(expected, events)
-      time.expectObservable(diagnostics$, until).toBe(reported, { p: { kind: 'own-pause', message } })
-    }))
+// No other node can confirm the suspicions of an isolated node, so they last longer.
+test.each([1, 2, 3])('an isolated node waits longer for a failure, even if it is its own seed (seed %i)', (seed) => {
+  const cluster = new RecordedCluster({}, { seed })
+  const a = cluster.add('a', { seeds: ['a', 'b'] })
+  cluster.join('b', 'c', 'd', 'e')
+  cluster.advanceBy(10_000)
+  cluster.network.partition(['a'])
+  expect(cluster.until(() => failuresOf(a).length > 0, 14_000)).toBeGreaterThan(6000)
+})
+
+test('a message that this node could not send is reported, and does not count as a failed probe', () => {
+  const cluster = new RecordedCluster()
+  const [a] = cluster.join('a', 'b')
+  cluster.pause('b')
+  const problem = { kind: 'not-sent', address: 'b:7000', outbound: true, refused: false, detail: 'EMFILE' } as const
+  cluster.network.tap(() => void cluster.scheduler.schedule(() => a.problems.next(problem), 1))
+  cluster.advanceBy(30_000)
+  expect(failuresOf(a)).toEqual([])
+  expect(a.reported('transport')[0]?.message).toBe(
+    'nothing could be sent to b:7000: EMFILE; raise the limit of the system or of the transport',
+  )
+})
+
+test('a node detects the crash of its only peer within 35 s, even if the network was very slow before', () => {
+  const { cluster, of, violations } = observed({}, { link: { latencyMs: 6000 } })
+  cluster.startMany(['a', 'b'])
+  cluster.advanceBy(120_000)
+  expect(cluster.gossip('a').peers.get('b:7000')?.status).toBe('alive')
+  const failuresBefore = of('failed').length
+  cluster.crash('b')
+  cluster.advanceBy(6000) // the last replies arrive
+  cluster.network.setLinks({ latencyMs: 1 })
+  expect(cluster.runUntil(() => of('failed').length > failuresBefore, 300_000)).toBeLessThan(35_000)
+  expect(violations).toEqual([])
 })

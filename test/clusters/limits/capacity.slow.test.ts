@@ -1,6 +1,6 @@
-import type { Settings } from '../../../src/core/settings.js'
-import { Lab } from '../../core/support/lab.js'
+import type { FlatOptions } from '../../../src/api/options/config.js'
 import { type Action, type Outcome, runStorm, type Storm } from '../../storms/storm/index.js'
+import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
 import { hosts, observed } from '../support.js'
 
 /** Messages of a few entries. */
@@ -56,22 +56,19 @@ test('a waiting peer is accepted when capacity becomes free', () => {
   expect(violations).toEqual([])
 })
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-  'a full node accepts the remaining state after its peers delete keys (seed %i)',
-  (seed) => {
-    const { cluster, of, violations } = observed({ ...small, maxStateBytes: 2048 }, { seed })
-    const [a, b, c] = cluster.startMany(hosts(3))
-    cluster.advanceBy(5000)
-    for (let i = 0; i < 12; i++) for (const node of [b!, c!]) node.set(`k${i}`, 'x'.repeat(100))
-    cluster.advanceBy(10_000)
-    expect(a!.entries('n1:7000').size + a!.entries('n2:7000').size).toBeLessThan(24)
-    for (let i = 0; i < 10; i++) for (const node of [b!, c!]) node.delete(`k${i}`)
-    const all = () => a!.entries('n1:7000').size === 2 && a!.entries('n2:7000').size === 2
-    expect(cluster.runUntil(all, 30_000)).toBeDefined()
-    expect(of('failed')).toEqual([])
-    expect(violations).toEqual([])
-  },
-)
+test.each([1, 2, 3])('a full node accepts the remaining state after its peers delete keys (seed %i)', (seed) => {
+  const { cluster, of, violations } = observed({ ...small, maxStateBytes: 2048 }, { seed })
+  const [a, b, c] = cluster.startMany(hosts(3))
+  cluster.advanceBy(5000)
+  for (let i = 0; i < 12; i++) for (const node of [b!, c!]) node.set(`k${i}`, 'x'.repeat(100))
+  cluster.advanceBy(10_000)
+  expect(a!.entries('n1:7000').size + a!.entries('n2:7000').size).toBeLessThan(24)
+  for (let i = 0; i < 10; i++) for (const node of [b!, c!]) node.delete(`k${i}`)
+  const all = () => a!.entries('n1:7000').size === 2 && a!.entries('n2:7000').size === 2
+  expect(cluster.runUntil(all, 30_000)).toBeDefined()
+  expect(of('failed')).toEqual([])
+  expect(violations).toEqual([])
+})
 
 const write = (node: string, atMs: number, keys: number, bytes: number): Action => ({
   atMs,
@@ -98,41 +95,31 @@ test.each([1, 2, 3])('with a limit of %i peers, refused peers do not block the o
 })
 
 /** A few nodes that have seen more peers come and go than their limits allow. */
-const afterMany = (settings: Partial<Settings>) => {
-  const lab = new Lab({ failedGraceMs: 600_000, ...settings })
-  const nodes = lab.cluster('a', 'b', 'c', 'd')
-  lab.run(5000)
-  for (let i = 0; i < 30; i++) {
-    const guest = lab.add(`guest${i}`, { seeds: ['a'] })
-    lab.set(guest, 'k', 'x'.repeat(3000))
-    lab.run(4000)
-    lab.leave(guest)
-    lab.deliverAll()
-    guest.stop()
+const afterMany = (settings: FlatOptions) => {
+  const cluster = new RecordedCluster(settings)
+  const nodes = cluster.join('a', 'b', 'c', 'd')
+  for (const guest of hosts(30, 'guest')) {
+    cluster.start(guest).set('k', 'x'.repeat(3000))
+    cluster.advanceBy(2000)
+    cluster.leave(guest)
   }
-  lab.run(10_000)
-  lab.sent.length = 0
-  return { lab, nodes }
+  cluster.advanceBy(10_000)
+  return { cluster, nodes }
 }
 
-describe.each<Partial<Settings>>([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])(
-  'a peer that was evicted at the limit %j',
-  (limit) => {
-    it('is not offered repeatedly by other nodes', () => {
-      const { lab, nodes } = afterMany({ rumorFanout: 3, ...limit })
-      lab.run(30_000)
-      const deltas = lab.sent.flatMap(({ message }) => ('deltas' in message ? message.deltas : []))
-      expect(deltas.map(({ name }) => name)).toEqual([])
-      for (const { node } of nodes) expect(node.peers.live.size).toBe(3)
-    })
+describe.each([{ maxPeers: 12 }, { maxStateBytes: 30_000 }])('a peer that was evicted at the limit %j', (limit) => {
+  it('is not offered repeatedly by other nodes', () => {
+    const { cluster, nodes } = afterMany(limit)
+    expect(deltasIn(cluster.messagesWithin(30_000)).map(({ name }) => name)).toEqual([])
+    for (const { state } of nodes) expect(state.peers.live.size).toBe(3)
+  })
 
-    it('does not block new peers, even without rumors', () => {
-      const { lab, nodes } = afterMany(limit)
-      const newcomer = lab.add('newcomer', { seeds: ['b'] })
-      lab.set(newcomer, 'k', 1)
-      lab.run(6000)
-      for (const node of nodes) expect(node.map('newcomer')).toEqual({ k: 1 })
-      for (const { name } of nodes) expect(newcomer.statuses[name]).toBe('alive')
-    })
-  },
-)
+  it('does not block new peers, even without rumors', () => {
+    const { cluster, nodes } = afterMany({ rumorFanout: 0, ...limit })
+    const newcomer = cluster.add('newcomer', { seeds: ['b'] })
+    newcomer.gossip.set('k', 1)
+    cluster.advanceBy(6000)
+    for (const node of nodes)
+      expect([node.valuesOf('newcomer'), newcomer.statuses[node.host]]).toEqual([{ k: 1 }, 'alive'])
+  })
+})

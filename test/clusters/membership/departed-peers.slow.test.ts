@@ -134,3 +134,26 @@ test('a suspended node whose digests list no names reports no failure of the 15 
   cluster.advanceBy(15_000)
   expect(events.map(({ kind }) => kind)).toEqual(Array(15).fill('left'))
 })
+
+// In the second half of its grace time a peer is stored, but not gossiped. Its next generation must still spread.
+test.each([
+  [2, 'leave', 10_000],
+  [2, 'leave', 40_000],
+  [8, 'leave', 40_000],
+  [8, 'crash', 20_000],
+  [8, 'crash', 40_000],
+] as const)(
+  'a node that restarts before it is forgotten is accepted within 5 s: %d nodes, %s %d ms ago',
+  (count, end, goneMs) => {
+    const cluster = started(count - 1, 1, { failedGraceMs: 60_000 })
+    const options = { name: 'gone' }
+    cluster.start('gone', { options })
+    cluster.advanceBy(5000)
+    cluster[end]('gone')
+    cluster.advanceBy(goneMs)
+    expect(cluster.gossip('old0').peers.get('gone')?.status).toBe(end === 'leave' ? 'left' : 'failed')
+    cluster.start(end === 'leave' ? 'gone' : 'elsewhere', { options }).set('role', 'worker')
+    cluster.advanceBy(5000)
+    expect(differences(cluster)).toEqual([])
+  },
+)

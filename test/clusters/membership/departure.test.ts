@@ -1,105 +1,96 @@
-import { take } from 'rxjs'
-import { heartbeatTicks } from '../../../src/runtime/timers.js'
-import { ask, delta, deltasFrom, digestFrom, entry, heard, rumorFrom, replyFrom, row } from '../../support/messages.js'
-import { leave, nodeA, play, set } from '../../support/node.js'
-import { inVirtualTime } from '../../support/virtual-time.js'
+import { merge } from 'rxjs'
+import type { FlatOptions } from '../../../src/api/options/config.js'
+import { delta } from '../../core/support/make.js'
+import { deltasIn, RecordedCluster } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
 
-const known = heard(deltasFrom('c', delta('b', 1)))
-const left = { status: 'left' } as const
-const goodbye = heard(rumorFrom('b', delta('b', 2, [], left)))
+/** b writes this many values of 100 characters and leaves at once. Returns what a has seen. */
+const afterLastWrites = (count: number, settings: FlatOptions) => {
+  const cluster = new RecordedCluster(settings)
+  const [a, b] = cluster.join('a', 'b')
+  const kinds: string[] = []
+  merge(a.gossip.updates$, a.gossip.membership$).subscribe(({ kind }) => kinds.push(kind))
+  for (const key of hosts(count, 'k')) b.gossip.set(key, 'x'.repeat(100))
+  cluster.leave('b')
+  cluster.advanceBy(5000)
+  return { kinds, keys: Object.keys(a.valuesOf('b')!) }
+}
 
-describe('a node that leaves', () => {
-  test('pushes one goodbye with a raised heartbeat to the live peers', () =>
-    inVirtualTime((time) => {
-      const commands = time.hot('---l---', { l: leave })
-      const received = time.hot('n------', { n: known })
-      const sends = '            ---g---'
-      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [], left)) }
-      time.expectObservable(play(time, nodeA({ rumorFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
-    }))
+const smallMessages = { maxMessageBytes: 2048, maxEntryBytes: 512 }
 
-  test('pushes its goodbye even if rumors are off', () =>
-    inVirtualTime((time) => {
-      const commands = time.hot('---l---', { l: leave })
-      const received = time.hot('n------', { n: known })
-      const sends = '            ---g---'
-      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [], left)) }
-      time.expectObservable(play(time, nodeA({ rumorFanout: 0 }), { commands, received }).sends$).toBe(sends, { g })
-    }))
+describe('the last writes of a node that leaves', () => {
+  it.each([
+    ['in one message', 1, {}],
+    ['even if rumors are off', 1, { rumorFanout: 0 }],
+    ['in several messages', 50, smallMessages],
+  ])('arrive before it is reported as left, %s', (_, count, settings) => {
+    expect(afterLastWrites(count, settings).kinds).toEqual([...Array<string>(count).fill('set'), 'left'])
+  })
 
-  test('tells at most `goodbyeFanout` peers, each once', () =>
-    inVirtualTime((time) => {
-      const three = heard(deltasFrom('x', delta('b', 1), delta('c', 1), delta('d', 1)))
-      const commands = time.hot('---l-----', { l: leave })
-      const received = time.hot('n--------', { n: three })
-      const sends = '            ---(gh)--'
-      const message = rumorFrom('a', delta('a', 2, [], left))
-      const node = nodeA({ rumorFanout: 3, goodbyeFanout: 2, random: () => 0 })
-      time
-        .expectObservable(play(time, node, { commands, received }).sends$)
-        .toBe(sends, { g: { to: 'b:9000', message }, h: { to: 'c:9000', message } })
-    }))
+  it('arrive from the oldest on if there are too many, and the departure arrives, too', () => {
+    const { kinds, keys } = afterLastWrites(2000, smallMessages)
+    expect(kinds.at(-1)).toBe('left')
+    expect(keys.length).toBeGreaterThan(50)
+    expect(keys).toEqual(hosts(keys.length, 'k'))
+  })
 
-  test('includes its latest writes in the goodbye', () =>
-    inVirtualTime((time) => {
-      const commands = time.hot('---(wl)', { w: set('load', 1), l: leave })
-      const received = time.hot('n------', { n: known })
-      const sends = '            ---g---'
-      const g = { to: 'b:9000', message: rumorFrom('a', delta('a', 2, [entry('load', 1, 1)], left)) }
-      time.expectObservable(play(time, nodeA({ rumorFanout: 3 }), { commands, received }).sends$).toBe(sends, { g })
-    }))
+  it('arrive if they were still waiting for a push', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    b.gossip.set('x', 0)
+    cluster.advanceBy(1)
+    b.gossip.set('k', 1)
+    cluster.advanceBy(5)
+    expect(a.valuesOf('b')).toEqual({ x: 0 })
+    cluster.leave('b')
+    cluster.advanceBy(100)
+    expect(a.valuesOf('b')).toEqual({ x: 0, k: 1 })
+  })
 
-  test('ignores later writes', () =>
-    inVirtualTime((time) => {
-      const commands = time.hot('-l-w----', { l: leave, w: set('load', 1) })
-      const received = time.hot('-----d--', { d: heard(digestFrom('b', { complete: false, rows: [ask('a')] })) })
-      const replies = '          -----r--'
-      const r = { to: 'b:40000', message: replyFrom('a', { deltas: [delta('a', 2, [], { ...left, ageMs: 4 })] }) }
-      time.expectObservable(play(time, nodeA(), { commands, received }).replies$).toBe(replies, { r })
-    }))
+  it('arrive even if its whole map does not fit into the goodbye', () => {
+    const cluster = new RecordedCluster({ ...smallMessages, rumorFanout: 0 })
+    const [a, b] = cluster.join('a', 'b')
+    for (const key of hosts(300, 'k')) b.gossip.set(key, 'x'.repeat(100))
+    cluster.until(() => a.updates.length === 300, 10_000)
+    for (const key of hosts(10, 'k')) b.gossip.set(key, 'last')
+    cluster.leave('b')
+    cluster.advanceBy(100)
+    expect(a.updates).toHaveLength(310)
+  })
 })
 
-describe('a peer that says goodbye', () => {
-  test('is reported as left, and its silence causes no failure', () =>
-    inVirtualTime((time) => {
-      const heartbeats = heartbeatTicks(1000, time.scheduler).pipe(take(30))
-      const received = time.hot('n 499ms g 29s -', { n: known, g: goodbye })
-      const expected = '         j 499ms l 29s -'
-      const { events$ } = play(time, nodeA({ evaluationIntervalMs: 500 }), { heartbeats, received })
-      time.expectObservable(events$).toBe(expected, { j: 'joined b', l: 'left b' })
-    }))
+describe('a goodbye', () => {
+  it('goes to `goodbyeFanout` peers, and to the last one that has started an exchange', () => {
+    const cluster = new RecordedCluster({ goodbyeFanout: 2 })
+    cluster.join(...hosts(6))
+    const sent = cluster.recordMessages()
+    cluster.leave('n5')
+    cluster.advanceBy(100)
+    const told = sent.filter((each) => each.from === 'n5' && deltasIn([each]).some(({ status }) => status === 'left'))
+    expect([2, 3]).toContain(told.length)
+    expect(new Set(told.map(({ to }) => to)).size).toBe(told.length)
+  })
 
-  test('stays left in that generation despite old rows', () =>
-    inVirtualTime((time) => {
-      const old = heard(digestFrom('c', { complete: false, rows: [row('b', 7)] }))
-      const late = heard(rumorFrom('c', delta('b', 8)))
-      const received = time.hot('n-g-o-l-', { n: known, g: goodbye, o: old, l: late })
-      const expected = '         j-l-----'
-      time.expectObservable(play(time, nodeA(), { received }).events$).toBe(expected, { j: 'joined b', l: 'left b' })
-    }))
+  it.each([
+    { maxMessageBytes: 1400, maxEntryBytes: 300, joins: 4 },
+    { maxMessageBytes: 65_536, joins: 100 },
+  ])('arrives despite $joins pending joins, in messages of $maxMessageBytes bytes', ({ joins, ...limits }) => {
+    const cluster = new RecordedCluster({ ...limits, goodbyeFanout: 400 })
+    const [a, b] = cluster.join('a', 'b')
+    a.tell(...hosts(joins).map((name) => delta({ name })))
+    cluster.leave('a')
+    cluster.advanceBy(10)
+    expect(b.statuses.a).toBe('left')
+  })
 
-  test('is forgotten after the grace, and only a newer heartbeat brings it back', () =>
-    inVirtualTime((time) => {
-      const options = { evaluationIntervalMs: 500, failedGraceMs: 2000 }
-      const heartbeats = heartbeatTicks(1000, time.scheduler)
-      const stale = heard(rumorFrom('c', delta('b', 2)))
-      const newer = heard(rumorFrom('c', delta('b', 3)))
-      const received = time.hot('n 999ms g 1999ms - 499ms s 499ms t', { n: known, g: goodbye, s: stale, t: newer })
-      const expected = '         j 999ms l 1999ms f 499ms - 499ms j'
-      const { events$ } = play(time, nodeA(options), { heartbeats, received })
-      time.expectObservable(events$, '5s !').toBe(expected, { j: 'joined b', l: 'left b', f: 'forgotten b' })
-    }))
-
-  test('together with a write causes both the update and the `left` event', () =>
-    inVirtualTime((time) => {
-      const last = heard(rumorFrom('b', delta('b', 2, [entry('role', 1, 'api')], left)))
-      const received = time.hot('n-g-', { n: known, g: last })
-      const events = '           j-l-'
-      const updates = '          --u-'
-      const played = play(time, nodeA(), { received })
-      time.expectObservable(played.events$).toBe(events, { j: 'joined b', l: 'left b' })
-      time
-        .expectObservable(played.updates$)
-        .toBe(updates, { u: { peer: 'b', key: 'role', kind: 'set', value: 'api', version: 1 } })
-    }))
+  it('includes the departure of a peer whose goodbye has just arrived', () => {
+    const cluster = new RecordedCluster()
+    const [a, b, c] = cluster.join('a', 'b', 'c')
+    cluster.network.partition(['b'])
+    cluster.leave('b')
+    a.tell(b.delta({ status: 'left' }))
+    cluster.leave('a')
+    cluster.advanceBy(100)
+    expect(c.statuses).toEqual({ a: 'left', b: 'left' })
+  })
 })

@@ -1,102 +1,52 @@
-import { delta, digestFrom, heard, junk, rumorFrom, refusalFrom } from '../../support/messages.js'
-import { nodeA, play } from '../../support/node.js'
-import { inVirtualTime } from '../../support/virtual-time.js'
+import { addressOf, delta } from '../../core/support/make.js'
+import { generationAt } from '../../core/support/settings.js'
+import { from, RecordedCluster } from '../recorded-cluster.js'
 
 const says = (...words: readonly string[]) => expect.stringMatching(new RegExp(words.join('.*'))) as string
-
-describe('a message from another cluster', () => {
-  const stranger = { cluster: 'other' }
-  const refusal = { reason: 'cluster', expected: 'test', received: 'other', exchange: 1 } as const
-
-  test('is refused each time and reported once', () =>
-    inVirtualTime((time) => {
-      const received = time.hot('-d-d-d-', { d: heard(digestFrom('x', stranger)) })
-      const replies = '          -r-r-r-'
-      const reported = '         -w-----'
-      const { replies$, diagnostics$ } = play(time, nodeA(), { received })
-      time.expectObservable(replies$).toBe(replies, { r: { to: 'x:40000', message: refusalFrom('a', refusal) } })
-      const message = says(
-        'x .x:40000.',
-        'cluster other',
-        'this node to test',
-        'refused; check "cluster" and "seeds" there',
-      )
-      time
-        .expectObservable(diagnostics$)
-        .toBe(reported, { w: { kind: 'wrong-cluster', message, peer: 'x', address: 'x:40000' } })
-    }))
-
-  test('is reported once for each address', () =>
-    inVirtualTime((time) => {
-      const strangers = { x: heard(digestFrom('x', stranger)), y: heard(digestFrom('y', stranger)) }
-      const received = time.hot('-x-y-x-y-', strangers)
-      const reported = '         -x-y-----'
-      time.expectObservable(play(time, nodeA(), { received }).diagnostics$).toBe(reported, {
-        x: expect.objectContaining({ address: 'x:40000' }) as unknown,
-        y: expect.objectContaining({ address: 'y:40000' }) as unknown,
-      })
-    }))
-
-  test('changes no state', () =>
-    inVirtualTime((time) => {
-      const foreign = heard({ ...rumorFrom('x', delta('x', 1)), ...stranger })
-      const received = time.hot('-n---', { n: foreign })
-      const nothing = '          -----'
-      time.expectObservable(play(time, nodeA(), { received }).events$).toBe(nothing)
-    }))
+const stranger = (name: string) => ({
+  cluster: 'other',
+  sender: { name, address: addressOf(name), generation: generationAt(0) },
 })
 
-describe('a refusal', () => {
-  test('is reported once with both cluster names, and never answered', () =>
-    inVirtualTime((time) => {
-      const refusal = refusalFrom('x', { cluster: 'other', reason: 'cluster', expected: 'other', received: 'test' })
-      const received = time.hot('-f-f-', { f: heard(refusal) })
-      const reported = '         -d---'
-      const nothing = '          -----'
-      const { replies$, sends$, diagnostics$ } = play(time, nodeA(), { received })
-      const message = says(
-        'x .x:40000. refuses this node',
-        'test here',
-        'other there; check "cluster" and "seeds" here',
-      )
-      time
-        .expectObservable(diagnostics$)
-        .toBe(reported, { d: { kind: 'refused-by-peer', message, address: 'x:40000' } })
-      time.expectObservable(replies$).toBe(nothing)
-      time.expectObservable(sends$).toBe(nothing)
-    }))
+test('a message from another cluster is refused each time, changes no state, and is reported once for each address', () => {
+  const a = new RecordedCluster().add('a')
+  const refusal = { type: 'refusal', ...from(a.sender), reason: 'cluster', expected: 'simulation', received: 'other' }
+  for (const name of ['x', 'y', 'x']) {
+    const digest = { type: 'digest', ...stranger(name), exchange: 7, to: 'a:7000', complete: true, rows: [] } as const
+    expect(a.receive(digest)).toEqual([{ ...refusal, exchange: 7 }])
+    expect(a.receive({ type: 'rumor', ...stranger(name), deltas: [delta({ name })] })).toEqual([refusal])
+  }
+  const message = says('x .x:40000.', 'cluster other', 'this node to simulation', 'check "cluster" and "seeds" there')
+  expect(a.diagnostics).toMatchObject([
+    { kind: 'wrong-cluster', message, peer: 'x', address: 'x:40000' },
+    { kind: 'wrong-cluster', peer: 'y' },
+  ])
+  expect(a.statuses).toEqual({})
+})
+
+test('a refusal is reported once with both cluster names, and never answered', () => {
+  const cluster = new RecordedCluster()
+  const a = cluster.add('a')
+  const refusal = { type: 'refusal', ...stranger('x'), reason: 'cluster', expected: 'other', received: 'test' } as const
+  expect([a.receive(refusal), a.receive(refusal), cluster.messagesWithin(2000)]).toEqual([[], [], []])
+  const message = says('x .x:40000. refuses this node', 'test here', 'other there; check "cluster" and "seeds" here')
+  expect(a.diagnostics).toMatchObject([{ kind: 'refused-by-peer', message, address: 'x:40000' }])
 })
 
 describe('invalid data', () => {
-  test('causes a diagnostic and no reply', () =>
-    inVirtualTime((time) => {
-      const received = time.hot('-j---', { j: junk({ kind: 'not-json', detail: '4 characters that are not JSON' }) })
-      const reported = '         -d---'
-      const nothing = '          -----'
-      const { replies$, diagnostics$ } = play(time, nodeA(), { received })
-      time.expectObservable(replies$).toBe(nothing)
-      const message = 'somewhere:40000: 4 characters that are not JSON; find out which program connects to this port'
-      time
-        .expectObservable(diagnostics$)
-        .toBe(reported, { d: { kind: 'refused-message', message, address: 'somewhere:40000' } })
-    }))
+  test('causes a diagnostic and no reply, and does not block the next valid message', () => {
+    const a = new RecordedCluster().add('a')
+    expect(a.receiveInvalid({ kind: 'not-json', detail: '4 characters that are not JSON' })).toEqual([])
+    const message = 'somewhere:40000: 4 characters that are not JSON; find out which program connects to this port'
+    expect(a.diagnostics).toMatchObject([{ kind: 'refused-message', message, address: 'somewhere:40000' }])
+    a.tell(delta())
+    expect(a.eventsOf('p')).toEqual(['joined'])
+  })
 
-  test('of another protocol version gets a refusal that names both versions', () =>
-    inVirtualTime((time) => {
-      const detail = 'protocol version 2, this node speaks 1'
-      const received = time.hot('-j---', { j: junk({ kind: 'unknown-version', detail, versions: [2, 2] }) })
-      const replies = '          -r---'
-      const expected = 'protocol version 1'
-      const r = refusalFrom('a', { reason: 'protocol-version', expected, received: 'protocol version 2' })
-      const { replies$ } = play(time, nodeA(), { received })
-      time.expectObservable(replies$).toBe(replies, { r: { to: 'somewhere:40000', message: r } })
-    }))
-
-  test('does not block the next valid message', () =>
-    inVirtualTime((time) => {
-      const error = { kind: 'wrong-shape', detail: 'rows: expected a list' } as const
-      const received = time.hot('-j-n-', { j: junk(error), n: heard(rumorFrom('b', delta('b', 1))) })
-      const events = '           ---j-'
-      time.expectObservable(play(time, nodeA(), { received }).events$).toBe(events, { j: 'joined b' })
-    }))
+  test('of another protocol version gets a refusal that names both versions', () => {
+    const a = new RecordedCluster().add('a')
+    expect(a.receiveInvalid({ kind: 'unknown-version', detail: 'version 2', versions: [2, 2] })).toMatchObject([
+      { type: 'refusal', reason: 'protocol-version', expected: 'protocol version 1', received: 'protocol version 2' },
+    ])
+  })
 })

@@ -1,7 +1,7 @@
 import type { Message } from '../../../src/core/protocol/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
-import { delta } from '../../support/messages.js'
+import { delta } from '../../core/support/make.js'
 
 describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger invents in a %s message', (type) => {
   test.each(['stranger', 'b'])('do not join and are not dialled, if it sends as "%s"', (host) => {
@@ -13,7 +13,7 @@ describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger inve
     const { generation } = cluster.node('b').own
     const sender = { name: `${host}:7000`, address: { host, port: 7000 }, generation }
     const deltas = Array.from({ length: 200 }, (_, i) =>
-      delta(`invented-${i}`, 1, [], { generation, address: { host: 'victim', port: i + 1 } }),
+      delta({ name: `invented-${i}`, generation, address: { host: 'victim', port: i + 1 } }),
     )
     const message = { type, cluster: 'simulation', sender, deltas, exchange: 1, rows: [] } as Message
     const stranger = cluster.network.transport()

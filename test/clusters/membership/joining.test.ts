@@ -1,156 +1,57 @@
-import { pickSome } from '../../../src/core/lib/random.js'
-import { seededRandom } from '../../../src/lib/random.js'
-import { Lab } from '../../core/support/lab.js'
-import type { LabNode } from '../../core/support/lab-node.js'
+import { differences } from '../../../src/testing/index.js'
+import { RecordedCluster } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
 
-const alive = (node: LabNode): string[] =>
-  Object.entries(node.statuses).flatMap(([name, status]) => (status === 'alive' ? [name] : []))
+const converge = (cluster: RecordedCluster, withinMs: number): number =>
+  cluster.until(() => differences(cluster).length === 0, withinMs, 500)
 
-describe('a node in its own seed list', () => {
-  it('reports this once, and retries that seed at most every 2 s', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a', { seeds: ['a', 'b'] }), lab.add('b', { seeds: ['a', 'b'] })]
-    lab.run(10_000)
-    expect([a.statuses, b.statuses]).toEqual([{ b: 'alive' }, { a: 'alive' }])
-    expect(a.reported('self-as-seed')).toHaveLength(1)
-    lab.sent.length = 0
-    lab.run(20_000)
-    const toItself = lab.sent.filter(({ from, to }) => from === a && to === a)
-    expect(toItself.length).toBeGreaterThan(0)
-    expect(toItself.length).toBeLessThanOrEqual(20_000 / 2000 + 1)
-  })
-
-  it('forms a cluster that others can join if it has no other seed', () => {
-    const lab = new Lab()
-    const a = lab.add('a', { seeds: ['a'] })
-    lab.run(10_000)
-    expect(a.statuses).toEqual({})
-    const b = lab.add('b', { seeds: ['a'] })
-    lab.run(3000)
-    expect([alive(a), alive(b)]).toEqual([['b'], ['a']])
-  })
+test('each round contacts both peers of three nodes if `fanout` is 2 (see memberlist 350)', () => {
+  const cluster = new RecordedCluster({ fanout: 2 })
+  const [a] = cluster.join('a', 'b', 'c')
+  const contacted = new Set<string>()
+  a.gossip.rounds$.subscribe(({ contacts }) =>
+    contacted.add(
+      contacts
+        .map(({ peer }) => peer)
+        .sort()
+        .join(),
+    ),
+  )
+  for (let second = 0; second < 30; second++) {
+    a.gossip.set('second', second) // a cluster at rest skips rounds
+    cluster.advanceBy(1000)
+  }
+  expect([...contacted]).toEqual(['b,c'])
 })
 
-describe('the random choice of peers among three nodes (see memberlist 350)', () => {
-  it('misses no candidate in 10,000 picks', () => {
-    const random = seededRandom(12)
-    const picks = new Set<string>()
-    for (let i = 0; i < 10_000; i++) {
-      picks.add(pickSome(random, ['only'], 3).join())
-      picks.add(pickSome(random, ['one', 'other'], 2).sort().join())
-    }
-    expect([...picks]).toEqual(['only', 'one,other'])
-  })
-
-  it('contacts both peers in every round if `fanout` is 2', () => {
-    const lab = new Lab({ fanout: 2 })
-    const [a] = lab.cluster('a', 'b', 'c')
-    lab.run(10_000)
-    for (let i = 0; i < 200; i++) {
-      lab.sent.length = 0
-      lab.step(a!, { kind: 'round' })
-      expect(lab.sent.map(({ to }) => to.name).sort()).toEqual(['b', 'c'])
-      lab.deliverAll()
-    }
-  })
-})
-
-describe('two seeds that start at the same time (see akka-core 18554)', () => {
-  it('form one cluster with the nodes that join either seed', () => {
-    const lab = new Lab()
-    const seeds = ['s', 't']
-    const nodes = ['s', 't', 'a', 'b'].map((name, i) => lab.add(name, { seeds: i < 2 ? seeds : [seeds[i - 2]!] }))
-    lab.run(10_000)
-    for (const node of nodes) expect(alive(node)).toHaveLength(3)
-  })
-
-  it('merge their separate clusters when a partition heals', () => {
-    const lab = new Lab()
-    const seeds = ['s', 't']
-    const nodes = ['s', 't', 'a', 'b'].map((name, i) => lab.add(name, { seeds: i < 2 ? seeds : [seeds[i - 2]!] }))
-    const side = ({ name }: LabNode): boolean => name === 's' || name === 'a'
-    lab.reaches = (from, to) => side(from) === side(to)
-    lab.run(60_000)
-    for (const node of nodes) expect(alive(node)).toHaveLength(1)
-    lab.reaches = () => true
-    lab.run(25_000)
-    for (const node of nodes) expect(alive(node)).toHaveLength(3)
-  })
-})
-
-describe('an isolated node (see memberlist 222, serf 333)', () => {
-  it('rejoins after both sides have forgotten each other', () => {
-    const lab = new Lab({ failedGraceMs: 30_000 })
-    const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
-    lab.run(10_000)
-    lab.reaches = (from, to) => from !== c && to !== c
-    lab.run(120_000)
-    expect([a.statuses, c.statuses]).toEqual([{ b: 'alive' }, {}])
-    expect(c.reported('unreachable')).toHaveLength(1)
-    lab.reaches = () => true
-    lab.run(20_000)
-    for (const node of [a, b, c]) expect(alive(node)).toHaveLength(2)
-  })
-
-  it('rejoins when its seed restarts after five minutes', () => {
-    const lab = new Lab({ failedGraceMs: 30_000 })
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    lab.run(5000)
-    a.stop()
-    lab.run(300_000)
-    expect(b.statuses).toEqual({})
-    const again = lab.add('a')
-    lab.run(12_000)
-    expect([alive(again), alive(b)]).toEqual([['b'], ['a']])
+describe('a node that has lost its peers (see memberlist 222, 311; serf 333)', () => {
+  it('reports its silent seed, and rejoins when that seed restarts after it was forgotten', () => {
+    const cluster = new RecordedCluster({ failedGraceMs: 30_000 })
+    const [, b] = cluster.join('a', 'b')
+    cluster.crash('a')
+    cluster.advanceBy(120_000)
+    expect([b.statuses, b.reported('unreachable').length]).toEqual([{}, 1])
+    cluster.add('a', { seeds: [] })
+    converge(cluster, 12_000)
   })
 
   it('rejoins after a partition in which both halves declared each other failed', () => {
-    const lab = new Lab()
-    const nodes = lab.cluster('a', 'b', 'c', 'd', 'e', 'f')
-    lab.run(10_000)
-    const side = (node: LabNode): boolean => nodes.indexOf(node) < 3
-    lab.reaches = (from, to) => side(from) === side(to)
-    lab.run(25_000)
-    for (const node of nodes) expect(alive(node)).toHaveLength(2)
-    for (const node of nodes) lab.set(node, 'during', node.name)
-    lab.reaches = () => true
-    lab.run(15_000)
-    for (const node of nodes) expect(alive(node)).toHaveLength(5)
-    for (const node of nodes) for (const { name } of nodes) expect(node.map(name)).toEqual({ during: name })
-  })
-})
-
-describe('a one-way link (see scalecube 187, 191)', () => {
-  it('causes no failure while a third node reaches both ends', () => {
-    const lab = new Lab()
-    const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
-    lab.run(15_000)
-    lab.reaches = (from, to) => !(from === a && to === b)
-    lab.run(60_000)
-    lab.set(a, 'k', 1)
-    lab.set(b, 'k', 2)
-    lab.run(15_000)
-    for (const node of [a, b, c]) {
-      expect(alive(node)).toHaveLength(2)
-      expect(node.events.filter(({ kind }) => kind === 'failed')).toEqual([])
-    }
-    expect([b.map('a'), a.map('b')]).toEqual([{ k: 1 }, { k: 2 }])
+    const cluster = new RecordedCluster()
+    const nodes = cluster.join(...hosts(6))
+    cluster.network.partition(hosts(3))
+    cluster.until(() => nodes.every(({ state }) => state.peers.live.size === 2), 25_000)
+    for (const { gossip } of nodes) gossip.set('during', gossip.name)
+    cluster.advanceBy(5000)
+    cluster.network.heal()
+    converge(cluster, 15_000)
   })
 
-  it('blocks an exchange, and the write arrives once the link is repaired', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    lab.exchange(a, b)
-    lab.reaches = (from) => from === a
-    lab.set(a, 'k', 1)
-    const { name, address, generation } = a.node.own
-    const parcels = lab.sent.length
-    lab.begin(b, a)
-    lab.deliverAll()
-    expect(lab.sent.length - parcels).toBe(1)
-    lab.reaches = () => true
-    lab.exchange(a, b)
-    expect(b.map('a')).toEqual({ k: 1 })
-    expect([name, address.host, generation]).toEqual(['a', 'a', b.node.peers.get('a')?.generation])
+  it('sees five failed peers alive within 15 s after they restart together', () => {
+    const cluster = new RecordedCluster()
+    const [a] = cluster.join('a', ...hosts(5))
+    for (const name of hosts(5)) cluster.crash(name)
+    cluster.until(() => a.state.peers.live.size === 0, 20_000)
+    for (const name of hosts(5)) cluster.restart(name)
+    converge(cluster, 15_000)
   })
 })

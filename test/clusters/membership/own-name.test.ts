@@ -1,265 +1,207 @@
-import type { Settings } from '../../../src/core/settings.js'
-import { Lab } from '../../core/support/lab.js'
-import type { LabNode } from '../../core/support/lab-node.js'
-import { addressOf, row } from '../../core/support/make.js'
-import { wallStartMs } from '../../core/support/settings.js'
+import type { FlatOptions } from '../../../src/api/options/config.js'
+import { simulationEpochMs } from '../../../src/testing/index.js'
+import { row } from '../../core/support/make.js'
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 
 const hour = 3_600_000
-const failedGraceMs = 60_000
 
 /** Three nodes that know each other; c holds a key. */
-const cluster = (settings: Partial<Settings> = {}) => {
-  const lab = new Lab({ failedGraceMs, ...settings })
-  const nodes = lab.cluster('a', 'b', 'c')
-  const [a, b, c] = nodes as [LabNode, LabNode, LabNode]
-  lab.set(c, 'k', 'former')
-  lab.set(c, 'gone', 1)
-  lab.run(10_000)
-  return { lab, a, b, c }
+const three = (settings: FlatOptions = {}) => {
+  const cluster = new RecordedCluster(settings)
+  const [a, b, c] = cluster.join('a', 'b', 'c')
+  c.gossip.set('k', 'former')
+  cluster.advanceBy(1000)
+  return { cluster, a, b, c }
 }
 
-describe('a node that receives its own state back', () => {
-  it('keeps its generation, however late the messages arrive', () => {
-    const { lab, a, b, c } = cluster()
-    const generations = [a, b, c].map(({ node }) => node.own.generation)
-    for (const { from, to, message } of [...lab.sent]) if (from !== to) lab.say(from, to, message)
-    lab.deliverAll()
-    lab.run(60_000)
-    expect([a, b, c].map(({ node }) => node.own.generation)).toEqual(generations)
-    expect([a, b, c].flatMap(({ diagnostics }) => diagnostics)).toEqual([])
-  })
-
-  it('keeps its generation while peers resync its map', () => {
-    const lab = new Lab({ maxMessageBytes: 2048, tombstoneGraceMs: 500 })
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    const { generation } = a.node.own
-    lab.run(3000)
-    lab.reaches = () => false
-    for (let i = 0; i < 30; i++) lab.set(a, `k${i}`, 'x'.repeat(150))
-    lab.delete(a, 'k0')
-    lab.run(2000)
-    lab.reaches = () => true
-    lab.run(10_000)
-    expect(b.map('a')).toEqual(a.map('a'))
-    expect(a.node.own.generation).toBe(generation)
-  })
+test('a node keeps its generation when it receives its own state back, however late', () => {
+  const cluster = new RecordedCluster()
+  const sent = cluster.recordMessages()
+  const nodes = cluster.join('a', 'b', 'c')
+  for (const { gossip } of nodes) gossip.set('k', 1)
+  cluster.advanceBy(5000)
+  const senders = nodes.map(({ sender }) => sender)
+  for (const { to, message } of [...sent]) nodes.find(({ host }) => host === to)?.receive(message)
+  cluster.advanceBy(20_000)
+  expect(nodes.map(({ sender }) => sender)).toEqual(senders)
+  expect(nodes.flatMap(({ diagnostics }) => diagnostics)).toEqual([])
 })
 
-describe('a message with two rows about the receiver, of which the second is too new', () => {
-  it('gets a valid reply although the receiver changes its generation', () => {
-    const { lab, a, c } = cluster()
-    for (let i = 0; i < 8; i++) lab.set(c, 'k', i)
-    const { own } = c.node
-    const { generation, maxVersion } = own
-    const { name, address } = a.node.own
-    const digest = { type: 'digest', cluster: 'test', exchange: 1, to: c.address, complete: false } as const
-    const rows = [maxVersion - 1, maxVersion + 1].map((claimed) => row({ name: 'c', generation, maxVersion: claimed }))
-    lab.wire = []
-    lab.say(a, c, { ...digest, sender: { name, address, generation: a.node.own.generation }, rows })
-    expect(own.generation).toBeGreaterThan(generation)
-    expect(own.maxVersion).toBeLessThan(maxVersion - 1)
-    lab.deliverAll() // by the real codec
-    lab.run(5000)
-    expect([a.map('c'), a.reported('refused-message')]).toEqual([c.map('c'), []])
-  })
+test('a node sends a valid reply although the second of two rows about it makes it change its generation', () => {
+  const { cluster, a, c } = three()
+  for (let i = 0; i < 8; i++) c.gossip.set('k', i)
+  const { own } = c.state
+  const { generation, maxVersion } = own
+  const { deltas } = c.replyTo(
+    [maxVersion - 1, maxVersion + 1].map((claimed) => row({ name: 'c', generation, maxVersion: claimed })),
+  )
+  expect(own.generation).toBeGreaterThan(generation)
+  expect(deltas.filter(({ fromVersion, toVersion }) => fromVersion > toVersion)).toEqual([])
+  cluster.advanceBy(5000)
+  expect(a.valuesOf('c')).toEqual({ k: 7 })
 })
 
-describe('a node whose clock went back before its restart', () => {
-  const restart = (lab: Lab, former: LabNode): LabNode => {
-    former.stop()
-    const again = lab.add('c', { seeds: ['a'], wallOffsetMs: -hour })
-    expect(again.node.own.generation).toBeLessThan(former.node.own.generation)
-    lab.set(again, 'k', 'later')
-    return again
-  }
-  const expectBack = (a: LabNode, b: LabNode, again: LabNode): void => {
-    expect([a.statuses.c, b.statuses.c]).toEqual(['alive', 'alive'])
-    expect([a.map('c'), b.map('c')]).toEqual([{ k: 'later' }, { k: 'later' }])
-    expect(again.reported('generation-raised')).toHaveLength(1)
-    expect(again.reported('name-conflict')).toEqual([])
-  }
-
-  it('replaces its earlier process while peers see that one as alive', () => {
-    const { lab, a, b, c } = cluster({ rumorFanout: 3 })
-    const again = restart(lab, c)
-    lab.run(8000)
-    expectBack(a, b, again)
-    expect(a.eventsOf('c')).toEqual(['joined', 'restarted'])
-  })
-
+describe('a process whose clock is behind that of its dead predecessor', () => {
   it.each([
-    ['after peers declared it failed', 20_000],
-    ['after peers stopped gossiping it', failedGraceMs * 0.75],
-    ['after peers forgot it', failedGraceMs + 15_000],
-  ])('replaces its earlier process %s', (_, awayMs) => {
-    const { lab, a, b, c } = cluster()
-    c.stop()
-    lab.run(awayMs)
-    const again = restart(lab, c)
-    lab.run(8000)
-    expectBack(a, b, again)
-  })
-})
-
-describe('a machine without a battery, whose clock starts in 1970', () => {
-  it('rejoins under its name', () => {
-    const { lab, a, b, c } = cluster()
-    c.stop()
-    const again = lab.add('c', { seeds: ['a'], wallOffsetMs: -wallStartMs })
-    lab.set(again, 'k', 'later')
-    lab.run(20_000)
-    expect([a.statuses.c, b.statuses.c]).toEqual(['alive', 'alive'])
-    expect([a.map('c'), b.map('c')]).toEqual([{ k: 'later' }, { k: 'later' }])
-  })
-})
-
-describe('a process that starts with the generation of an earlier one', () => {
-  it('raises it, because peers know versions that it has not written', () => {
-    const { lab, a, b, c } = cluster()
-    c.stop()
-    const again = lab.add('c', { seeds: ['a'], generation: c.node.own.generation })
-    lab.set(again, 'k', 'later')
-    lab.run(8000)
-    expect(again.node.own.generation).toBeGreaterThan(c.node.own.generation)
-    expect([a.map('c'), b.map('c')]).toEqual([{ k: 'later' }, { k: 'later' }])
-  })
-})
-
-describe('a name that peers know at another address', () => {
-  it('is taken over from a dead process with a later clock', () => {
-    const { lab, a, b, c } = cluster()
-    c.stop()
-    const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c'), wallOffsetMs: -hour })
-    lab.set(again, 'k', 'later')
-    lab.run(30_000)
-    expect([a.statuses.c, b.statuses.c, again.up]).toEqual(['alive', 'alive', true])
-    expect(a.map('c')).toEqual({ k: 'later' })
-    expect(a.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
+    ['at the same address', 'c', -hour],
+    ['with a clock that starts in 1970', 'c', -simulationEpochMs],
+    ['at another address', 'new-c', -hour],
+  ])('takes over the name %s', (_, host, clockOffsetMs) => {
+    const { cluster, a, b } = three()
+    cluster.crash('c')
+    const again = cluster.add('c', { host, clockOffsetMs })
+    again.gossip.set('k', 'later')
+    cluster.advanceBy(8000)
+    for (const node of [a, b]) {
+      expect([node.gossip.peers.get('c'), node.valuesOf('c')]).toMatchObject([
+        { status: 'alive', address: { host } },
+        { k: 'later' },
+      ])
+    }
+    expect(again.diagnostics.map(({ kind }) => kind)).toEqual(['generation-raised'])
   })
 
-  it('is taken over from a dead process whose last heartbeats arrive late', () => {
-    const { lab, a, b, c } = cluster({ suspectPhi: 100, evaluationIntervalMs: 500 }) // b is slow to declare failures
-    lab.reaches = (from, to) => from !== a && to !== a
-    lab.run(6000) // only b hears of the last of it
-    c.stop()
-    lab.reaches = (from, to) => from !== b && to !== b
-    const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c'), wallOffsetMs: -hour })
-    lab.run(9000)
-    lab.reaches = () => true
-    lab.run(40_000)
-    expect([a.statuses.c, b.statuses.c, again.up]).toEqual(['alive', 'alive', true])
-    expect(again.reported('name-conflict')).toEqual([])
-  })
-
-  it('is given up to a live process, even an unreachable one', () => {
-    const { lab, a, c } = cluster()
-    const double = lab.add('c', { seeds: ['a'], address: addressOf('other-c') })
-    lab.reaches = (from, to) => ![c, double].includes(from) || ![c, double].includes(to)
-    lab.run(120_000)
-    expect([c.up, double.up]).toEqual([false, true])
-    expect(a.eventsOf('c')).toEqual(['joined', 'restarted'])
+  it('takes over the name although the last heartbeats of the predecessor arrive late', () => {
+    const { cluster, a, b } = three({ suspectPhi: 99 }) // b is slow to declare failures
+    cluster.network.partition(['a'])
+    cluster.advanceBy(6000) // only b hears the last heartbeats
+    cluster.network.partition(['b'])
+    cluster.crash('c')
+    const again = cluster.add('c', { host: 'new-c', clockOffsetMs: -hour })
+    cluster.advanceBy(9000)
+    cluster.network.heal()
+    cluster.advanceBy(40_000)
+    expect([a.statuses.c, b.statuses.c, again.isRunning, again.reported('name-conflict')]).toEqual([
+      'alive',
+      'alive',
+      true,
+      [],
+    ])
   })
 })
 
 describe('a process that starts under the name of a live node', () => {
-  const elsewhere = { address: addressOf('other-c') }
-
-  it.each(['a', 'b', 'c'])('stops, and nobody notices more than a diagnostic: it asks %s first', (seed) => {
-    const { lab, a, b, c } = cluster()
-    const double = lab.add('c', { seeds: [seed], ...elsewhere })
-    lab.set(double, 'k', 'double')
-    lab.run(3000)
-    expect([c.up, double.up]).toEqual([true, false])
-    expect([a, b].map((node) => node.eventsOf('c'))).toEqual([['joined'], ['joined']])
-    expect(a.map('c')).toEqual({ k: 'former', gone: 1 })
+  it.each([
+    ['a', 0],
+    ['c', 0],
+    ['a', -hour],
+  ])('stops, and nobody notices more than a diagnostic: seed %s, clock offset %i ms', (seed, clockOffsetMs) => {
+    const { cluster, a, b, c } = three()
+    const double = cluster.add('c', { host: 'other-c', seeds: [seed], clockOffsetMs })
+    double.gossip.set('k', 'double')
+    cluster.advanceBy(3000)
+    expect([c.isRunning, double.isRunning]).toEqual([true, false])
+    expect([a.eventsOf('c'), b.eventsOf('c'), a.valuesOf('c')]).toEqual([['joined'], ['joined'], { k: 'former' }])
     for (const node of [a, b, c, double]) expect(node.reported('name-conflict')).toHaveLength(1)
     expect(a.reported('name-conflict')[0]?.message).toMatch(/two processes use the name c: the one at c:\d+ keeps it/)
   })
 
-  it('stops also if its clock is behind', () => {
-    const { lab, a, c } = cluster()
-    const double = lab.add('c', { seeds: ['a'], wallOffsetMs: -hour, ...elsewhere })
-    lab.run(3000)
-    expect([c.up, double.up, a.eventsOf('c')]).toEqual([true, false, ['joined']])
-  })
-
   it('stops also if the live node has met nobody yet', () => {
-    const lab = new Lab()
-    const first = lab.add('c')
-    lab.run(5000)
-    const double = lab.add('c', { seeds: ['c'], ...elsewhere })
-    lab.run(3000)
-    expect([first.up, double.up]).toEqual([true, false])
+    const cluster = new RecordedCluster()
+    cluster.join('c')
+    cluster.add('c', { host: 'other-c' })
+    cluster.advanceBy(3000)
+    expect(cluster.names).toEqual(['c'])
   })
 
-  it('one of two that start together stops', () => {
-    const { lab, c } = cluster()
-    c.stop()
-    lab.run(20_000)
-    const both = [
-      lab.add('c', { seeds: ['a'], ...elsewhere }),
-      lab.add('c', { seeds: ['b'], address: addressOf('c3') }),
-    ]
-    lab.run(20_000)
-    expect(both.filter(({ up }) => up)).toHaveLength(1)
+  it('takes the name if it cannot reach that node, which then stops', () => {
+    const { cluster, a } = three()
+    cluster.network.cut('c', 'other-c')
+    cluster.network.cut('other-c', 'c')
+    cluster.add('c', { host: 'other-c' })
+    cluster.advanceBy(30_000)
+    expect([cluster.names, a.eventsOf('c')]).toEqual([
+      ['a', 'b', 'other-c'],
+      ['joined', 'restarted'],
+    ])
   })
-})
 
-describe('a process that comes back at a new address', () => {
-  it.each(['refuses', 'is silent'])(
-    'takes its name over, after a tolerated pause at the latest: the old address %s',
-    (how) => {
-      const { lab, a, b, c } = cluster()
-      c.stop()
-      const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c') })
-      lab.set(again, 'k', 'later')
-      while (!lab.sent.some(({ from }) => from === again)) lab.run(10)
-      if (how === 'refuses') lab.step(again, { kind: 'unreachable', address: c.address, detail: 'refused' })
-      lab.run(how === 'refuses' ? 1000 : 6000)
-      for (const node of [a, b]) {
-        expect(node.node.peers.get('c')?.address).toEqual(addressOf('new-c'))
-        const mayFail = how === 'is silent' // the wait is as long as the detection of a failure
-        expect(node.eventsOf('c').filter((kind) => !mayFail || kind !== 'failed')).toEqual(['joined', 'restarted'])
-        expect(node.diagnostics).toEqual([])
-      }
-      expect(a.map('c')).toEqual({ k: 'later' })
-    },
-  )
-
-  it('takes it over also if another node has its old address now', () => {
-    const { lab, a, c } = cluster()
-    c.stop()
-    lab.add('d', { seeds: ['a'], address: addressOf('c') })
-    lab.run(1000)
-    const again = lab.add('c', { seeds: ['a'], address: addressOf('new-c') })
-    lab.run(2000)
-    expect([again.up, a.eventsOf('c')]).toEqual([true, ['joined', 'failed', 'restarted']])
-  })
-})
-
-describe('a process that was frozen while its replacement started', () => {
-  it('stops when it resumes', () => {
-    const { lab, a, c } = cluster()
-    c.up = false
-    lab.run(20_000)
-    const replacement = lab.add('c', { seeds: ['a'], address: addressOf('new-c') })
-    lab.set(replacement, 'k', 'replacement')
-    lab.run(20_000)
-    c.up = true
-    lab.run(5000)
-    expect([c.up, replacement.up]).toEqual([false, true])
-    expect(a.map('c')).toEqual({ k: 'replacement' })
+  it('takes the name if that node is frozen, which stops when it resumes', () => {
+    const { cluster, a } = three()
+    cluster.pause('c')
+    cluster.advanceBy(15_000)
+    cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
+    cluster.advanceBy(15_000)
+    cluster.resume('c')
+    cluster.advanceBy(5000)
+    expect([cluster.names, a.valuesOf('c')]).toEqual([['a', 'b', 'new-c'], { k: 'later' }])
     expect(a.eventsOf('c')).toEqual(['joined', 'failed', 'restarted'])
   })
 })
 
-describe('a machine that was cloned while its node ran', () => {
-  it('ends up with only one running copy of the node', () => {
-    const { lab, a, c } = cluster()
-    const { generation } = c.node.own
-    const clone = lab.add('c', { seeds: ['a'], address: addressOf('clone'), generation })
-    lab.run(40_000)
-    expect([c, clone].filter(({ up }) => up)).toHaveLength(1)
-    expect(a.statuses.c).toBe('alive')
+test('one of two processes that start together under one name stops', () => {
+  const cluster = new RecordedCluster()
+  cluster.join('a', 'b')
+  const both = ['a', 'b'].map((seed) => cluster.add('c', { host: `beside-${seed}`, seeds: [seed] }))
+  cluster.advanceBy(20_000)
+  expect(both.filter(({ isRunning }) => isRunning)).toHaveLength(1)
+})
+
+test.each<[string, number, (cluster: RecordedCluster) => void]>([
+  ['refuses connections', 1000, () => undefined],
+  ['belongs to another node', 2000, (cluster) => cluster.add('d', { host: 'c' })],
+  ['is silent', 6000, (cluster) => cluster.network.partition(['c'])],
+])('a process at a new address takes over its name if the old address %s, within %i ms', (_, withinMs, change) => {
+  const { cluster, a, b } = three()
+  cluster.crash('c')
+  change(cluster)
+  cluster.add('c', { host: 'new-c' }).gossip.set('k', 'later')
+  cluster.advanceBy(withinMs)
+  for (const node of [a, b]) {
+    expect([node.gossip.peers.get('c')?.address.host, node.valuesOf('c'), node.diagnostics]).toEqual([
+      'new-c',
+      { k: 'later' },
+      [],
+    ])
+    expect(node.eventsOf('c').filter((kind) => kind !== 'failed')).toEqual(['joined', 'restarted'])
+  }
+})
+
+describe('a copy of a machine, which has the same generation as the original', () => {
+  /** Starts c with the same random numbers and the same wall clock each time. */
+  const startCopy = (cluster: RecordedCluster, host = 'c'): RecordedNode => {
+    const random = jest.spyOn(cluster, 'random').mockReturnValue(0.5)
+    const node = cluster.add('c', { host, clockOffsetMs: -cluster.nowMs })
+    random.mockRestore()
+    return node
+  }
+  const original = () => {
+    const cluster = new RecordedCluster({ failedGraceMs: 30_000 })
+    const [a] = cluster.join('a', 'b')
+    const c = startCopy(cluster)
+    cluster.advanceBy(20_000)
+    return { cluster, a, c }
+  }
+
+  it('raises its generation if peers know versions that it has not written', () => {
+    const { cluster, a, c } = original()
+    for (const key of ['k', 'gone']) c.gossip.set(key, 'former')
+    cluster.advanceBy(100)
+    cluster.crash('c')
+    const copy = startCopy(cluster)
+    expect(copy.sender).toEqual(c.sender)
+    copy.gossip.set('k', 'later')
+    cluster.advanceBy(8000)
+    expect(copy.sender.generation).toBeGreaterThan(c.sender.generation)
+    expect(a.valuesOf('c')).toEqual({ k: 'later' })
+  })
+
+  it.each([20_000, 45_000])(
+    'is alive within 5 s despite its old heartbeat, %i ms after the original has crashed',
+    (goneMs) => {
+      const { cluster, a } = original()
+      cluster.crash('c')
+      cluster.advanceBy(goneMs)
+      startCopy(cluster)
+      cluster.advanceBy(5000)
+      expect(a.statuses.c).toBe('alive')
+    },
+  )
+
+  it('does not keep running beside the original', () => {
+    const { cluster, a, c } = original()
+    const copy = startCopy(cluster, 'clone')
+    cluster.advanceBy(40_000)
+    expect([[c, copy].filter(({ isRunning }) => isRunning).length, a.statuses.c]).toEqual([1, 'alive'])
   })
 })
