@@ -1,4 +1,4 @@
-import { type Either, right } from 'fp-ts/lib/Either.js'
+import { type Either, left, right } from 'fp-ts/lib/Either.js'
 import { merge, Subject } from 'rxjs'
 import type { FlatOptions } from '../../src/api/options/config.js'
 import type { WireError } from '../../src/core/protocol/codec.js'
@@ -101,7 +101,7 @@ export class RecordedNode {
 
   /** Like `receive`, for data that the codec has refused. */
   receiveInvalid(error: WireError): Message[] {
-    return this.#arrive({ _tag: 'Left', left: error }, 'somewhere:40000')
+    return this.#arrive(left(error), 'somewhere:40000')
   }
 
   /** Hands the node a rumor with these deltas. */

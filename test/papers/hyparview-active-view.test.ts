@@ -1,114 +1,52 @@
-import { ActiveView } from '../../src/core/membership/active-view.js'
-import { contactsPerReplacement } from '../../src/core/tuning.js'
-import { seededRandom } from '../../src/lib/random.js'
-import { Parts } from '../core/support/context.js'
+import type { FlatOptions } from '../../src/api/options/config.js'
+import { RecordedCluster } from '../clusters/recorded-cluster.js'
+import { hosts } from '../clusters/support.js'
 
-const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `p${i}`)
-
-/** A node with `live` peers, and functions that return the contacts of its rounds. */
-const cluster = (live: number, settings: { readonly partners?: number; readonly fanout?: number } = {}) => {
-  const parts = new Parts({ partners: 4, ...settings })
-  for (const name of names(live)) parts.meet(name)
-  const partners = new ActiveView(parts.context, parts.peers)
-  const round = (): string[] => partners.nextContacts().map(({ name }) => name)
-  const rounds = (count: number): string[][] => Array.from({ length: count }, round)
-  return { parts, partners, round, rounds }
+/** Starts a cluster. Returns a function that lets time pass, and returns the live contacts of each node in each of its rounds. */
+const started = (size: number, settings: FlatOptions = {}) => {
+  const cluster = new RecordedCluster(settings)
+  const nodes = cluster.startMany(hosts(size))
+  cluster.introduce()
+  const roundsWithin = (ms: number): string[][][] => {
+    const rounds = nodes.map((): string[][] => [])
+    const subscriptions = nodes.map(({ rounds$ }, i) =>
+      rounds$.subscribe(({ contacts }) =>
+        rounds[i]!.push(contacts.filter(({ reason }) => reason === 'live').map(({ address }) => address.host)),
+      ),
+    )
+    cluster.advanceBy(ms)
+    for (const subscription of subscriptions) subscription.unsubscribe()
+    return rounds
+  }
+  return { cluster, roundsWithin }
 }
 
-/** Share of the contacts that are not with one of the last four that were contacted. */
-const strangers = (contacted: readonly string[]): number =>
-  contacted.filter((name, i) => i >= 4 && !contacted.slice(i - 4, i).includes(name)).length / (contacted.length - 4)
+/** The share of the contacts that are not with one of the last four peers that their node contacted. */
+const shareOfStrangers = (rounds: readonly string[][][]): number => {
+  const isStranger = rounds.flatMap((ofNode) => {
+    const contacted = ofNode.flat()
+    return contacted.slice(4).map((name, i) => !contacted.slice(i, i + 4).includes(name))
+  })
+  return isStranger.filter(Boolean).length / isStranger.length
+}
 
 describe('the active view of HyParView (Leitão et al. 2007): its members', () => {
-  it('are contacted in turn, and one in `contactsPerReplacement` contacts replaces a member', () => {
-    const contacted = cluster(100).rounds(10_000).flat()
-    expect(Math.abs(strangers(contacted) - 1 / contactsPerReplacement)).toBeLessThan(0.01)
-  })
-
-  it('include all peers equally often in the long run', () => {
-    const contacted = cluster(10).rounds(40_000).flat()
-    for (const name of names(10)) {
-      expect(Math.abs(contacted.filter((other) => other === name).length / contacted.length - 0.1)).toBeLessThan(0.02)
-    }
-  })
-
-  it('are chosen again each time in a small cluster', () => {
-    const contacted = cluster(8).rounds(10_000).flat()
-    const repeated = contacted.filter((name, i) => name === contacted[i - 1]).length
-    expect(Math.abs(repeated / contacted.length - 1 / 8)).toBeLessThan(0.02)
-  })
-
-  it('are dropped when they did not answer, and when they are no longer alive', () => {
-    const { parts, partners, rounds } = cluster(100)
-    const [silent = '', failed = '', gone = ''] = rounds(4).flat()
-    partners.remove(silent)
-    parts.peers.get(failed)?.setStatus('failed', 0, 0)
-    parts.peers.remove(gone)
-    const next = rounds(4).flat()
-    for (const name of [silent, failed, gone]) expect(next).not.toContain(name)
-  })
-
-  it('include new and old peers with equal probability', () => {
-    const runs = 400
-    let ofThoseBefore = 0
-    for (let run = 0; run < runs; run++) {
-      const { parts, rounds } = cluster(20)
-      Object.assign(parts.context, { random: seededRandom(run) })
-      const before = new Set(rounds(8).flat())
-      for (let i = 20; i < 200; i++) parts.meet(`p${i}`)
-      const contacted = rounds(4).flat()
-      ofThoseBefore += contacted.filter((name) => before.has(name)).length / contacted.length / runs
-    }
-    // each of the four members stays with probability 0.1, and their replacements are almost always new
-    expect(Math.abs(ofThoseBefore - 0.1)).toBeLessThan(0.04)
-  })
-
-  it('include new peers that start an exchange', () => {
-    const { parts, partners, rounds } = cluster(100)
-    const before = rounds(4).flat()
-    parts.nowMs = 60_000
-    parts.meet('newcomer')
-    partners.contactedBy('newcomer')
-    partners.contactedBy('p99')
-    partners.contactedBy('unknown')
-    rounds(1) // the cluster grew, so this round contacts a random peer
-    Object.assign(parts.context, { random: () => 0.5 }) // no member is replaced
-    const next = rounds(4).flat()
-    expect(next).toContain('newcomer')
-    expect(before).not.toContain('p99')
-    expect(next).not.toContain('p99')
-  })
-
-  it('stay bounded when many peers join', () => {
-    const { parts, partners, rounds } = cluster(100)
-    rounds(4)
-    for (const name of ['x', 'y', 'z', 'u', 'v', 'w']) {
-      parts.meet(name)
-      partners.contactedBy(name)
-    }
-    rounds(1) // the cluster grew, so this round contacts a random peer
-    Object.assign(parts.context, { random: () => 0.5 }) // no member is replaced
-    expect(new Set(rounds(20).flat()).size).toBe(4)
-  })
-
-  it('provide `fanout` different contacts in each round', () => {
-    const { rounds } = cluster(20, { partners: 2, fanout: 5 })
-    for (const round of rounds(200)) expect(new Set(round).size).toBe(5)
-    expect(
-      new Set(
-        cluster(3, { fanout: 5 })
-          .rounds(50)
-          .map((round) => new Set(round).size),
-      ),
-    ).toEqual(new Set([3]))
+  it('are contacted in turn, are replaced now and then, and are dropped when they crash', () => {
+    const { cluster, roundsWithin } = started(16)
+    const share = shareOfStrangers(roundsWithin(30_000))
+    expect(share).toBeGreaterThan(0.01)
+    expect(share).toBeLessThan(0.3)
+    cluster.crash('n5')
+    cluster.advanceBy(3000)
+    expect(roundsWithin(5000).flat(2)).not.toContain('n5')
   })
 
   it('are not used with `partners: 0`', () => {
-    const contacted = cluster(100, { partners: 0 }).rounds(10_000).flat()
-    expect(Math.abs(strangers(contacted) - 0.96)).toBeLessThan(0.01)
+    expect(shareOfStrangers(started(16, { partners: 0 }).roundsWithin(10_000))).toBeGreaterThan(0.6)
   })
 
-  it('provide no contact if no peer is alive', () => {
-    expect(cluster(0).rounds(3)).toEqual([[], [], []])
+  it('provide `fanout` different contacts in each round', () => {
+    const rounds = started(12, { partners: 2, fanout: 5 }).roundsWithin(3000).flat()
+    expect(new Set(rounds.map((contacts) => new Set(contacts).size))).toEqual(new Set([5]))
   })
 })

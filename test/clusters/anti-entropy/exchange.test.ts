@@ -55,7 +55,6 @@ describe('exchanges without rumors', () => {
   const chain = () => {
     const cluster = new RecordedCluster({ rumorFanout: 0, tombstoneGraceMs: 10_000 })
     cluster.network.cut('a', 'c')
-    cluster.network.cut('c', 'a')
     const [, a, c] = cluster.join('b', 'a', 'c')
     return { cluster, a, c }
   }

@@ -21,14 +21,14 @@ describe('the size limit of messages (see chitchat 170)', () => {
   })
 
   it('holds for a full reply that includes a forgotten generation with a long name', () => {
-    const cluster = new RecordedCluster({ maxMessageBytes: 8192, maxEntryBytes: 4096, failedGraceMs: 1000 })
+    const cluster = new RecordedCluster({ maxMessageBytes: 8192, maxEntryBytes: 2048, failedGraceMs: 1000 })
     const a = cluster.add('a')
     const former = { name: '漢'.repeat(255), address: { host: 'h'.repeat(250), port: 1 }, generation: generationAt(1) }
     a.tell(delta({ ...former, status: 'left' }))
     cluster.until(() => a.state.peers.size === 0, 5000)
     const again = { ...former, generation: generationAt(0) }
-    for (let size = 2000; size < 4000; size += 100) {
-      for (const key of ['k', 'l']) a.gossip.set(key, 'x'.repeat(size))
+    for (let size = 1000; size < 2000; size += 50) {
+      for (const key of ['k', 'l', 'm', 'n']) a.gossip.set(key, 'x'.repeat(size))
       const reply = a.replyTo([row({ name: again.name })], from(again))
       expect(reply.deltas.map(({ name }) => name)).toContain(again.name)
       expect(messageBytes(reply)).toBeLessThanOrEqual(8192)

@@ -6,7 +6,7 @@ test('with tiny digests, phi stays finite and a crash is detected', () => {
   const nodes = hosts(30).map((name) => cluster.add(name))
   cluster.advanceBy(30_000)
   const phis: number[] = []
-  nodes[0]!.gossip.phi$.subscribe(({ phi }) => phis.push(phi))
+  nodes[0]!.gossip.phi$.subscribe((sample) => phis.push(...sample.values()))
   const writeForMs = (ms: number): void => {
     for (let passedMs = 0; passedMs < ms; passedMs += 500) {
       for (const { gossip } of nodes.slice(0, 6)) gossip.set('k', passedMs)

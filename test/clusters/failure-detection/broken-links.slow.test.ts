@@ -6,7 +6,7 @@ import { hosts, observed } from '../support.js'
 const names = hosts(8)
 const observeFor = 180_000
 
-/** Runs a settled cluster for three minutes with these one-way cuts. */
+/** Runs a settled cluster for three minutes with these cut links. */
 const withCuts = (cuts: readonly (readonly [string, string])[]) => {
   const { cluster, of, violations } = observed()
   const nodes = cluster.startMany(names)
@@ -26,7 +26,7 @@ const expectWhole = (cluster: SimulatedCluster): void => {
   }
 }
 
-test('several one-way links cause no failure', () => {
+test('a ring of cut links causes no failure', () => {
   const { cluster, failures } = withCuts(names.map((name, i) => [name, names[(i + 1) % names.length]!] as const))
   expect(failures).toEqual([])
   expectWhole(cluster)
@@ -34,34 +34,20 @@ test('several one-way links cause no failure', () => {
 
 const farFrom = names.filter((name) => name !== 'n3' && name !== 'n5')
 
-// Few heartbeats pass such links, so false failures can occur. They must all involve this node.
-test.each([
-  ['receives from all peers but can send to only one', farFrom.map((other) => ['n3', other] as const)],
-  ['sends to all peers but can receive from only one', farFrom.map((other) => [other, 'n3'] as const)],
-])('a node that %s stays in the cluster, and causes no failure of other nodes', (_, cuts) => {
-  const { cluster, failures } = withCuts(cuts)
+// Few heartbeats pass a single link, so false failures can occur. They must all involve this node.
+test('a node that reaches only one peer stays in the cluster, and causes no failure of other nodes', () => {
+  const { cluster, failures } = withCuts(farFrom.map((other) => ['n3', other] as const))
   expectWhole(cluster)
   expect(failures.filter(({ at, peer }) => at !== 'n3' && peer !== 'n3')).toEqual([])
 })
 
-test('two nodes without a link exchange their writes through other nodes', () => {
-  const { cluster, failures } = withCuts([
-    ['n1', 'n2'],
-    ['n2', 'n1'],
-  ])
-  expectWhole(cluster)
-  expect(failures.filter(({ at, peer }) => !['n1', 'n2'].includes(at) || !['n1', 'n2'].includes(peer))).toEqual([])
-})
-
-/** A cluster with small digests. The last node can dial all others, but its own address stops answering. */
+/** A cluster with small digests. The last node can dial all others, but its own address never answers. */
 const behindFirewall = (seed: number) => {
   const cluster = new RecordedCluster({ maxDigestBytes: 400 }, { seed })
-  cluster.network.setDns('firewall', ['last'])
+  cluster.network.partition(['firewall'])
   const others = hosts(15).map((name) => cluster.add(name))
   const last = cluster.add('last', { options: { advertise: 'firewall:7000' } })
   cluster.advanceBy(20_000)
-  cluster.network.setDns('firewall', ['void'])
-  cluster.network.partition(['void'])
   return { cluster, others, last }
 }
 

@@ -84,7 +84,6 @@ describe('two nodes that cannot reach each other', () => {
   it('raise no suspicion: other nodes reach both', () => {
     const { cluster, log, told } = settled(60, { settings: small })
     cluster.network.cut('n3', 'n5')
-    cluster.network.cut('n5', 'n3')
     cluster.advanceBy(120_000)
     expect(log.seen).toEqual([])
     expect(told.suspicions).toBe(0)
@@ -95,7 +94,6 @@ describe('two nodes with slow heartbeats that cannot reach each other', () => {
   it.each([1, 2])('raise no suspicion, because indirect probes succeed (%d)', (seed) => {
     const { cluster, told } = settled(30, { seed, settings: { ...small, heartbeatIntervalMs: 10_000 } }, 70_000)
     cluster.network.cut('n3', 'n5')
-    cluster.network.cut('n5', 'n3')
     cluster.advanceBy(320_000)
     expect(told.suspicions).toBe(0)
   })

@@ -33,6 +33,7 @@ const settled = (settings: FlatOptions = {}, seed = 1) => {
     for (const host of movers) {
       cluster.network.setDns(`old-${host}`, ['void'])
       cluster.network.setDns(`new-${host}`, [host])
+      cluster.resetConnections(host)
       mockAddresses.set(host, `new-${host}`)
     }
   }
@@ -77,7 +78,7 @@ test('a node that moves during a long outage recovers, and is not reported as re
   cluster.network.partition(['n1'])
   cluster.advanceBy(20_000)
   move('n1')
-  cluster.advanceBy(10_000)
+  cluster.advanceBy(15_000) // the node needs up to 5 s to notice its move
   expectAddressesKnown(nodes)
   expect(nodes[0]!.eventsOf('n1')).toEqual(['failed', 'recovered'])
 })

@@ -43,15 +43,15 @@ test('a node sends a valid reply although the second of two rows about it makes 
 
 describe('a process whose clock is behind that of its dead predecessor', () => {
   it.each([
-    ['at the same address', 'c', -hour],
-    ['with a clock that starts in 1970', 'c', -simulationEpochMs],
-    ['at another address', 'new-c', -hour],
-  ])('takes over the name %s', (_, host, clockOffsetMs) => {
+    ['at the same address', 'c', -hour, 8000],
+    ['with a clock that starts in 1970', 'c', -simulationEpochMs, 20_000],
+    ['at another address', 'new-c', -hour, 30_000],
+  ])('takes over the name %s', (_, host, clockOffsetMs, withinMs) => {
     const { cluster, a, b } = three()
     cluster.crash('c')
     const again = cluster.add('c', { host, clockOffsetMs })
     again.gossip.set('k', 'later')
-    cluster.advanceBy(8000)
+    cluster.advanceBy(withinMs)
     for (const node of [a, b]) {
       expect([node.gossip.peers.get('c'), node.valuesOf('c')]).toMatchObject([
         { status: 'alive', address: { host } },
@@ -107,9 +107,8 @@ describe('a process that starts under the name of a live node', () => {
   it('takes the name if it cannot reach that node, which then stops', () => {
     const { cluster, a } = three()
     cluster.network.cut('c', 'other-c')
-    cluster.network.cut('other-c', 'c')
     cluster.add('c', { host: 'other-c' })
-    cluster.advanceBy(30_000)
+    cluster.until(() => !cluster.names.includes('c'), 120_000)
     expect([cluster.names, a.eventsOf('c')]).toEqual([
       ['a', 'b', 'other-c'],
       ['joined', 'restarted'],

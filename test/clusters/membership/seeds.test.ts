@@ -68,12 +68,15 @@ test('a node without peers asks all its seeds within 0.5 s, without waiting for 
 describe('a seed that leads to this node', () => {
   test('is reported once, and retried at most every 2 s after the node has joined', () => {
     const cluster = new RecordedCluster()
-    const a = cluster.add('a', { seeds: ['a', 'b'] })
-    cluster.join('b')
-    cluster.advanceBy(5000)
-    const message = expect.stringContaining('the seed a:7000 was this node itself') as string
-    expect(a.reported('self-as-seed')).toMatchObject([{ message, address: 'a:7000' }])
-    const toItself = cluster.messagesWithin(20_000).filter(({ from, to }) => from === 'a' && to === 'a').length
+    cluster.network.setDns('service', ['b'])
+    cluster.add('b')
+    const a = cluster.add('a', { seeds: ['service'] })
+    cluster.advanceBy(1000)
+    cluster.network.setDns('service', ['a'])
+    cluster.advanceBy(30_000)
+    const message = expect.stringContaining('the seed service:7000 was this node itself') as string
+    expect(a.reported('self-as-seed')).toMatchObject([{ message, address: 'service:7000' }])
+    const toItself = cluster.messagesWithin(20_000).filter(({ from, to }) => from === 'a' && to !== 'b').length
     expect(toItself).toBeGreaterThan(0)
     expect(toItself).toBeLessThanOrEqual(20_000 / 2000 + 1)
   })

@@ -1,227 +1,166 @@
-import type { LabNode } from '../../core/support/lab-node.js'
-import { Lab } from '../../core/support/lab.js'
-import { delta, replicaOf, set } from '../../core/support/make.js'
+import { simulationEpochMs } from '../../../src/testing/index.js'
+import { delta, row, set } from '../../core/support/make.js'
+import { RecordedCluster } from '../recorded-cluster.js'
 
 const day = 86_400_000
 
 describe('a value that expires', () => {
-  it.each([day, -day])('keeps its deadline when the wall clock jumps by %i ms', (step) => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    lab.set(a, 'k', 1, 10_000)
-    lab.set(a, 'for ever', 1)
-    lab.exchange(a, b)
-    a.wallOffsetMs += step
-    b.wallOffsetMs += step
-    lab.advance(9_999)
-    expect([a.map('a'), b.map('a')]).toEqual([
-      { k: 1, 'for ever': 1 },
-      { k: 1, 'for ever': 1 },
-    ])
-    lab.advance(1)
-    expect([a.map('a'), b.map('a')]).toEqual([{ 'for ever': 1 }, { 'for ever': 1 }])
+  /** A node that gets the values of the peer p at the time 0. */
+  const reader = (clockOffsetMs = 0) => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a', { clockOffsetMs })
+    const log: string[] = []
+    a.gossip.updates$.subscribe(({ kind, key }) => log.push(`${cluster.nowMs} ${kind} ${key}`))
+    return { cluster, a, log }
+  }
+
+  it('ends at its own deadline, on the exact millisecond', () => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'x', 1, 8), set(2, 'y', 2, 6), set(3, 'z', 3, 7)] }))
+    cluster.advanceBy(100)
+    expect(log.slice(3)).toEqual(['6 expired y', '7 expired z', '8 expired x'])
+    expect(a.updates.at(-1)).toMatchObject({ peer: 'p', previous: 1, version: 1 })
+  })
+
+  it('gets a new deadline from a new write, and none from a write without expiry', () => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'longer', 1, 50), set(2, 'lasting', 1, 50)] }))
+    cluster.advanceBy(40)
+    a.tell(delta({ fromVersion: 2, entries: [set(3, 'longer', 1, 50), set(4, 'lasting', 1)] }))
+    cluster.advanceBy(200)
+    expect(log.slice(4)).toEqual(['90 expired longer'])
+  })
+
+  it.each([day, -day])('keeps its deadline when the wall clock of the reader jumps by %i ms', (stepMs) => {
+    const { cluster, a, log } = reader()
+    a.tell(delta({ entries: [set(1, 'k', 1, 2000)] }))
+    cluster.time('a').step(stepMs)
+    cluster.advanceBy(3000)
+    expect(log).toEqual(['0 set k', '2000 expired k'])
+  })
+
+  it('ends although the timer for its deadline fires early', () => {
+    const { cluster, a } = reader()
+    jest.spyOn(cluster.time('a'), 'toSimulated').mockImplementation((ms) => Math.max(0.01, 0.95 * ms))
+    a.tell(delta({ entries: [set(1, 'k', 1, 50)] }))
+    expect(cluster.until(() => a.updates.length === 2, 52, 1)).toBeGreaterThanOrEqual(50)
   })
 
   it('shows its expiry on the wall clock of the reader', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b', { wallOffsetMs: day })]
-    lab.set(a, 'k', 1, 10_000)
-    lab.exchange(a, b)
-    expect(b.updates[0]?.expiresAt).toBe(1_700_000_000_000 + day + 10_000)
+    const { a } = reader(day)
+    a.tell(delta({ entries: [set(1, 'k', 1, 10_000)] }))
+    expect(a.updates[0]?.expiresAt).toBe(simulationEpochMs + day + 10_000)
   })
 
-  it('keeps its deadline when another node relays it', () => {
-    const lab = new Lab()
-    const [a, b, c] = [lab.add('a'), lab.add('b'), lab.add('c')]
-    lab.set(a, 'k', 1, 1000)
-    lab.exchange(a, b)
-    lab.advance(600)
-    lab.exchange(b, c)
-    lab.advance(399)
-    expect(c.map('a')).toEqual({ k: 1 })
-    lab.advance(1)
-    expect([b.map('a'), c.map('a')]).toEqual([{}, {}])
-    expect(c.updatesOf('a')).toEqual(['set k@1', 'expired k@1'])
+  it('is relayed with its remaining time, and afterwards as a tombstone with the same version', () => {
+    const { cluster, a } = reader()
+    a.gossip.set('k', 1, { ttlMs: 100 })
+    a.tell(delta({ entries: [set(1, 'k', 1, 100)] }))
+    const sentAfter = (ms: number) => {
+      cluster.advanceBy(ms)
+      return a.replyTo([row({ name: 'teller' })]).deltas.flatMap(({ entries }) => entries)
+    }
+    expect(sentAfter(30)).toMatchObject(Array(2).fill({ kind: 'set', version: 1, remainingMs: 70 }))
+    expect(sentAfter(70)).toMatchObject(Array(2).fill({ kind: 'expired', version: 1, value: null }))
   })
 
-  it('gets a new deadline if it is set again in time', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    lab.set(a, 'longer', 1, 1000)
-    lab.set(a, 'for ever', 1, 1000)
-    lab.exchange(a, b)
-    lab.advance(900)
-    lab.set(a, 'longer', 1, 1000)
-    lab.set(a, 'for ever', 1)
-    lab.exchange(a, b)
-    lab.advance(800)
-    expect(b.map('a')).toEqual({ longer: 1, 'for ever': 1 })
-    lab.advance(10_000)
-    expect(b.map('a')).toEqual({ 'for ever': 1 })
-  })
-
-  it('reaches a new node as a tombstone with the same version', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    lab.set(a, 'k', 1, 1000)
-    lab.advance(1000)
-    lab.exchange(a, b)
-    expect(b.node.peers.get('a')?.entries.get('k')).toMatchObject({ kind: 'expired', version: 1 })
-    expect([a.node.own.maxVersion, b.updates]).toEqual([1, []])
+  it('leaves its capacity to other values', () => {
+    const cluster = new RecordedCluster({ maxStateBytes: 10_000 })
+    const a = cluster.add('a')
+    a.tell(delta({ entries: [set(1, 'k', 'x'.repeat(8000), 50)] }))
+    cluster.advanceBy(50)
+    a.tell(delta({ name: 'q', entries: [set(1, 'k', 'x'.repeat(8000))] }))
+    expect([a.reported('state-full'), a.updatesOf('q')]).toEqual([[], ['set k@1']])
   })
 })
 
 describe('an expiring value that is sent to a paused node', () => {
-  /** Three nodes. `a` sets a lease while `c` is paused. `c` then resumes and receives the queued rumors. */
-  const readAfter = (pauseMs: number, leaseMs: number) => {
-    const lab = new Lab({ rumorFanout: 3 })
-    const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
-    lab.run(10_000)
-    c.paused = true
-    lab.set(a, 'lease', 1, leaseMs)
-    const setMs = lab.nowMs
-    lab.run(pauseMs)
-    c.paused = false
-    for (const { from, to, message } of lab.sent) if (to === c && message.type === 'rumor') lab.say(from, c, message)
-    return { lab, c, setMs }
+  /** a sets a lease while b is paused. b then resumes, and reads what has waited in its sockets. */
+  const readAfterPause = (leaseMs: number) => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.pause('b')
+    a.gossip.set('lease', 1, { ttlMs: leaseMs })
+    cluster.advanceBy(3500)
+    cluster.resume('b')
+    return { cluster, b }
   }
 
   it('is never emitted if it expired during the pause', () => {
-    const { lab, c } = readAfter(5000, 3000)
-    lab.run(10_000)
-    expect(c.updatesOf('a').filter((update) => update.startsWith('set'))).toEqual([])
-  })
-
-  it.each([300, 500])('arrives even if the node runs for only %i ms between pauses', (awakeMs) => {
-    const lab = new Lab({ rumorFanout: 3 })
-    const [a, , c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
-    lab.run(10_000)
-    lab.set(a, 'lasting', 1)
-    lab.set(a, 'lease', 2, day)
-    for (let i = 0; i < 20; i++) {
-      c.paused = true
-      lab.run(1600)
-      c.paused = false
-      lab.run(awakeMs)
-    }
-    expect(c.map('a')).toEqual({ lasting: 1, lease: 2 })
-  })
-
-  it('does not block a goodbye or earlier writes in the same message', () => {
-    const lab = new Lab({ rumorFanout: 3 })
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    lab.run(10_000)
-    b.paused = true
-    lab.set(a, 'lasting', 1)
-    lab.set(a, 'lease', 2, day)
-    lab.set(a, 'later', 3)
-    lab.leave(a)
-    a.stop()
-    const [goodbye] = lab.wire.splice(0)
-    lab.run(2000)
-    b.paused = false
-    lab.say(a, b, goodbye!.message)
-    lab.run(30_000)
-    expect(b.eventsOf('a')).toEqual(['joined', 'left'])
-    expect(b.map('a')).toEqual({ lasting: 1 })
+    const { cluster, b } = readAfterPause(3000)
+    cluster.advanceBy(10_000)
+    expect(b.updates).toEqual([])
   })
 
   it('arrives after the pause if it is still valid, and expires on time', () => {
-    const { lab, c, setMs } = readAfter(5000, 8000)
-    lab.run(1500)
-    expect(c.map('a')).toEqual({ lease: 1 })
-    lab.run(setMs + 8500 - lab.nowMs)
-    expect(c.map('a')).toEqual({})
+    const { cluster, b } = readAfterPause(8000)
+    cluster.advanceBy(1500)
+    expect(b.valuesOf('a')).toEqual({ lease: 1 })
+    cluster.advanceBy(3500)
+    expect(b.valuesOf('a')).toEqual({})
+  })
+
+  it('arrives even if the node runs for only 300 ms between pauses', () => {
+    const cluster = new RecordedCluster()
+    const [a, , c] = cluster.join('a', 'b', 'c')
+    a.gossip.set('lasting', 1)
+    a.gossip.set('lease', 2, { ttlMs: day })
+    for (let i = 0; i < 20; i++) {
+      cluster.pause('c')
+      cluster.advanceBy(1600)
+      cluster.resume('c')
+      cluster.advanceBy(300)
+    }
+    expect(c.valuesOf('a')).toEqual({ lasting: 1, lease: 2 })
+  })
+
+  it('does not block a goodbye or earlier writes in the same message', () => {
+    const cluster = new RecordedCluster()
+    const [a, b] = cluster.join('a', 'b')
+    cluster.pause('b')
+    a.gossip.set('lasting', 1)
+    a.gossip.set('lease', 2, { ttlMs: day })
+    cluster.leave('a')
+    cluster.advanceBy(2000)
+    cluster.resume('b')
+    cluster.advanceBy(10_000)
+    expect([b.eventsOf('a'), b.valuesOf('a')]).toEqual([['joined', 'left'], { lasting: 1 }])
   })
 })
-
-describe('the tombstone of a large expired value', () => {
-  const large = 'x'.repeat(8000)
-
-  it('causes no congestion', () => {
-    const lab = new Lab()
-    const [a, b] = [lab.add('a'), lab.add('b')]
-    lab.set(a, 'first', 1)
-    lab.exchange(a, b)
-    for (let i = 0; i < 20; i++) lab.set(a, `k${i}`, large, 100)
-    lab.advance(200)
-    const { limitPerSecond } = a.node.writes.pressure
-    lab.exchange(b, a)
-    expect(b.node.peers.get('a')?.maxVersion).toBe(21)
-    expect(a.node.writes.pressure.limitPerSecond).toBe(limitPerSecond)
-  })
-
-  it('is never larger than the value', () => {
-    const lab = new Lab()
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    for (const key of ['k', 'l', 'm']) lab.set(a, key, 7, 5000)
-    lab.run(4000)
-    const { bytes } = b.node.peers
-    lab.run(3000)
-    expect(b.map('a')).toEqual({})
-    expect(b.node.peers.bytes).toBeLessThanOrEqual(bytes)
-  })
-
-  it('frees the capacity of the value on other nodes', () => {
-    const lab = new Lab({ maxStateBytes: 20_000 })
-    const [a, b, c] = lab.cluster('a', 'b', 'c') as [LabNode, LabNode, LabNode]
-    lab.run(3000)
-    for (const key of ['k', 'l']) lab.set(a, key, large, 5000)
-    lab.run(4000)
-    expect(Object.keys(b.map('a') ?? {})).toEqual(['k', 'l'])
-    lab.run(3000)
-    expect(b.map('a')).toEqual({})
-    lab.set(c, 'm', large)
-    lab.run(3000)
-    expect(b.reported('state-full')).toEqual([])
-    expect(Object.keys(b.map('c') ?? {})).toEqual(['m'])
-  })
-})
-
-/** Two nodes, and b's copy of a's map. One of its values expires in a year. */
-const held = () => {
-  const lab = new Lab()
-  const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-  lab.set(a, 'lasting', 1)
-  lab.set(a, 'lease', 2, 365 * day)
-  lab.run(3000)
-  return { lab, a, b, map: b.node.peers.get('a')!.entries }
-}
 
 // A deadline references its map, possibly for years.
 describe('a map with a pending expiry is cleared', () => {
-  it('when its owner restarts', () => {
-    const { lab, a, map } = held()
-    expect(map.size).toBe(2)
-    a.stop()
-    lab.add('a', { seeds: ['b'] })
-    lab.run(3000)
-    expect(map.size).toBe(0)
-  })
+  const held = () => {
+    const cluster = new RecordedCluster({ failedGraceMs: 5000 })
+    const [a, b] = cluster.join('a', 'b')
+    a.gossip.set('lease', 2, { ttlMs: 365 * day })
+    cluster.advanceBy(100)
+    const map = b.state.peers.get('a')!.entries
+    expect(map.size).toBe(1)
+    return { cluster, a, b, map }
+  }
 
-  it('when its owner is forgotten', () => {
-    const { lab, a, map } = held()
-    a.stop()
-    lab.run(lab.settings.failedGraceMs + 20_000)
+  it.each([
+    ['restarts', 'restart'],
+    ['is forgotten', 'crash'],
+  ] as const)('when its owner %s', (_, fault) => {
+    const { cluster, map } = held()
+    cluster[fault]('a')
+    cluster.advanceBy(10_000)
     expect(map.size).toBe(0)
   })
 
   it('when this node takes a later generation', () => {
-    const { lab, a, b, map } = held()
-    const own = a.node.own.entries
-    const generation = a.node.own.generation + 1
-    const sender = { name: 'b', address: b.node.own.address, generation: b.node.own.generation }
-    lab.say(b, a, { type: 'rumor', cluster: 'test', sender, deltas: [delta({ name: 'a', generation })] })
-    lab.run(3000)
-    expect(a.node.own.entries.size).toBe(2)
-    expect([own.size, map.size]).toEqual([0, 0])
-    expect(b.map('a')).toEqual({ lasting: 1, lease: 2 })
+    const { cluster, a, b, map } = held()
+    const own = a.state.own.entries
+    a.tell(a.delta({ generation: a.sender.generation + 1 }))
+    cluster.advanceBy(3000)
+    expect([own.size, map.size, b.valuesOf('a')]).toEqual([0, 0, { lease: 2 }])
   })
 
   it('after a resync', () => {
-    const replica = replicaOf(delta({ entries: [set(1, 'lease', 1, day)] }))
-    const { entries } = replica
-    replica.apply(delta({ gcVersion: 2, entries: [set(3, 'a')] }), Infinity, 0)
-    expect([entries.size, replica.entries.size]).toEqual([0, 1])
+    const { a, b, map } = held()
+    b.tell(a.delta({ gcVersion: 2, entries: [set(3, 'k')] }))
+    expect([map.size, b.valuesOf('a')]).toEqual([0, { k: 3 }])
   })
 })

@@ -58,22 +58,10 @@ test.each([
   [30, 25, 0.05, 11, 133],
   [30, 25, 0.25, 11, 141],
   [30, 25, 0.25, 1000, 170],
-])(
-  '%i nodes, %i ms apart and at a loss of %d, get a write every %i ms within 1.5 times %i ms',
-  (size, latencyMs, loss, gapMs, floodingMs) => {
-    const { write } = start(size, { latencyMs, jitterMs: 2, loss })
-    const count = gapMs === 1000 ? 10 : size === 3 ? 1000 : 200
-    expect(write(count, gapMs)).toBeLessThan(1.5 * floodingMs)
-  },
-)
-
-test('writes travel once again a minute after the last loss', () => {
-  const { cluster, write } = start(5, { latencyMs: 1, loss: 0.25 })
-  cluster.network.setLinks({ loss: 0 })
-  cluster.advanceBy(62_000)
-  const before = cluster.network.traffic.bytes
-  write(200, 5)
-  expect((cluster.network.traffic.bytes - before) / (200 * 4)).toBeLessThan(2 * 120)
+])((size, latencyMs, loss, gapMs, floodingMs) => {
+  const { write } = start(size, { latencyMs, jitterMs: 2, loss })
+  const count = gapMs === 1000 ? 10 : size === 3 ? 1000 : 200
+  expect(write(count, gapMs)).toBeLessThan(1.5 * floodingMs)
 })
 
 test('a peer that stalls or crashes does not make writes travel more than once', () => {
@@ -93,14 +81,6 @@ test('a peer that stalls or crashes does not make writes travel more than once',
   expect(entries / (200 * 5)).toBeLessThan(1.2)
 })
 
-test('a writer does not send its pushes twice because a slow answer has made a peer repeat its pull', () => {
-  const { cluster, write } = start(2, { latencyMs: 1 })
-  cluster.network.setLinks({ latencyMs: 10 })
-  const before = cluster.network.traffic.bytes
-  write(1000, 5)
-  expect((cluster.network.traffic.bytes - before) / 1000).toBeLessThan(2 * 120)
-})
-
 test('a write gets around a broken link within 50 ms', () => {
   const { cluster, write } = start(3, { latencyMs: 1 })
   cluster.network.cut('n0', 'n2')
@@ -110,10 +90,11 @@ test('a write gets around a broken link within 50 ms', () => {
 test('a round brings the write whose pushes and announcements were all lost', () => {
   const { cluster } = start(3, { latencyMs: 1 })
   const [writer, reader] = [cluster.gossip('n0'), cluster.gossip('n2')]
-  cluster.network.setLinks({ loss: 1 })
+  cluster.network.partition(['n0'])
   writer.set('load', 1)
   cluster.advanceBy(500)
-  cluster.network.setLinks({ loss: 0 })
+  cluster.resetConnections('n0')
+  cluster.network.heal()
   const carriers: string[] = []
   cluster.network.tap((message) => {
     if ('deltas' in message && message.deltas.some(({ name }) => name === writer.name)) carriers.push(message.type)

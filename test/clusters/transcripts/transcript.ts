@@ -1,55 +1,41 @@
-import { hostOf } from '../../../src/core/lib/address.js'
 import type { Delta, DeltaEntry, DigestRow, Message } from '../../../src/core/protocol/message.js'
-import type { Settings } from '../../../src/core/settings.js'
-import type { Effect, Input } from '../../../src/core/step.js'
-import { Lab, type Parcel } from '../../core/support/lab.js'
-import type { LabNode } from '../../core/support/lab-node.js'
+import type { Effect } from '../../../src/core/step.js'
+import { RecordedCluster } from '../recorded-cluster.js'
 
 /**
- * A simulated cluster that writes down what happens: one line for each message and for each event that subscribers see.
- * Nodes are shown by their host, because two of them may have the same name.
+ * Writes down what happens in a simulated cluster: one line for each message and for each event that subscribers see. Nodes are shown by
+ * their host, because two of them may have the same name.
  */
-export class Transcript extends Lab {
-  readonly #lines: string[] = []
-  #showsMessages = false
+export class Transcript {
+  readonly cluster: RecordedCluster
+  readonly #lines: string[]
 
-  constructor(title: string, settings: Partial<Settings> = {}) {
-    super({ rumorFanout: 3, ...settings })
-    this.#lines.push(title)
+  constructor(title: string) {
+    this.#lines = [title]
+    this.cluster = new RecordedCluster(
+      {},
+      {
+        watch: ({ address }, _input, effects) => {
+          for (const text of effects.map(eventText)) if (text !== undefined) this.#write(address.host, text)
+        },
+      },
+    )
   }
 
   /** Starts a paragraph. With `messages` it lists them as well. */
   note(text: string, { messages = false } = {}): void {
-    this.#showsMessages = messages
     this.#lines.push('', `${text}:`)
-  }
-
-  override step(at: LabNode, input: Input): readonly Effect[] {
-    const effects = super.step(at, input)
-    for (const effect of effects) {
-      const text = eventText(effect)
-      if (text !== undefined) this.#write(hostOf(at.address), text)
-    }
-    return effects
-  }
-
-  override deliver(index = 0, options = {}): void {
-    const parcel = this.wire[index]
-    if (parcel !== undefined && this.#showsMessages) this.#writeMessage(parcel)
-    super.deliver(index, options)
+    this.cluster.network.tap((message, from, to) => {
+      if (messages) this.#write(`${from.host} -> ${to.host}`, messageText(message))
+    })
   }
 
   get text(): string {
     return `${this.#lines.join('\n')}\n`
   }
 
-  #writeMessage({ from, to, message, isAnswer = false }: Parcel): void {
-    const isLost = !to.up || to.paused || !this.reaches(from, to, isAnswer, message)
-    this.#write(`${hostOf(from.address)} -> ${hostOf(to.address)}`, `${messageText(message)}${isLost ? '  LOST' : ''}`)
-  }
-
   #write(who: string, what: string): void {
-    this.#lines.push(`  ${(this.nowMs / 1000).toFixed(2).padStart(7)} s  ${who.padEnd(14)} ${what}`.trimEnd())
+    this.#lines.push(`  ${(this.cluster.nowMs / 1000).toFixed(2).padStart(7)} s  ${who.padEnd(14)} ${what}`.trimEnd())
   }
 }
 

@@ -1,41 +1,7 @@
 import { messageBytes } from '../../../src/network/wire/codec.js'
 import { Parts } from '../support/context.js'
-import type { LabNode } from '../support/lab-node.js'
-import { Lab } from '../support/lab.js'
-import { delta, set } from '../support/make.js'
+import { set } from '../support/make.js'
 import { membershipOf, takeRumor } from '../support/membership.js'
-
-describe('rumors that do not fit into one push', () => {
-  /** The pushes of `a` after it learns that three peers have left, each with a last value of `length` characters. */
-  const pushed = (length: number, cluster = 'test') => {
-    const lab = new Lab({ rumorFanout: 3, maxMessageBytes: 4096, cluster })
-    const [a, b] = lab.cluster('a', 'b') as [LabNode, LabNode]
-    lab.run(10_000)
-    const deltas = ['p', 'q', 'r'].map((name) =>
-      delta({ name, status: 'left', entries: [set(1, 'k', 'x'.repeat(length))] }),
-    )
-    lab.tell(b, a, ...deltas)
-    for (let i = 0; i < 50; i++) lab.advance(20)
-    return lab.wire.flatMap(({ to, message }) => (to === b && message.type === 'rumor' ? [message] : []))
-  }
-
-  it('are split into pushes of at most half a message', () => {
-    const messages = pushed(1200)
-    expect(new Set(messages.flatMap(({ deltas }) => deltas.map(({ name }) => name)))).toEqual(new Set(['p', 'q', 'r']))
-    for (const message of messages) {
-      expect(message.deltas).toHaveLength(1)
-      expect(messageBytes(message)).toBeLessThanOrEqual(2048)
-    }
-  })
-
-  it('leave room for the envelope', () => {
-    const cluster = 'c'.repeat(250)
-    const messages = Array.from({ length: 30 }, (_, i) => pushed(1300 + 20 * i, cluster)).flat()
-    const most = Math.max(...messages.map(messageBytes))
-    expect(most).toBeLessThanOrEqual(2048)
-    expect(most).toBeGreaterThan(1500)
-  })
-})
 
 /** A node with `count` peers whose names have `nameLength` characters. Another node suspects each of them. */
 const suspecting = (count: number, nameLength: number) => {

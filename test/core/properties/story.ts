@@ -1,24 +1,31 @@
 import fc from 'fast-check'
-import type { Update } from '../../../src/core/events.js'
-import type { Json } from '../../../src/core/lib/json.js'
-import { Lab } from '../support/lab.js'
-import type { LabNode } from '../support/lab-node.js'
+import { missingDelta } from '../../../src/core/anti-entropy/missing-delta.js'
+import { packDelta } from '../../../src/core/anti-entropy/scuttle-depth.js'
+import type { Delta } from '../../../src/core/protocol/message.js'
+import { Deadlines } from '../../../src/core/state/deadlines.js'
+import type { Change } from '../../../src/core/state/entry.js'
+import { OwnPeer } from '../../../src/core/state/own-peer.js'
+import { digestRowOf } from '../../../src/core/state/peer-state.js'
+import type { Replica } from '../../../src/core/state/replica.js'
+import { jsonSizes } from '../../../src/network/wire/sizes.js'
+import { addressOf, delta, replicaOf } from '../support/make.js'
+import { generationAt, testSettings } from '../support/settings.js'
 
-/** One thing that happens to a small cluster. */
+/** One thing that happens to an owner and its replicas. Node 0 is the owner. */
 export type Step =
   | { readonly kind: 'set'; readonly key: string; readonly size: number; readonly expiresInMs: number }
   | { readonly kind: 'delete'; readonly key: string }
   | { readonly kind: 'advance'; readonly ms: number }
   | { readonly kind: 'collect' | 'restart' }
-  | { readonly kind: 'exchange' | 'begin'; readonly from: number; readonly to: number }
+  /** `send` puts a delta in transit, and `sync` delivers one at once. */
+  | { readonly kind: 'send' | 'sync'; readonly from: number; readonly to: number }
   | { readonly kind: 'deliver' | 'repeat' | 'lose'; readonly index: number }
 
 const key = fc.constantFrom('a', 'b', 'c', '__proto__')
 const node = fc.constantFrom(0, 0, 1, 2, 3)
 const index = fc.nat(12)
 const expiresInMs = fc.oneof({ weight: 2, arbitrary: fc.constant(Infinity) }, fc.integer({ min: 1, max: 1500 }))
-
-export const step: fc.Arbitrary<Step> = fc.oneof(
+const stepOfGeneration: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 5,
     arbitrary: fc.record({ kind: fc.constant('set'), key, size: fc.constantFrom(1, 100, 200), expiresInMs }),
@@ -26,99 +33,101 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant('delete'), key }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant('advance'), ms: fc.integer({ min: 1, max: 700 }) }) },
   { weight: 2, arbitrary: fc.constant({ kind: 'collect' }) },
-  { weight: 6, arbitrary: fc.record({ kind: fc.constantFrom('begin', 'begin', 'exchange'), from: node, to: node }) },
-  { weight: 14, arbitrary: fc.record({ kind: fc.constant('deliver'), index }) },
+  { weight: 6, arbitrary: fc.record({ kind: fc.constantFrom('send', 'send', 'sync'), from: node, to: node }) },
+  { weight: 6, arbitrary: fc.record({ kind: fc.constant('deliver'), index }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom('repeat', 'lose'), index }) },
 )
 
-export const stepOrRestart: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 150, arbitrary: step },
+export const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 150, arbitrary: stepOfGeneration },
   { weight: 1, arbitrary: fc.constant<Step>({ kind: 'restart' }) },
 )
 
-/** An owner and three replicas, on a network that loses, repeats and reorders messages. */
-export class Story {
-  readonly lab: Lab
-  owner: LabNode
-  readonly copies: readonly LabNode[]
-  /** Every value that was ever written, by generation and version. */
-  readonly written = new Map<string, { readonly key: string; readonly value: Json }>()
-  #writes = 0
+/** Room for one or two entries. */
+const deltaBytes = 500
 
-  constructor(seed: number) {
-    // a short tombstone grace, and room for two or three entries in a message
-    this.lab = new Lab({ maxMessageBytes: 1150, tombstoneGraceMs: 300, failedGraceMs: 1e9, suspectPhi: 1e9 }, seed)
-    this.owner = this.lab.add('owner')
-    this.copies = ['p', 'q', 'r'].map((name) => this.lab.add(name))
-  }
+/** A replica, and the changes that its subscribers have seen. */
+export interface Copy {
+  readonly replica: Replica
+  readonly changes: Change[]
+}
+
+/** An owner and three replicas. Their deltas are lost, repeated and reordered, as happens across several connections. */
+export class Story {
+  owner = ownerOf(0)
+  readonly copies = new Map<number, Copy>()
+  /** Every value that was ever written, by generation and version. */
+  readonly written = new Map<string, { readonly key: string; readonly value: string }>()
+  /** Every delta that was sent. */
+  readonly sent: Delta[] = []
+  readonly #inTransit: { readonly to: number; readonly delta: Delta }[] = []
+  #nowMs = 0
 
   take(step: Step): void {
-    const { lab, owner } = this
-    const nodes = [owner, ...this.copies]
     switch (step.kind) {
       case 'set':
-        return this.#set(step.key, `${this.#writes++} ${'x'.repeat(step.size)}`, step.expiresInMs)
+        return this.#set(step.key, `${this.written.size} ${'x'.repeat(step.size)}`, step.expiresInMs)
       case 'delete':
-        return lab.delete(owner, step.key)
+        return void this.owner.delete(step.key, jsonSizes.entry(step.key, null), this.#nowMs)
       case 'advance':
-        return lab.advance(step.ms)
+        return this.#advance(step.ms)
       case 'collect':
-        return lab.beat(owner)
+        return this.owner.collect(this.#nowMs)
       case 'restart':
-        return this.#restart()
-      case 'begin':
-      case 'exchange': {
-        const [from, to] = [nodes[step.from]!, nodes[step.to]!]
-        if (from === to) return
-        // a whole exchange overtakes the messages in transit
-        return step.kind === 'begin' ? lab.begin(from, to) : this.#overtake(() => lab.exchange(from, to))
+        this.#advance(1)
+        this.owner = ownerOf(this.#nowMs)
+        return
+      case 'send':
+      case 'sync': {
+        const delta = this.#pack(step.from, step.to)
+        if (delta === undefined) return
+        return step.kind === 'sync' ? this.#merge(step.to, delta) : void this.#inTransit.push({ to: step.to, delta })
       }
-      case 'deliver':
-      case 'repeat':
-        return lab.deliver(step.index % Math.max(1, lab.wire.length), { keep: step.kind === 'repeat' })
-      case 'lose':
-        lab.wire.splice(step.index % Math.max(1, lab.wire.length), 1)
-    }
-  }
-
-  /** Stops the losses, and runs exchanges until the nodes converge. */
-  calm(): void {
-    const { lab } = this
-    lab.deliverAll()
-    const nodes = [this.owner, ...this.copies]
-    for (let i = 0; i < 5; i++) {
-      for (const from of nodes) for (const to of nodes) if (from !== to) lab.exchange(from, to)
-      lab.advance(lab.settings.evaluationIntervalMs) // after a pause, a node ignores expiring entries for one evaluation interval
+      default: {
+        const index = step.index % Math.max(1, this.#inTransit.length)
+        const [found] = step.kind === 'repeat' ? this.#inTransit.slice(index) : this.#inTransit.splice(index, 1)
+        if (found !== undefined && step.kind !== 'lose') this.#merge(found.to, found.delta)
+      }
     }
   }
 
   #set(key: string, value: string, expiresInMs: number): void {
-    this.lab.set(this.owner, key, value, expiresInMs)
-    const { generation, maxVersion } = this.owner.node.own
-    this.written.set(`${generation} ${maxVersion}`, { key, value })
+    const { owner } = this
+    owner.set({ key, value, deadlineMs: this.#nowMs + expiresInMs, bytes: jsonSizes.entry(key, value) }, this.#nowMs)
+    this.written.set(`${owner.generation} ${owner.maxVersion}`, { key, value })
   }
 
-  #overtake(say: () => void): void {
-    const { lab } = this
-    const underWay = lab.wire
-    lab.wire = []
-    say()
-    lab.wire = [...underWay, ...lab.wire]
+  #advance(ms: number): void {
+    const nowMs = (this.#nowMs += ms)
+    const due = ({ entries }: OwnPeer | Replica) => [...entries].filter(({ deadlineMs }) => deadlineMs <= nowMs)
+    for (const entry of due(this.owner)) this.owner.expire(entry, nowMs)
+    for (const { replica, changes } of this.copies.values())
+      changes.push(...due(replica).flatMap((entry) => replica.expire(entry) ?? []))
   }
 
-  #restart(): void {
-    this.owner.stop()
-    this.lab.advance(1)
-    this.owner = this.lab.add('owner')
+  /** The delta that one node sends for the digest row of another. */
+  #pack(from: number, to: number): Delta | undefined {
+    const source = from === 0 ? this.owner : this.copies.get(from)?.replica
+    if (source === undefined || to === 0 || to === from) return undefined
+    const target = this.copies.get(to)?.replica
+    const missing = missingDelta(source, target && digestRowOf(target, this.#nowMs))
+    const packed = missing && packDelta(missing, deltaBytes, jsonSizes, this.#nowMs)?.delta
+    if (packed !== undefined) this.sent.push(packed)
+    return packed
+  }
+
+  #merge(to: number, incoming: Delta): void {
+    const { generation } = incoming
+    if (generation > (this.copies.get(to)?.replica.generation ?? 0)) {
+      this.copies.set(to, { replica: replicaOf(delta({ name: 'owner', generation })), changes: [] })
+    }
+    const { replica, changes } = this.copies.get(to)!
+    if (replica.generation === generation) changes.push(...replica.apply(incoming, Infinity, this.#nowMs).changes)
   }
 }
 
-/** The map that a subscriber gets by applying the updates in order. */
-export const fold = (updates: readonly Update[]): Record<string, unknown> => {
-  const map = new Map<string, unknown>()
-  for (const { kind, key, value } of updates) {
-    if (kind === 'set') map.set(key, value)
-    else map.delete(key)
-  }
-  return Object.fromEntries(map)
-}
+const ownerOf = (startMs: number): OwnPeer =>
+  new OwnPeer('owner', addressOf('owner'), generationAt(startMs), new Deadlines(), jsonSizes, {
+    ...testSettings,
+    tombstoneGraceMs: 300,
+  })

@@ -209,3 +209,22 @@ describe('the end of a resync', () => {
     expect(told(changes)).not.toContain('set q@7')
   })
 })
+
+describe('a resync delta whose gc version equals its max version (see chitchat 176, 179)', () => {
+  it('empties the map, and the replica accepts the next write', () => {
+    const replica = replicaOf(delta({ entries: [set(1, 'a'), set(2, 'b')] }))
+    const { changes } = replica.apply(delta({ gcVersion: 4, senderMaxVersion: 4 }), 100, 0)
+    expect(changes.map(({ key, kind, version }) => [key, kind, version])).toEqual([
+      ['a', 'deleted', 4],
+      ['b', 'deleted', 4],
+    ])
+    expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
+    replica.apply(delta({ fromVersion: 4, gcVersion: 4, entries: [set(5, 'c')] }), 100, 0)
+    expect(liveMap(replica.entries)).toEqual({ c: 5 })
+  })
+
+  it('completes the replica of a new peer at once', () => {
+    const replica = replicaOf(delta({ gcVersion: 4, senderMaxVersion: 4 }))
+    expect(replica).toMatchObject({ maxVersion: 4, gcVersion: 4, resync: undefined })
+  })
+})

@@ -14,5 +14,5 @@ export const generationAt = (ms: number): number => (wallStartMs + ms) * 1024
 const parsed = parseOptions({ cluster: 'test' }, { failedGraceMs: 60_000, tombstoneGraceMs: 10_000 })
 if (isLeft(parsed)) throw new Error(parsed.left)
 
-/** The defaults, with shorter grace times, an evaluation at each tick of the lab, and no rumors. */
+/** The defaults, with shorter grace times, an evaluation every 500 ms, and no rumors. */
 export const testSettings: Settings = { ...parsed.right.settings, evaluationIntervalMs: 500, rumorFanout: 0 }

@@ -10,11 +10,10 @@ import type {
   Sender,
   SuspicionReport,
 } from '../../../src/core/protocol/message.js'
-import type { GossipNode } from '../../../src/core/node.js'
 import { Dice } from '../../storms/storm/dice.js'
 import type { Random } from '../../../src/core/lib/random.js'
-import { deleted, expired, set } from '../support/make.js'
-import { generationAt } from '../support/settings.js'
+import { deleted, expired, set } from '../../core/support/make.js'
+import type { RecordedNode } from '../recorded-cluster.js'
 
 const most = Number.MAX_SAFE_INTEGER
 const names = ['me', '__proto__', 'constructor', 'a:1', 'b:1', ...Array.from({ length: 12 }, (_, i) => `p${i}`)]
@@ -24,24 +23,26 @@ const hosts = ['a', 'b', 'me', '::1', 'x'.repeat(253)]
 /** Generates well-formed messages with false contents. It reads the state of its target, so that the messages are not ignored. */
 export class Liar {
   readonly #dice: Dice
+  readonly #firstGeneration: number
   /** The recent digests of the victim. */
   readonly asked: DigestMessage[] = []
 
   constructor(
     random: Random,
-    private readonly victim: GossipNode,
+    private readonly victim: RecordedNode['state'],
   ) {
     this.#dice = new Dice(random)
+    this.#firstGeneration = victim.own.generation
   }
 
   message(): Message {
-    const envelope = { cluster: 'test', sender: this.#sender() }
+    const envelope = { cluster: 'simulation', sender: this.#sender() }
     switch (this.#dice.between(0, 4)) {
       case 0: {
         const complete = this.#dice.chance(0.6)
         const asked = {
           exchange: this.#count(),
-          to: this.#dice.one(['me:1', 'seed:1']),
+          to: this.#dice.one(['me:7000', 'seed:7000']),
           complete,
         }
         return {
@@ -150,6 +151,7 @@ export class Liar {
 
   /** Mostly the first generation; sometimes another one, or one from the far future. */
   #generation(): number {
+    const generationAt = (ms: number): number => this.#firstGeneration + 1024 * ms
     if (this.#dice.chance(0.7)) return generationAt(0)
     const near = generationAt(this.#dice.one([-1e5, -1, 1, 1000, 5000])) + this.#dice.between(0, 2)
     return this.#dice.chance(0.8) ? near : this.#dice.one([1, most, generationAt(5e11), generationAt(4e10)])
@@ -160,7 +162,7 @@ export class Liar {
   }
 
   #address(): Address {
-    return { host: this.#dice.one(hosts), port: this.#dice.one([1, 2, 65_535]) }
+    return { host: this.#dice.one(hosts), port: this.#dice.one([1, 7000, 65_535]) }
   }
 
   #list<T>(limit: number, make: () => T): T[] {
