@@ -1,6 +1,6 @@
-import { crc32 } from 'node:zlib'
 import * as t from 'io-ts'
 import type { Json } from '../index.js'
+import { fnv, mixed } from '../lib/hash.js'
 import { compareEntries, type Entry, isEntry } from './entry.js'
 import { type Marks, marksCodec, noMarks } from './marks.js'
 
@@ -75,4 +75,4 @@ export class Publication {
 }
 
 const hash = (key: string, entry: Entry | undefined): number =>
-  entry === undefined ? 0 : crc32(`${entry.stamp}${key}`)
+  entry === undefined ? 0 : mixed(fnv(`${entry.stamp}${key}`))

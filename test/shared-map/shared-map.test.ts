@@ -1,6 +1,7 @@
 import * as t from 'io-ts'
 import { ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
+import { Publication } from '../../src/shared-map/publication.js'
 import { contentOf, MapCluster } from './support.js'
 
 let cluster: MapCluster
@@ -226,6 +227,16 @@ describe('replicated()', () => {
     expect(await cluster.settle(a.replicated())).toBe(1)
   })
 
+  it('does not count a peer that has confirmed and then leaves', async () => {
+    const [a] = cluster.joinAll('a', 'b', 'c')
+    cluster.pause('c')
+    a.set('x', 1)
+    const outcome = a.replicated({ peers: 1, timeoutMs: 3000 }).catch((cause: unknown) => cause)
+    void cluster.gossip('b').drain()
+    cluster.scheduler.schedule(() => cluster.leave('b'), 1000)
+    expect(await cluster.settle(outcome)).toBeInstanceOf(ReplicationError)
+  })
+
   it('rejects after the timeout if too few peers confirm, and says how many did', async () => {
     const [a] = cluster.joinAll('a', 'b', 'c')
     await cluster.settle(a.replicated())
@@ -244,6 +255,19 @@ describe('replicated()', () => {
     expect(await a.replicated()).toBe(0)
     await expect(a.replicated({ peers: -1 })).rejects.toThrow(ValueError)
     await expect(a.replicated({ timeoutMs: NaN })).rejects.toThrow(ValueError)
+  })
+
+  it('relies on a checksum in which the changes of two keys do not cancel out', () => {
+    const [before, after] = [{ stamp: 1_767_225_600_000_000 }, { stamp: 1_767_225_600_001_000 }]
+    const changes = Array.from({ length: 2000 }, () => {
+      const [publication, key] = [new Publication(), `session-${cluster.random().toString(36).slice(2, 10)}`]
+      publication.put(key, before)
+      const { checksum } = publication
+      publication.put(key, after)
+      return (publication.checksum - checksum) >>> 0
+    })
+    const opposites = new Set(changes.map((change) => -change >>> 0))
+    expect(changes.filter((change) => opposites.has(change))).toHaveLength(0)
   })
 
   it('gets no ack for a summary that arrives before one of its entries', () => {

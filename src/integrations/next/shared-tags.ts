@@ -2,6 +2,7 @@ import { createHash, randomUUID } from 'node:crypto'
 import * as t from 'io-ts'
 import { firstValueFrom, interval, race, skip, Subject } from 'rxjs'
 import type { Gossip, Namespace } from '../../index.js'
+import { fnv, mixed } from '../../lib/hash.js'
 import { show } from '../../lib/show.js'
 import { createSharedMap, type SharedMap } from '../../shared-map/index.js'
 
@@ -190,4 +191,4 @@ export class SharedTags {
 }
 
 const checksumOf = (applied: readonly [string, number][]): number =>
-  applied.reduce((sum, [, at]) => (sum + at) >>> 0, 0)
+  applied.reduce((sum, [key, at]) => (sum + mixed(fnv(`${at}${key}`))) >>> 0, 0)

@@ -1,6 +1,7 @@
 import { EMPTY, filter, finalize, interval, mergeMap, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
+import { fnv } from '../../lib/hash.js'
 import type { Servers } from './servers.js'
 import type { Selection } from './socket-io.js'
 
@@ -121,9 +122,5 @@ export class Routes {
  * FNV-1a, cut to 30 bits. Clients choose names, so a name may be long, or no string at all. A collision costs only a needless packet.
  * All versions of this package must compute the same hash.
  */
-const hashOf = (namespace: string, room: unknown): number => {
-  const name = `${namespace}\0${typeof room === 'string' || typeof room === 'number' ? room : ''}`
-  let hash = 0x811c9dc5
-  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
-  return hash >>> 2
-}
+const hashOf = (namespace: string, room: unknown): number =>
+  fnv(`${namespace}\0${typeof room === 'string' || typeof room === 'number' ? room : ''}`) >>> 2

@@ -109,6 +109,22 @@ describe('with more tags than fit', () => {
     expect(b.calls).toContainEqual([[everything]])
     expect(a.calls).toEqual([[['price']], [['price']]])
   })
+
+  it('an instance that has missed a removed tag expires everything, also if it has another one of the same time', async () => {
+    const b = await start('b', builtAt)
+    await revalidate(a, products(4), undefined)
+    cluster.network.partition(['b'])
+    cluster.advanceBy(20_000)
+    void a.tags.publish(['stock'], undefined)
+    void b.tags.publish(['price'], undefined)
+    cluster.advanceBy(100)
+    void a.tags.publish(products(9).slice(4), undefined)
+    cluster.advanceBy(100)
+    cluster.network.heal()
+    await cluster.runUntilAsync(() => b.calls.some(([tags]) => tags[0] === 'product-8'), 30_000)
+    cluster.advanceBy(5000)
+    expect(b.calls).toContainEqual([[everything]])
+  })
 })
 
 test('both instances get the other revalidation of a tag after a partition, with the remaining stale time', async () => {
