@@ -51,10 +51,10 @@ export type { Json } from './core/lib/json.js'
 export type { PeerName, Status } from './core/protocol/message.js'
 
 // The cluster for browsers.
-export { clusterFeed, type ClusterFeedOptions } from './api/feed/cluster-feed.js'
-export type { MapFeedOptions } from './api/feed/maps.js'
-export type { ClusterFeedMessage, MapChanges, MemberView } from './api/feed/message.js'
-export type { PresenceFeedOptions } from './api/feed/presence.js'
+export { clusterFeed, type ClusterFeedOptions } from './integrations/feed/cluster-feed.js'
+export type { MapFeedOptions } from './integrations/feed/maps.js'
+export type { ClusterFeedMessage, MapChanges, MemberView } from './integrations/feed/message.js'
+export type { PresenceFeedOptions } from './integrations/feed/presence.js'
 
 // Transports.
 export type { NssocketTransportOptions } from './network/transport/tcp/options.js'

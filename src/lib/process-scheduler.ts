@@ -22,26 +22,36 @@ export const toSlot = (delayMs: number): number => {
 type Work<T> = (this: SchedulerAction<T>, state?: T) => void
 
 /**
- * A real-time scheduler that coalesces timers: see `toSlot`. Work without a delay runs in this turn of the event loop, whereas a timer
- * would wait for a millisecond. `now` returns the monotonic clock in milliseconds.
+ * A real-time scheduler. Work without a delay runs at the end of this turn of the event loop: `asyncScheduler` would wait for a
+ * millisecond, and `asapScheduler` for the current callback alone. `now` returns the monotonic clock in milliseconds.
  */
-export const processScheduler: SchedulerLike = {
+const realTime = (adjust: (delayMs: number) => number): SchedulerLike => ({
   now: () => performance.now(),
-  schedule: <T>(work: Work<T>, delay = 0, state?: T) => new TimedAction(work).schedule(state, delay),
-}
+  schedule: <T>(work: Work<T>, delay = 0, state?: T) => new TimedAction(work, adjust).schedule(state, delay),
+})
+
+/** Coalesces timers: see `toSlot`. */
+export const processScheduler = realTime(toSlot)
+
+/** Keeps each delay as it is, for the timeouts that an application sets. */
+export const exactScheduler = realTime((delayMs) => delayMs)
 
 /** Scheduled work and its timer. Scheduling it again replaces the timer. */
 class TimedAction<T> extends Subscription implements SchedulerAction<T> {
   #cancel: (() => void) | undefined
 
-  constructor(private readonly work: Work<T>) {
+  constructor(
+    private readonly work: Work<T>,
+    private readonly adjust: (delayMs: number) => number,
+  ) {
     super()
   }
 
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
     this.#cancel?.()
-    this.#cancel = after(delay, () => this.#run(state))
+    const run = (): void => this.#run(state)
+    this.#cancel = delay <= 0 ? soon(run) : after(this.adjust(delay), run)
     return this
   }
 
@@ -57,12 +67,13 @@ class TimedAction<T> extends Subscription implements SchedulerAction<T> {
   }
 }
 
-/** Returns a function that cancels the work. */
+/** These two return a function that cancels the work. */
+const soon = (work: () => void): (() => void) => {
+  const immediate = setImmediate(work)
+  return () => clearImmediate(immediate)
+}
+
 const after = (delayMs: number, work: () => void): (() => void) => {
-  if (delayMs <= 0) {
-    const immediate = setImmediate(work)
-    return () => clearImmediate(immediate)
-  }
-  const timer = setTimeout(work, toSlot(delayMs))
+  const timer = setTimeout(work, delayMs)
   return () => clearTimeout(timer)
 }

@@ -1,4 +1,4 @@
-import { isObservable, Observable, Subscription } from 'rxjs'
+import { firstValueFrom, isObservable, Observable, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { box, type Question } from './envelope.js'
@@ -88,7 +88,10 @@ export class Answers {
     const calls = this.#callsOf(peer)
     calls.lastId = id
     if (startup.isOver || this.#handlers.has(topic)) this.#callHandler(run, value)
-    else run.release = startup.waitForHandler(topic, () => this.#callHandler(run, value))
+    else {
+      const waiting = startup.handlerOf$(topic).subscribe(() => this.#callHandler(run, value))
+      run.release = () => waiting.unsubscribe()
+    }
     if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
     if (run.isOver) return
     calls.runs.set(id, run)
@@ -186,7 +189,7 @@ export class Answers {
       const step = await iterator.next()
       if (step.done === true) this.#complete(run)
       else this.#emit(run, step.value, true)
-      if (!hasRoom()) await new Promise<void>((resolve) => outbox.when(hasRoom, resolve))
+      if (!hasRoom()) await firstValueFrom(outbox.when$(hasRoom), { defaultValue: undefined })
     } while (!run.isOver)
     this.#end(run)
   }

@@ -1,6 +1,6 @@
-import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import type { SchedulerLike } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
-import { processScheduler } from '../lib/process-scheduler.js'
+import { exactScheduler, processScheduler } from '../lib/process-scheduler.js'
 import type {
   Channel,
   ChannelEvents,
@@ -36,25 +36,9 @@ export interface Context extends Settings {
 /** The limit of Node's timers. */
 export const maxTimeoutMs = 2 ** 31 - 1
 
-/**
- * Real time, in which work without a delay runs at the end of this turn of the event loop: everything written in one turn can leave
- * together. `asyncScheduler` would wait for a millisecond, `asapScheduler` for the current callback alone.
- */
-const turnScheduler: SchedulerLike = {
-  now: () => performance.now(),
-  schedule: <T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0) => {
-    if (delayMs > 0) {
-      const timeout = setTimeout(work, delayMs)
-      return new Subscription(() => clearTimeout(timeout))
-    }
-    const immediate = setImmediate(work)
-    return new Subscription(() => clearImmediate(immediate))
-  },
-}
-
 /** The scheduler for the messages of a node. They follow the node if it runs on another one than the default, as in a simulation. */
 export const schedulerOf = ({ scheduler }: Namespace): SchedulerLike =>
-  scheduler === processScheduler ? turnScheduler : scheduler
+  scheduler === processScheduler ? exactScheduler : scheduler
 
 /** A channel in memory, so that what a node sends to itself has the same order, limits and encoding as everything else. */
 export const connectToSelf = (

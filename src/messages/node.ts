@@ -1,5 +1,6 @@
-import { filter, Observable, type Observer, Subject, Subscription } from 'rxjs'
+import { filter, Observable, race, Subject, Subscription, timer } from 'rxjs'
 import type { PeerName } from '../index.js'
+import { KeyedSubject } from '../lib/keyed-subject.js'
 import { messageOf } from '../lib/show.js'
 import { Answers } from './answers.js'
 import { box, type Content } from './envelope.js'
@@ -26,7 +27,7 @@ export class MessageNode {
   readonly requests: Requests
   readonly answers: Answers
   readonly #outbox: Outbox
-  readonly #subscribed = new Map<string, Subject<Received<unknown>>>()
+  readonly #subscribed = new KeyedSubject<Received<unknown>>()
   readonly #closed = new Subject<never>()
   readonly #subscriptions = new Subscription()
   /** From when on the peers know that this node drains. */
@@ -77,12 +78,11 @@ export class MessageNode {
     this.context.topics.check(topic)
     return new Observable((subscriber) => {
       if (this.#state === 'closed') return subscriber.complete()
-      const messages = this.#subscribed.get(topic) ?? new Subject()
-      this.#subscribed.set(topic, messages)
-      messages.subscribe(subscriber).add(() => {
-        if (!messages.observed) this.#subscribed.delete(topic)
-      })
-      for (const { peer, value } of this.context.startup.keptAbout(topic)) this.#emit(subscriber, peer, topic, value)
+      this.#subscribed.of$(topic).subscribe(subscriber)
+      for (const { peer, value } of this.context.startup.keptAbout(topic)) {
+        const received = this.#decode(peer, topic, value)
+        if (received !== undefined) subscriber.next(received)
+      }
     })
   }
 
@@ -99,7 +99,9 @@ export class MessageNode {
       // Without a live receiver no queue may ever fill, and a loop of paced messages would block the event loop.
       const mustYield = !this.isOpen || peers.every((peer) => directory.isDown(peer))
       const proceed = mustYield ? () => void scheduler.schedule(() => resolve()) : resolve
-      this.#outbox.when(() => !peers.some((peer) => this.#outbox.isBusy(peer)), proceed)
+      const hasRoom = (): boolean => !peers.some((peer) => this.#outbox.isBusy(peer))
+      if (hasRoom()) proceed()
+      else this.#outbox.when$(hasRoom).subscribe(() => proceed())
     })
   }
 
@@ -109,22 +111,19 @@ export class MessageNode {
     this.#state = 'closing'
     this.#subscriptions.unsubscribe()
     const { scheduler, directory, losses } = this.context
-    const finish = (): void => {
-      if (this.#state === 'closed') return
+    this.requests.close()
+    this.answers.close()
+    this.inbox.confirmAll()
+    const flushed$ = this.#outbox.when$(() => this.#outbox.isFlushed)
+    race(flushed$, timer(closeTimeoutMs, scheduler)).subscribe(() => {
       this.#state = 'closed'
-      timeout.unsubscribe()
       this.#outbox.close()
       this.inbox.close()
       directory.close()
       losses.close()
-      for (const messages of this.#subscribed.values()) messages.complete()
+      this.#subscribed.complete()
       this.#closed.complete()
-    }
-    const timeout = scheduler.schedule(finish, closeTimeoutMs)
-    this.requests.close()
-    this.answers.close()
-    this.inbox.confirmAll()
-    this.#outbox.when(() => this.#outbox.isFlushed, finish)
+    })
   }
 
   #hasRequests(): boolean {
@@ -151,8 +150,7 @@ export class MessageNode {
   #take(peer: PeerName, content: Content): void {
     switch (content[0]) {
       case 'message':
-        this.context.startup.keep(peer, content[1], content[2][0])
-        return this.#emit(this.#subscribed.get(content[1]), peer, content[1], content[2][0])
+        return this.#receive(peer, content[1], content[2][0])
       case 'request':
       case 'stream':
         return this.answers.start(peer, content)
@@ -168,12 +166,19 @@ export class MessageNode {
     }
   }
 
-  #emit(to: Observer<Received<unknown>> | undefined, peer: PeerName, topic: string, value: unknown): void {
-    const { topics, losses } = this.context
+  #receive(peer: PeerName, topic: string, value: unknown): void {
+    this.context.startup.keep(peer, topic, value)
+    const received = this.#subscribed.isObserved(topic) ? this.#decode(peer, topic, value) : undefined
+    if (received !== undefined) this.#subscribed.next(topic, received)
+  }
+
+  /** Reports a value that does not fit the schema. */
+  #decode(peer: PeerName, topic: string, value: unknown): Received<unknown> | undefined {
     try {
-      to?.next({ peer, value: topics.decode(topic, value) })
+      return { peer, value: this.context.topics.decode(topic, value) }
     } catch (cause) {
-      losses.invalid(peer, topic, messageOf(cause))
+      this.context.losses.invalid(peer, topic, messageOf(cause))
+      return undefined
     }
   }
 }

@@ -1,3 +1,4 @@
+import { filter, type Observable, startWith, Subject, take } from 'rxjs'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../index.js'
 import { messageOf } from '../lib/show.js'
@@ -33,7 +34,7 @@ export class Outbox {
   readonly #total = { bytes: 0 }
   /** The endpoints whose queues have ended. One that returns after all, for example after it was forgotten, learns of the gap. */
   readonly #former = new BoundedMap<string, true>(maxRememberedEndpoints)
-  readonly #waiting = new Set<{ readonly isReady: () => boolean; readonly proceed: () => void }>()
+  readonly #shrunk = new Subject<void>()
   #queues = 0
   #sendsInTurn = 0
   #wasBurst = false
@@ -74,10 +75,9 @@ export class Outbox {
     return this.#senders.get(peer)?.isReconnecting === true
   }
 
-  /** Calls `proceed` as soon as the queues have shrunk enough for `isReady`. After `close` they are empty. */
-  when(isReady: () => boolean, proceed: () => void): void {
-    if (isReady()) proceed()
-    else this.#waiting.add({ isReady, proceed })
+  /** Emits once, as soon as the queues have shrunk enough for `isReady`. After `close` they are empty. */
+  when$(isReady: () => boolean): Observable<unknown> {
+    return this.#shrunk.pipe(startWith(undefined), filter(isReady), take(1))
   }
 
   /** Encodes an envelope. Throws a `ValueError` if it cannot travel. */
@@ -132,7 +132,7 @@ export class Outbox {
     const endpoint = directory.find(peer)
     if (this.#isClosed || (endpoint === undefined && directory.isDown(peer))) return undefined
     const sender: Outgoing = new Outgoing(peer, new Queue(this.#total), ++this.#queues, this.context, {
-      confirmed: () => this.#wake(),
+      confirmed: () => this.#shrunk.next(),
       disconnected: () => this.events.disconnected(peer),
       delayed: (detail) => losses.delayed(peer, detail),
       timedOut: (detail) => this.#giveUp(sender, detail),
@@ -169,7 +169,7 @@ export class Outbox {
     for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, { reason: 'unreachable', detail })
     this.events.interrupted(peer, detail)
     if (!endpoint.isAlive) sender.suspend()
-    this.#wake()
+    this.#shrunk.next()
   }
 
   #end(sender: Outgoing, cause: Cause): void {
@@ -179,7 +179,7 @@ export class Outbox {
     if (endpoint !== undefined) this.#former.set(endpoint.endpointId, true)
     for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, cause)
     this.events.ended(peer, cause.detail)
-    this.#wake()
+    this.#shrunk.next()
   }
 
   /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
@@ -188,14 +188,6 @@ export class Outbox {
     const maxTotalBytes = fraction * this.context.maxTotalQueuedBytes
     if (bytes >= fraction * this.context.maxQueuedBytes) return true
     return this.#total.bytes >= maxTotalBytes && bytes >= maxTotalBytes / this.#senders.size
-  }
-
-  #wake(): void {
-    for (const waiter of this.#waiting) {
-      if (!waiter.isReady()) continue
-      this.#waiting.delete(waiter)
-      waiter.proceed()
-    }
   }
 
   /**

@@ -1,5 +1,6 @@
-import type { Subscription } from 'rxjs'
+import { interval, type Subscription, takeWhile, timer } from 'rxjs'
 import { isSameAddress } from '../core/lib/address.js'
+import { Backoff } from '../core/lib/pacing.js'
 import type { PeerName } from '../index.js'
 import type { Channel } from '../network/channels/channel.js'
 import type { Endpoint } from './directory.js'
@@ -46,12 +47,12 @@ interface Connection {
 export class Outgoing {
   #endpoint: Endpoint | undefined
   #connection: Connection | undefined
-  #tickTimer: Subscription | undefined
-  #redialTimer: Subscription | undefined
+  #ticks: Subscription | undefined
+  #redial: Subscription | undefined
   /** These three describe the time since the last new confirmation. */
+  readonly #backoff = new Backoff(firstRedialMs, maxRedialMs)
   #waitedMs = 0
-  #failures = 0
-  #lastFailure = 'no reply'
+  #lastFailure: string | undefined
   #isSuspended = false
 
   constructor(
@@ -72,7 +73,7 @@ export class Outgoing {
   }
 
   get isReconnecting(): boolean {
-    return this.#failures > 0 && !this.queue.isSettled
+    return this.#lastFailure !== undefined && !this.queue.isSettled
   }
 
   /** Takes the current address and status of the endpoint. */
@@ -88,7 +89,10 @@ export class Outgoing {
   /** Writes what waits, and connects if necessary. */
   flush(toFrame = frameOf): void {
     if (this.queue.isSettled || this.#isSuspended) return
-    this.#tickTimer ??= this.context.scheduler.schedule(this.#tick, tickMs)
+    if (this.#ticks?.closed !== false) {
+      const ticks$ = interval(tickMs, this.context.scheduler).pipe(takeWhile(() => !this.queue.isSettled))
+      this.#ticks = ticks$.subscribe(() => this.#tick())
+    }
     const connection = this.#connection
     if (connection === undefined) return this.#connect()
     while (connection.state === 'ready') {
@@ -103,8 +107,7 @@ export class Outgoing {
   /** Releases the connection and all timers. */
   suspend(): void {
     this.#isSuspended = true
-    this.#tickTimer?.unsubscribe()
-    this.#tickTimer = undefined
+    this.#ticks?.unsubscribe()
     this.#disconnect()
   }
 
@@ -113,7 +116,7 @@ export class Outgoing {
   }
 
   #connect(): void {
-    if (this.#endpoint === undefined || this.#redialTimer !== undefined) return
+    if (this.#endpoint === undefined || this.#redial?.closed === false) return
     const { connect, directory, gossip } = this.context
     const { endpointId, address } = this.#endpoint
     const { host, port } = gossip.address
@@ -137,8 +140,8 @@ export class Outgoing {
   #confirm(connection: Connection, number: number): void {
     if (this.queue.confirm(number)) {
       this.#waitedMs = 0
-      this.#failures = 0
-      this.#lastFailure = 'no reply'
+      this.#backoff.succeeded()
+      this.#lastFailure = undefined
     }
     connection.silentMs = 0
     if (this.queue.isSettled) connection.longestFrameBytes = 0
@@ -153,27 +156,23 @@ export class Outgoing {
   #disconnect(): void {
     this.#connection?.channel.destroy()
     this.#connection = undefined
-    this.#redialTimer?.unsubscribe()
-    this.#redialTimer = undefined
+    this.#redial?.unsubscribe()
   }
 
   #redialLater(detail: string): void {
     this.#disconnect()
     this.#lastFailure = detail
-    const delayMs = Math.min(maxRedialMs, firstRedialMs * 2 ** this.#failures++)
-    this.#redialTimer = this.context.scheduler.schedule(() => {
-      this.#redialTimer = undefined
+    const { scheduler } = this.context
+    this.#redial = timer(this.#backoff.failed(scheduler.now()), scheduler).subscribe(() => {
+      this.#redial = undefined
       this.flush()
-    }, delayMs)
+    })
     this.events.disconnected()
   }
 
-  readonly #tick = (): void => {
-    this.#tickTimer = undefined
-    if (this.queue.isSettled) return
-    this.#tickTimer = this.context.scheduler.schedule(this.#tick, tickMs)
+  #tick(): void {
     this.#waitedMs += tickMs
-    const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure})`
+    const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
     if (this.#endpoint === undefined) {
       if (this.#waitedMs >= endpointTimeoutMs) this.events.timedOut('no live peer of this name takes messages')
     } else if (this.#waitedMs >= giveUpAfterMs) {

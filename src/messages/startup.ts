@@ -1,3 +1,4 @@
+import { endWith, filter, type Observable, Subject, take } from 'rxjs'
 import type { Namespace, PeerName } from '../index.js'
 
 /** A message as it travelled, before a schema decoded it. */
@@ -13,7 +14,8 @@ const maxKeptMessages = 10_000
 /** The time in which an application still adds its subscribers and handlers. See the option `startup`. */
 export class Startup {
   readonly #kept: Kept[] = []
-  readonly #waiting = new Set<{ readonly topic: string; readonly proceed: () => void }>()
+  /** The topics that get a handler. Completes when the startup ends. */
+  readonly #handlers = new Subject<string>()
   #isOver: boolean
   #hasOverflowed = false
 
@@ -25,7 +27,7 @@ export class Startup {
     const finish = (): void => {
       this.#isOver = true
       this.#kept.length = 0
-      for (const { topic } of this.#waiting) this.handlerAdded(topic)
+      this.#handlers.complete()
     }
     end?.then(finish, finish)
   }
@@ -48,14 +50,16 @@ export class Startup {
     return this.#kept.filter((message) => message.topic === topic)
   }
 
-  /** Calls `proceed` when the topic gets a handler, or the startup ends. Returns a function that ends the wait. */
-  waitForHandler(topic: string, proceed: () => void): () => void {
-    const waiter = { topic, proceed }
-    this.#waiting.add(waiter)
-    return () => void this.#waiting.delete(waiter)
+  /** Emits once, when the topic gets a handler or the startup ends. */
+  handlerOf$(topic: string): Observable<unknown> {
+    return this.#handlers.pipe(
+      endWith(topic),
+      filter((added) => added === topic),
+      take(1),
+    )
   }
 
   handlerAdded(topic: string): void {
-    for (const waiter of this.#waiting) if (waiter.topic === topic && this.#waiting.delete(waiter)) waiter.proceed()
+    this.#handlers.next(topic)
   }
 }

@@ -1,6 +1,6 @@
 import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
-import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 
 /** What the values about a topic must be: one entry as in the schema of a gossip node, or two for requests. */
 export type TopicSchema = Schema[string] | { readonly question: Schema[string]; readonly answer: Schema[string] }
@@ -24,8 +24,6 @@ export type AnswerOf<T extends TopicSchema> = T extends { readonly answer: infer
 
 type Role = 'question' | 'answer'
 
-const anything: ValueCodec = { encode: (value) => value, decode: (value) => value }
-
 /** Checks values by the schema, if there is one. The topics of this package's integrations are exempt. */
 export class Topics {
   readonly #codecs: ReadonlyMap<string, Readonly<Record<Role, ValueCodec>>> | undefined
@@ -34,7 +32,7 @@ export class Topics {
     if (schema === undefined) return
     this.#codecs = new Map(
       Object.entries(schema).map(([topic, entry]) => {
-        if (!('question' in entry)) return [topic, { question: valueCodecOf(entry), answer: anything }]
+        if (!('question' in entry)) return [topic, { question: valueCodecOf(entry), answer: anyValue }]
         return [topic, { question: valueCodecOf(entry.question), answer: valueCodecOf(entry.answer) }]
       }),
     )
@@ -62,7 +60,7 @@ export class Topics {
 
   #codec(topic: string, role: Role): ValueCodec {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
-    if (this.#codecs === undefined || topic.startsWith('grapevine-rx/')) return anything
+    if (this.#codecs === undefined || topic.startsWith('grapevine-rx/')) return anyValue
     const codec = this.#codecs.get(topic)
     if (codec !== undefined) return codec[role]
     const known = [...this.#codecs.keys()].map(show).join(', ')

@@ -1,6 +1,6 @@
 import { defer, distinctUntilChanged, merge, type Observable, of, share, Subject, type Subscription } from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
-import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { type Json, type Namespace, type Schema, UnknownKeyError, ValueError } from '../index.js'
@@ -21,8 +21,6 @@ interface Visible {
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
 
-const anything: ValueCodec = { encode: (value) => value, decode: (json) => json }
-
 /** The application's view of the entries: the values that fit the schema and have not expired, and their changes. */
 export class Values {
   readonly #visible = new Map<string, Visible>()
@@ -41,7 +39,7 @@ export class Values {
     private readonly space: Namespace,
     schema: SharedMapOptions['schema'],
   ) {
-    if (schema === undefined) this.#codecs = anything
+    if (schema === undefined) this.#codecs = anyValue
     else if (isValidator(schema)) this.#codecs = valueCodecOf(schema)
     else this.#codecs = new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
     this.changes$.subscribe({

@@ -1,5 +1,6 @@
 import { isIP, isIPv6 } from 'node:net'
-import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import * as E from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
 import { isObservable, type Observable } from 'rxjs'
 import {
   type Address,
@@ -24,35 +25,58 @@ export interface Advertised {
 /** Loopback, so that a node listens on a network only if the application asks for it. */
 const defaultHost = '127.0.0.1'
 
-/** The address to listen on, without a port. */
-export const hostOf = ({ host = defaultHost }: AllOptions): string => host
+/** The options `host`, `advertise` and `seeds`. */
+export interface Addresses extends Seeding {
+  /** The address to listen on, without a port. */
+  readonly host: string
+  readonly advertise: Advertised | undefined
+}
 
-/** The error message for an invalid `host`, `advertise` or `seeds`. */
-export const addressFault = (options: AllOptions): string | undefined => {
-  const { host, advertise, seeds } = options
-  if (!isBindable({ host: hostOf(options), port: 0 })) {
-    return `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`
-  }
-  const advertised = advertise === undefined ? undefined : parseAdvertised(advertise)
-  if (advertise !== undefined && advertised === undefined) {
-    return `option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(advertise)}`
-  }
-  if (advertised !== undefined && isWildcard(advertised.host)) {
-    return (
-      `option "advertise" must be an address or a name of this machine that others can dial, not ${show(advertise)}: ` +
-      'a wildcard means every interface, so peers would dial themselves'
-    )
-  }
-  const parsed = parseSeedsOption(seeds)
-  if (isLeft(parsed)) return parsed.left
-  return unsetFault('host', host, host) ?? unsetFault('advertise', advertise, advertised?.host)
+/** Reads the addresses in the options, or returns the error message for the first invalid one. */
+export const parseAddresses = ({
+  host = defaultHost,
+  advertise,
+  seeds,
+}: Partial<AllOptions>): E.Either<string, Addresses> =>
+  pipe(
+    E.Do,
+    E.apS('host', parseHost(host)),
+    E.apS('advertise', parseAdvertise(advertise)),
+    E.apS('seeding', parseSeedsOption(seeds)),
+    E.map(({ seeding, ...own }) => ({ ...own, ...seeding })),
+  )
+
+const parseHost = (host: string): E.Either<string, string> =>
+  isBindable({ host, port: 0 })
+    ? refuseUnset('host', host, host)
+    : E.left(
+        `option "host" must be a host name or an IP address without brackets and without a port, not ${show(host)}`,
+      )
+
+const parseAdvertise = (text: string | undefined): E.Either<string, Advertised | undefined> => {
+  if (text === undefined) return E.right(undefined)
+  return pipe(
+    advertisedIn(text),
+    E.fromNullable(
+      `option "advertise" must be "host:port" or "host" (IPv6 with a port in brackets), not ${show(text)}`,
+    ),
+    E.filterOrElse(
+      ({ host }) => !isWildcard(host),
+      () =>
+        `option "advertise" must be an address or a name of this machine that others can dial, not ${show(text)}: ` +
+        'a wildcard means every interface, so peers would dial themselves',
+    ),
+    E.tap(({ host }) => refuseUnset('advertise', text, host)),
+  )
 }
 
 /** `undefined:9000` is a valid address, but always a mistake. */
-const unsetFault = (option: string, given: unknown, host: string | undefined): string | undefined =>
-  host !== undefined && isUnset(host)
-    ? `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`
-    : undefined
+const refuseUnset = (option: string, given: unknown, host: string): E.Either<string, string> =>
+  isUnset(host)
+    ? E.left(
+        `option "${option}": ${show(given)} looks like a variable that is not set: set it, or leave the option out`,
+      )
+    : E.right(host)
 
 /** Gives lists of seeds while the node runs. The lists are not checked yet. */
 export type SeedSource = Observable<unknown> | ((signal: AbortSignal) => unknown) | SrvName
@@ -64,20 +88,21 @@ export interface Seeding {
   readonly seedSource: SeedSource | undefined
 }
 
-/** Reads the option `seeds`, or returns the error message for an invalid one. */
-export const parseSeedsOption = (seeds: AllOptions['seeds'] = []): Either<string, Seeding> => {
-  if (isObservable(seeds) || typeof seeds === 'function') return right({ seeds: [], seedSource: seeds })
+const parseSeedsOption = (seeds: AllOptions['seeds'] = []): E.Either<string, Seeding> => {
+  if (isObservable(seeds) || typeof seeds === 'function') return E.right({ seeds: [], seedSource: seeds })
   const [only, ...others] = textsOf(seeds) ?? []
   if (!isSrv(only) || others.length > 0) {
-    const parsed = parseSeeds(seeds)
-    return isLeft(parsed) ? parsed : right({ seeds: parsed.right, seedSource: undefined })
+    return pipe(
+      parseSeeds(seeds),
+      E.map((fixed) => ({ seeds: fixed, seedSource: undefined })),
+    )
   }
-  const seedSource = parseSrv(only)
-  if (seedSource === undefined) {
-    return left(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`)
-  }
-  const fault = unsetFault('seeds', only, seedSource.name)
-  return fault === undefined ? right({ seeds: [], seedSource }) : left(fault)
+  return pipe(
+    parseSrv(only),
+    E.fromNullable(`option "seeds": ${show(only)} is neither "srv:NAME" nor "srv://SERVER_IP:PORT/NAME"`),
+    E.tap(({ name }) => refuseUnset('seeds', only, name)),
+    E.map((seedSource) => ({ seeds: [], seedSource })),
+  )
 }
 
 /** `srv:9000` is a host with a port. */
@@ -101,30 +126,32 @@ const textsOf = (list: unknown): readonly unknown[] | undefined => {
 }
 
 /** The addresses in a `SeedList`, or the error message for an invalid one. */
-export const parseSeeds = (list: unknown): Either<string, readonly SeedAddress[]> => {
-  const texts = textsOf(list)
-  if (texts === undefined) {
-    return left(
+export const parseSeeds = (list: unknown): E.Either<string, readonly SeedAddress[]> =>
+  pipe(
+    textsOf(list),
+    E.fromNullable(
       'option "seeds" must be a list of "host:port", a comma-separated string, or a function or Observable that gives ' +
         `either, not ${show(list)}`,
-    )
-  }
-  const seeds: SeedAddress[] = []
-  for (const text of texts) {
-    if (isSrv(text)) return left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
-    const addresses = typeof text === 'string' ? parseSeed(text) : []
-    const fault =
-      addresses.length === 0
-        ? `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`
-        : unsetFault('seeds', text, addresses[0]?.host)
-    if (fault !== undefined) return left(fault)
-    seeds.push(...addresses)
-  }
-  return right(seeds)
+    ),
+    E.flatMap(E.traverseArray(parseSeed)),
+    E.map((seeds) => seeds.flat()),
+  )
+
+const parseSeed = (text: unknown): E.Either<string, readonly SeedAddress[]> => {
+  if (isSrv(text)) return E.left(`option "seeds": ${show(text)} must be the whole option, not a part of a list`)
+  const addresses = typeof text === 'string' ? addressesIn(text) : []
+  return pipe(
+    addresses[0],
+    E.fromNullable(
+      `option "seeds": ${show(text)} is not "host:port" (IPv6 in brackets, port 1 to 65535 or a range like 9000-9015)`,
+    ),
+    E.tap(({ host }) => refuseUnset('seeds', text, host)),
+    E.as(addresses),
+  )
 }
 
 /** One address for each port; none if the seed is invalid. */
-const parseSeed = (text: string): readonly SeedAddress[] => {
+const addressesIn = (text: string): readonly SeedAddress[] => {
   const [, first = text, lastPort] = /^(.*:\d+)-(\d+)$/.exec(text) ?? []
   const address = parseAddress(first)
   if (address === undefined || !isDialable(address)) return []
@@ -132,7 +159,7 @@ const parseSeed = (text: string): readonly SeedAddress[] => {
   return (portsOf(`${address.port}-${lastPort}`) ?? []).map((port) => ({ ...address, port, isInRange: true }))
 }
 
-export const parseAdvertised = (text: string): Advertised | undefined => {
+const advertisedIn = (text: string): Advertised | undefined => {
   if (isIPv6(text)) return { host: text, port: undefined } // as Kubernetes writes it into POD_IP
   const whole = parseAddress(text)
   if (whole !== undefined) return isBindable(whole) ? { host: whole.host, port: whole.port || undefined } : undefined

@@ -1,20 +1,16 @@
-import { getOrElseW } from 'fp-ts/lib/Either.js'
 import { isObservable, type Observable, of } from 'rxjs'
 import type { Settings } from '../../core/settings.js'
 import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
-import type { Admit } from './options.js'
-import type { AllOptions, Limits, Tuning } from './options.js'
-import { type Advertised, hostOf, parseAdvertised, parseSeedsOption, type Seeding } from './addresses.js'
+import type { Admit, AllOptions, Limits, Tuning } from './options.js'
+import type { Addresses } from './addresses.js'
 import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
 /** The validated options, with defaults. */
-export interface Config extends Seeding {
-  /** The address to listen on, and the ports of which the first free one is taken. */
-  readonly host: string
+export interface Config extends Addresses {
+  /** The node listens on the first of these that is free. */
   readonly ports: readonly number[]
-  readonly advertise: Advertised | undefined
   readonly name: string | undefined
   readonly roles: readonly string[]
   readonly settings: Settings
@@ -38,9 +34,16 @@ type Defaulted = { readonly [K in keyof (Limits & Tuning)]-?: NonNullable<(Limit
 type Completed = AllOptions & Defaulted & typeof fixedSettings & ReturnType<typeof derivedSettings>
 
 /** Adds the defaults to valid options. */
-export const configOf = ({ limits, tuning, ...options }: AllOptions, overrides: FlatOptions): Config => {
+export const configOf = (
+  { limits, tuning, ...options }: AllOptions,
+  addresses: Addresses,
+  overrides: FlatOptions,
+): Config => {
   const given = { cluster: options.cluster, ...withoutUndefined({ ...options, ...limits, ...tuning, ...overrides }) }
-  return arranged({ ...defaults.limits, ...defaults.tuning, ...fixedSettings, ...derivedSettings(given), ...given })
+  return arranged(
+    { ...defaults.limits, ...defaults.tuning, ...fixedSettings, ...derivedSettings(given), ...given },
+    addresses,
+  )
 }
 
 const withoutUndefined = <T extends object>(object: T) =>
@@ -48,14 +51,10 @@ const withoutUndefined = <T extends object>(object: T) =>
     readonly [K in keyof T]?: NonNullable<T[K]>
   }
 
-const noSeeds: Seeding = { seeds: [], seedSource: undefined }
-
-const arranged = ({ encryptionKeys: keys, ...all }: Completed): Config => ({
-  host: hostOf(all),
+const arranged = ({ encryptionKeys: keys, ...all }: Completed, addresses: Addresses): Config => ({
+  ...addresses,
   ports: portsOf(all.port ?? 0) ?? [],
-  advertise: all.advertise === undefined ? undefined : parseAdvertised(all.advertise),
   name: all.name,
-  ...getOrElseW(() => noSeeds)(parseSeedsOption(all.seeds)),
   roles: [...new Set(all.roles)],
   roundJitterMs: all.roundJitterMs,
   maxMessageBytes: all.maxMessageBytes,

@@ -1,4 +1,5 @@
-import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import * as E from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
 import type * as t from 'io-ts'
 import { isObservable } from 'rxjs'
 import { nearest } from '../../lib/options.js'
@@ -7,7 +8,7 @@ import { type Config, configOf, type FlatOptions } from './config.js'
 import { groupCodecs, optionCodecs, optionPaths, usageOf } from './option-codecs.js'
 import { derivedSettings, fixedSettings } from './defaults.js'
 import type { AllOptions } from './options.js'
-import { addressFault } from './addresses.js'
+import { parseAddresses } from './addresses.js'
 import { readKeys } from '../../network/security/keyring.js'
 import { isCodec, type Schema } from './schema.js'
 
@@ -16,19 +17,18 @@ import { isCodec, type Schema } from './schema.js'
  *
  * @param overrides For tests of the protocol. They win over the options, and their ranges are not checked.
  */
-export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): Either<string, Config> => {
-  if (typeof options !== 'object' || (options as unknown) === null)
-    return left(`options must be an object, not ${show(options)}`)
-  const fault =
-    groupFault(options, optionCodecs, '') ??
-    groupFault(options.limits ?? {}, groupCodecs.limits, 'limits.') ??
-    groupFault(options.tuning ?? {}, groupCodecs.tuning, 'tuning.') ??
-    clusterFault(options) ??
-    addressFault(options) ??
-    keysFault(options.encryptionKeys) ??
-    schemaFault(options.schema)
-  return fault === undefined ? checkEntrySize(configOf(options, overrides)) : left(fault)
-}
+export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): E.Either<string, Config> =>
+  pipe(
+    checkObject(options),
+    E.tap(() => checkGroup(options, optionCodecs, '')),
+    E.tap(({ limits = {} }) => checkGroup(limits, groupCodecs.limits, 'limits.')),
+    E.tap(({ tuning = {} }) => checkGroup(tuning, groupCodecs.tuning, 'tuning.')),
+    E.tap(({ cluster }) => E.fromNullable('option "cluster" is missing: the name that all nodes share')(cluster)),
+    E.tap(({ encryptionKeys }) => checkKeys(encryptionKeys)),
+    E.tap(({ schema }) => checkSchema(schema)),
+    E.flatMap(parseAddresses),
+    E.flatMap((addresses) => checkEntrySize(configOf(options, addresses, overrides))),
+  )
 
 /** Lets `given` override `base`, option by option, also within `limits` and `tuning`. */
 export const mergeOptions = <T extends Partial<AllOptions>>(base: T, given: Partial<AllOptions> = {}): T => ({
@@ -38,14 +38,24 @@ export const mergeOptions = <T extends Partial<AllOptions>>(base: T, given: Part
   tuning: { ...base.tuning, ...given.tuning },
 })
 
-const groupFault = (group: object, codecs: Readonly<Record<string, t.Mixed>>, prefix: string): string | undefined => {
+/** A `Left` holds the error message. */
+type Check = E.Either<string, unknown>
+
+const passed: Check = E.right(undefined)
+
+const checkObject = (options: unknown): E.Either<string, Partial<AllOptions>> =>
+  typeof options === 'object' && options !== null
+    ? E.right(options)
+    : E.left(`options must be an object, not ${show(options)}`)
+
+const checkGroup = (group: object, codecs: Readonly<Record<string, t.Mixed>>, prefix: string): Check => {
   for (const [name, value] of Object.entries(group)) {
     if (value === undefined) continue
     const codec = Object.hasOwn(codecs, name) ? codecs[name] : undefined
-    if (codec === undefined) return `there is no option "${prefix}${name}"${adviceFor(name)}`
-    if (!codec.is(value)) return `option "${prefix}${name}" must be ${codec.name}, not ${show(value)}`
+    if (codec === undefined) return E.left(`there is no option "${prefix}${name}"${adviceFor(name)}`)
+    if (!codec.is(value)) return E.left(`option "${prefix}${name}" must be ${codec.name}, not ${show(value)}`)
   }
-  return undefined
+  return passed
 }
 
 /** Names that users know from papers and other libraries, with the option that serves the purpose. */
@@ -67,26 +77,27 @@ const adviceFor = (name: string): string => {
   return similar === undefined ? '' : `; did you mean "${similar}"?`
 }
 
-const clusterFault = ({ cluster }: Partial<AllOptions>): string | undefined =>
-  cluster === undefined ? 'option "cluster" is missing: the name that all nodes share' : undefined
-
-const checkEntrySize = (config: Config): Either<string, Config> => {
+const checkEntrySize = (config: Config): E.Either<string, Config> => {
   const maxBytes = Math.floor(config.maxMessageBytes / 4)
-  if (config.maxEntryBytes <= maxBytes) return right(config)
-  return left(
+  if (config.maxEntryBytes <= maxBytes) return E.right(config)
+  return E.left(
     `option "limits.maxEntryBytes" (${config.maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,
   )
 }
 
-const schemaFault = (schema: Schema = {}): string | undefined => {
+const checkSchema = (schema: Schema = {}): Check => {
   const bad = Object.entries(schema).find(([, codec]) => !isCodec(codec))
-  if (bad === undefined) return undefined
+  if (bad === undefined) return passed
   const [key, codec] = bad
-  return `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`
+  return E.left(
+    `option "schema": the codec of ${show(key)} must be an io-ts codec like t.number, or a Standard Schema validator (Zod, Valibot, ...), not ${show(codec)}`,
+  )
 }
 
-const keysFault = (keys: unknown): string | undefined => {
-  if (keys === undefined || isObservable(keys)) return undefined
-  const read = readKeys(keys)
-  return isLeft(read) ? `option "encryptionKeys" ${read.left}` : undefined
-}
+const checkKeys = (keys: unknown): Check =>
+  keys === undefined || isObservable(keys)
+    ? passed
+    : pipe(
+        readKeys(keys),
+        E.mapLeft((fault) => `option "encryptionKeys" ${fault}`),
+      )

@@ -10,6 +10,9 @@ export interface ValueCodec {
   readonly decode: (json: Json) => unknown
 }
 
+/** The codec of values without a schema. */
+export const anyValue: ValueCodec = { encode: (value) => value, decode: (json) => json }
+
 /** The codec of an entry of the application's schema. */
 export const valueCodecOf = (entry: Schema[string]): ValueCodec =>
   isStandardSchema(entry) ? ofStandardSchema(entry) : ofIoTs(entry)

@@ -1,26 +1,29 @@
 import type { SimulationSetup } from './setup.js'
 
-/** The samples of one or more runs. A sample is `undefined` if it exceeded the time limit. */
-export interface Measures {
-  /** From the start of all nodes at once until each knows all. */
-  readonly allKnowAllMs: readonly Sample[]
-  /** From a write until half, 99 % and all of the nodes have it; its writer has it at once. */
-  readonly writeHalfMs: readonly Sample[]
-  readonly write99Ms: readonly Sample[]
-  readonly writeAllMs: readonly Sample[]
-  /** From the start of a new node until half and all of the others know it. */
-  readonly newPeerHalfMs: readonly Sample[]
-  readonly newPeerAllMs: readonly Sample[]
-  /** From a split until half and all of the pairs across it have declared each other failed. */
-  readonly splitHalfMs: readonly Sample[]
-  readonly splitAllMs: readonly Sample[]
-  /** From the end of the split until half and all of these pairs have recovered. */
-  readonly healHalfMs: readonly Sample[]
-  readonly healAllMs: readonly Sample[]
-  /** From a crash until the first, half and all of the others have called the peer failed. */
-  readonly crashFirstMs: readonly Sample[]
-  readonly crashHalfMs: readonly Sample[]
-  readonly crashAllMs: readonly Sample[]
+/** The times that a simulation measures, with their labels. A writer has its write at once. A pair has one node on each side of the split. */
+export const timeLabels = {
+  allKnowAllMs: 'start of all nodes -> all know all',
+  writeHalfMs: 'write -> half have it',
+  write99Ms: 'write -> 99 % have it',
+  writeAllMs: 'write -> all have it',
+  newPeerHalfMs: 'new node -> half know it',
+  newPeerAllMs: 'new node -> all know it',
+  splitHalfMs: 'split -> half of the pairs see it',
+  splitAllMs: 'split -> all pairs see it',
+  healHalfMs: 'end of split -> half see each other again',
+  healAllMs: 'end of split -> all see each other again',
+  crashFirstMs: 'crash -> the first sees it',
+  crashHalfMs: 'crash -> half see it',
+  crashAllMs: 'crash -> all see it',
+}
+
+/** The measures that have samples. */
+export type SampledMeasure = keyof typeof timeLabels
+
+export const sampledMeasures = Object.keys(timeLabels) as readonly SampledMeasure[]
+
+/** The results of one or more runs. A sample is `undefined` if it exceeded the time limit. */
+export interface Measures extends Readonly<Record<SampledMeasure, readonly Sample[]>> {
   /** The bytes of all rumors about these writes. */
   readonly rumorBytes: number
   /** Writes times nodes. */
@@ -41,27 +44,6 @@ export interface Measures {
 }
 
 export type Sample = number | undefined
-
-/** The measures that have samples. */
-export type SampledMeasure = {
-  [K in keyof Measures]: Measures[K] extends readonly Sample[] ? K : never
-}[keyof Measures]
-
-export const sampledMeasures = [
-  'allKnowAllMs',
-  'writeHalfMs',
-  'write99Ms',
-  'writeAllMs',
-  'newPeerHalfMs',
-  'newPeerAllMs',
-  'splitHalfMs',
-  'splitAllMs',
-  'healHalfMs',
-  'healAllMs',
-  'crashFirstMs',
-  'crashHalfMs',
-  'crashAllMs',
-] as const satisfies readonly SampledMeasure[]
 
 /** Combines the measures of several runs. */
 export const combine = (runs: readonly Measures[]): Measures => {

@@ -7,35 +7,19 @@ import {
   median,
   quantile,
   type Sample,
-  type SampledMeasure,
   sampledMeasures,
+  timeLabels,
 } from './measures.js'
 import { describeSetup, type SimulationSetup } from './setup.js'
 
-const timedRows: readonly (readonly [SampledMeasure, string])[] = [
-  ['allKnowAllMs', 'start of all nodes -> all know all'],
-  ['writeHalfMs', 'write -> half have it'],
-  ['write99Ms', 'write -> 99 % have it'],
-  ['writeAllMs', 'write -> all have it'],
-  ['newPeerHalfMs', 'new node -> half know it'],
-  ['newPeerAllMs', 'new node -> all know it'],
-  ['splitHalfMs', 'split -> half of the pairs see it'],
-  ['splitAllMs', 'split -> all pairs see it'],
-  ['healHalfMs', 'end of split -> half see each other again'],
-  ['healAllMs', 'end of split -> all see each other again'],
-  ['crashFirstMs', 'crash -> the first sees it'],
-  ['crashHalfMs', 'crash -> half see it'],
-  ['crashAllMs', 'crash -> all see it'],
-]
-
 /** The results as a table. */
 export const table = (setup: SimulationSetup, measures: Measures, idleCpu?: CpuCost): string => {
-  const times = timedRows
-    .filter(([measure]) => measures[measure].length > 0)
-    .map(([measure, label]) => {
+  const times = sampledMeasures
+    .filter((measure) => measures[measure].length > 0)
+    .map((measure) => {
       const samples = measures[measure]
       const shown = [quantile(samples, 0), median(samples), quantile(samples, 1)].map(seconds)
-      return [label, ...shown, String(samples.length)]
+      return [timeLabels[measure], ...shown, String(samples.length)]
     })
   const rows = [['', 'min', 'median', 'max', 'samples'], ...times]
   return [
@@ -73,35 +57,10 @@ const brief = (value: number): string => (value >= 1000 ? thousands(value) : Str
 
 const thousands = (value: number): string => Math.round(value).toLocaleString('en')
 
-/** The samples of one time, in milliseconds. `null` stands for a timeout. */
-interface TimeSummary {
-  readonly samples: number
-  readonly min: number | null
-  readonly median: number | null
-  readonly max: number | null
-}
-
 /** The document that `--json` prints. */
-interface Summary {
-  readonly setup: SimulationSetup
-  readonly times: Readonly<Record<SampledMeasure, TimeSummary>>
-  readonly rumorBytesPerNodeAndWrite: number | null
-  readonly falseFailures: number
-  readonly nodeHours: number
-  readonly falseFailuresPerNodeHour: number
-  readonly idle: {
-    readonly messagesPerNodeSecond: number
-    readonly bytesPerNodeSecond: number
-    readonly largestMessageBytes: number
-    /** The utilization of the shared core, from 0 to 1. */
-    readonly coreShare: number
-  }
-  readonly largestMessageBytes: number
-}
-
-export const summaryOf = (setup: SimulationSetup, measures: Measures): Summary => ({
+export const summaryOf = (setup: SimulationSetup, measures: Measures) => ({
   setup,
-  times: Object.fromEntries(sampledMeasures.map((name) => [name, timeSummary(measures[name])])) as Summary['times'],
+  times: Object.fromEntries(sampledMeasures.map((name) => [name, timeSummary(measures[name])])),
   rumorBytesPerNodeAndWrite: measures.rumorNodeWrites === 0 ? null : measures.rumorBytes / measures.rumorNodeWrites,
   falseFailures: measures.falseFailures,
   nodeHours: measures.nodeHours,
@@ -115,7 +74,8 @@ export const summaryOf = (setup: SimulationSetup, measures: Measures): Summary =
   largestMessageBytes: measures.largestBytes,
 })
 
-const timeSummary = (samples: Measures[SampledMeasure]): TimeSummary => ({
+/** The samples of one time, in milliseconds. `null` stands for a timeout. */
+const timeSummary = (samples: readonly Sample[]) => ({
   samples: samples.length,
   min: quantile(samples, 0) ?? null,
   median: median(samples) ?? null,

@@ -15,10 +15,11 @@ export class Backoff {
     return nowMs < this.#endsMs
   }
 
-  /** An attempt failed. */
-  failed(nowMs: number): void {
+  /** An attempt failed. Returns the wait before the next one, in milliseconds. */
+  failed(nowMs: number): number {
     this.#waitMs = Math.min(this.maxMs, Math.max(this.firstMs, 2 * this.#waitMs))
     this.#endsMs = nowMs + this.#waitMs
+    return this.#waitMs
   }
 
   /** Resets the wait to `firstMs`. */

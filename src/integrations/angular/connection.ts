@@ -14,7 +14,7 @@ import {
   VERSION,
 } from '@angular/core'
 import { Subject } from 'rxjs'
-import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../../api/feed/message.js'
+import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../feed/message.js'
 import type { MembershipEvent } from '../../core/events.js'
 import { applyMessage, emptyState } from './feed-state.js'
 import { type ConnectionState, serverSentEvents } from './server-sent-events.js'

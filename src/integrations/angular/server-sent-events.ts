@@ -1,4 +1,5 @@
-import { concatMap, defer, Observable, retry, timeout, timer } from 'rxjs'
+import { concatMap, defer, Observable, retry, tap, timeout, timer } from 'rxjs'
+import { Backoff } from '../../core/lib/pacing.js'
 
 /**
  * - `connecting`: no message has arrived yet.
@@ -33,23 +34,26 @@ declare const document: { readonly baseURI: string }
  * not notice a connection that is silently dead.
  */
 export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
-  return defer(() => {
+  const messages$ = defer(() => {
     const parser = new EventParser()
     return bodyOf$(url, request).pipe(
       timeout({ each: silenceMs }),
       concatMap((text) => parser.push(text).map((data) => JSON.parse(data) as T)),
     )
-  }).pipe(
-    retry({
-      resetOnSuccess: true,
-      delay: (error: unknown, attempt) => {
-        onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
-        // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
-        const share = 0.5 + Math.random() / 2
-        return timer(share * Math.min(firstRetryMs * 2 ** (attempt - 1), longestRetryMs))
-      },
-    }),
-  )
+  })
+  return defer(() => {
+    const backoff = new Backoff(firstRetryMs, longestRetryMs)
+    const delay = (error: unknown): Observable<unknown> => {
+      onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
+      // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
+      const share = 0.5 + Math.random() / 2
+      return timer(share * backoff.failed(performance.now()))
+    }
+    return messages$.pipe(
+      tap(() => backoff.succeeded()),
+      retry({ delay }),
+    )
+  })
 }
 
 /** The text of a response, piece by piece. Its end is an error, too. */

@@ -1,5 +1,6 @@
 import { EMPTY, filter, finalize, interval, mergeMap, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
+import { Backoff } from '../../core/lib/pacing.js'
 import type { PeerName } from '../../index.js'
 import { fnv } from '../../lib/hash.js'
 import type { Servers } from './servers.js'
@@ -39,15 +40,17 @@ export class Routes {
     const roomsOf$ = servers.defineStream<undefined, Change>('rooms', () =>
       isEnabled ? this.#changes.pipe(startWith<Change>([[...this.#holders.keys()], []])) : EMPTY,
     )
-    const backoff$ = (_: unknown, failures: number) =>
-      timer(Math.min(maxRetryMs, firstRetryMs * 2 ** (failures - 1)), servers.keys.scheduler)
-    const follow$ = (peer: PeerName) =>
-      roomsOf$(peer, undefined).pipe(
+    const { scheduler } = servers.keys
+    const follow$ = (peer: PeerName) => {
+      const backoff = new Backoff(firstRetryMs, maxRetryMs)
+      return roomsOf$(peer, undefined).pipe(
+        tap(() => backoff.succeeded()),
         tap((change) => this.#apply(peer, change)),
         finalize(() => this.#tables.delete(peer)),
-        retry({ delay: backoff$, resetOnSuccess: true }),
+        retry({ delay: () => timer(backoff.failed(scheduler.now()), scheduler) }),
         takeUntil(servers.removed$.pipe(filter((removed) => removed === peer))),
       )
+    }
     servers.added$.pipe(mergeMap(follow$)).subscribe()
   }
 

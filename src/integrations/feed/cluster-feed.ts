@@ -12,7 +12,7 @@ import {
   takeUntil,
 } from 'rxjs'
 import { ConfigError } from '../../lib/errors.js'
-import type { Gossip } from '../types.js'
+import type { Gossip } from '../../api/types.js'
 import { type MapFeedOptions, mapsPart } from './maps.js'
 import { membersPart, type Source } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'

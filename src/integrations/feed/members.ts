@@ -1,8 +1,8 @@
 import { merge, tap } from 'rxjs'
 import type { MembershipEvent } from '../../core/events.js'
 import { formatAddress } from '../../core/lib/address.js'
-import type { GossipInstance } from '../gossip.js'
-import type { Gossip, Peer } from '../types.js'
+import type { GossipInstance } from '../../api/gossip.js'
+import type { Gossip, Peer } from '../../api/types.js'
 import type { MemberView } from './message.js'
 import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
 
