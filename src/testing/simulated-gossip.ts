@@ -60,12 +60,12 @@ export class SimulatedGossip implements SocketEvents {
     if (this.#waiting !== undefined) return void (this.#stage = 'ends-when-connected')
     this.socket.end()
     this.closed(undefined)
-    this.#dueMs = this.handler.time.now() + nssocketDefaults.lingerMs
+    this.#dueMs = this.#nowMs + nssocketDefaults.lingerMs
   }
 
   received(frame: Frame): void {
     if (this.#stage !== 'ended') this.#postponeTimeout()
-    else if (this.handler.time.now() > this.#dueMs) return this.socket.close()
+    else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
     const content = this.#decode(frame)
     this.handler.received({ from: formatAddress(this.socket.remote), content, reply: this.send })
@@ -98,17 +98,24 @@ export class SimulatedGossip implements SocketEvents {
 
   /** A timer that is running stays, and starts again for the rest of the time when it fires. */
   #postponeTimeout(): void {
-    this.#dueMs = this.handler.time.now() + this.handler.idleTimeoutMs
+    this.#dueMs = this.#nowMs + this.handler.idleTimeoutMs
     if (this.#timer === undefined) this.#startTimer()
   }
 
+  /** It occupies the process only to close the connection. The process then first reads what has arrived meanwhile. */
   #startTimer(): void {
-    const { time, isKept } = this.handler
+    const { network, time, isKept } = this.handler
     const dueMs = this.#dueMs
-    this.#timer = time.schedule(() => {
+    const mustClose = (): boolean => this.#dueMs === dueMs && (this.#awaitsAnswer || isKept?.() !== true)
+    const check = (): void => {
       this.#timer = undefined
-      if (this.#dueMs > dueMs) this.#startTimer()
-      else if (this.#awaitsAnswer || isKept?.() !== true) this.end()
-    }, dueMs - time.now())
+      if (mustClose()) this.end()
+      else if (this.#stage !== 'ended' && this.#dueMs > dueMs) this.#startTimer()
+    }
+    this.#timer = network.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
+  }
+
+  get #nowMs(): number {
+    return this.handler.network.scheduler.now()
   }
 }

@@ -50,6 +50,9 @@ export class SimulatedSocket {
   #other: SimulatedSocket | undefined
   #events: SocketEvents | undefined
   #cancelDial: (() => void) | undefined
+  /** The events that wait for the process at this end. */
+  readonly #unread: (() => void)[] = []
+  /** Written here, and not yet read at the other end. */
   #unreadBytes = 0
 
   constructor(
@@ -177,8 +180,11 @@ export class SimulatedSocket {
 
   #whenReading(work: () => void): void {
     if (this.#stage === 'closed') return
+    this.#unread.push(work)
+    // A pause can reorder the work that waits for a busy core, so each turn takes the oldest event.
     this.owner.time.whenRunning(() => {
-      if (this.#stage !== 'closed') work()
+      const oldest = this.#unread.shift()
+      if (this.#stage !== 'closed') oldest?.()
     })
   }
 

@@ -4,6 +4,7 @@ import { seededRandom } from '../../src/lib/random.js'
 import type { LinkRule } from '../../src/testing/link.js'
 import { NodeTime } from '../../src/testing/node-time.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import { SimulatedCore } from '../../src/testing/simulated-core.js'
 import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
 import type { Received, TransportProblem } from '../../src/network/transport/transport.js'
@@ -347,6 +348,21 @@ describe('an address', () => {
     expect(told).toEqual([])
     time.resume()
     expect(told).toEqual(['50 a>paused 1', '50 b>paused 2'])
+  })
+
+  it('of a process that is paused while its core is busy receives its messages in order', () => {
+    const { scheduler, told, send, open } = make()
+    const time = new NodeTime(scheduler, 0, new SimulatedCore(scheduler, 100))
+    open('busy', time)
+    send('a', 'busy')
+    send('a', 'busy')
+    scheduler.advanceTo(10)
+    time.pause()
+    send('a', 'busy')
+    scheduler.advanceTo(500)
+    time.resume()
+    scheduler.advanceTo(1000)
+    expect(told).toEqual(['3 a>busy 1', '500 a>busy 2', '600 a>busy 3'])
   })
 
   it('gets replies, which are lost silently after it has closed', () => {

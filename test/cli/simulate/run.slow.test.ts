@@ -52,8 +52,8 @@ test('the seed determines the measures, and each repeat uses the next seed', asy
 
 test('a simulation measures the utilization of a shared core', async () => {
   expect((await runSimulation(small)).idleBusyMs).toBe(0)
-  const measures = await runSimulation({ ...small, inputCostMs: 2 })
-  // two timers and two messages a node-second, and a probe now and then
+  const measures = await runSimulation({ ...small, idleMs: 60_000, inputCostMs: 2 })
+  // two timers and two messages a node-second, and the connections that open and close after the start
   const share = coreShare(small, measures)
   expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
   expect(share).toBeLessThan((12 * 5 * 2) / 1000)

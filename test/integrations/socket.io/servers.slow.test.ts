@@ -157,15 +157,13 @@ describe('routing by room', () => {
   test('an emit after an awaited join arrives, also over a slow link and for the second socket in the room', async () => {
     const [a, b] = await start({ routeByRoom: true })
     const [first, second] = [await site.connect(b), await site.connect(b)]
-    site.cluster.network.cut('b', 'a')
+    site.cluster.network.setLink('b', 'a', { latencyMs: 300 })
     void first.onServer().join('room')
     void second
       .onServer()
       .join('room')
       ?.then(() => a.to('room').emit('x', 1))
-    await site.advance(300)
-    site.cluster.network.heal()
-    await site.advance(300)
+    await site.advance(600)
     expect([first.heard, second.heard]).toEqual([[1], [1]])
   })
 

@@ -23,7 +23,8 @@ export class Scene {
   isRead = false
   /** The messages of the attacker, valid or not, that have reached the state machine of a node. */
   readonly intrusions: Input[] = []
-  #toSend: Encoded = ''
+  /** What the attacker's transport sends in place of a message. */
+  readonly #frames = new WeakMap<Message, Encoded>()
   readonly #transport
 
   constructor(keys: readonly string[] | undefined) {
@@ -40,7 +41,7 @@ export class Scene {
     const { membership$ } = this.cluster.gossip('a')
     membership$.subscribe((event) => this.events.push(event))
     this.#transport = this.cluster.network.transport()
-    const sends: Codec = { ...codec, encode: () => this.#toSend }
+    const sends: Codec = { ...codec, encode: (message) => this.#frames.get(message) ?? codec.encode(message) }
     this.#transport.bind(sends, attacker)
     this.#transport.received$.subscribe(({ content }) => {
       this.isRead ||= isRight(content) && 'deltas' in content.right && content.right.deltas.length > 0
@@ -51,17 +52,14 @@ export class Scene {
   answerAs(answers: (exchange: number) => readonly Message[]): void {
     this.#transport.received$.subscribe(({ content, reply }) => {
       if (isLeft(content) || content.right.type !== 'digest') return
-      for (const answer of answers(content.right.exchange)) {
-        this.#toSend = codec.encode(answer)
-        reply(answer)
-      }
+      for (const answer of answers(content.right.exchange)) reply(answer)
     })
   }
 
   /** The attacker sends something, by default to all nodes. */
   send(encoded: Encoded, hosts: readonly string[] = names): void {
-    this.#toSend = encoded
     const anything = { type: 'deltas', cluster: '', sender: this.sender('a'), deltas: [] } as const
+    this.#frames.set(anything, encoded)
     for (const host of hosts) this.#transport.send({ host, port: 7000 }, anything)
   }
 
