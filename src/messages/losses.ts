@@ -20,7 +20,8 @@ const reportIntervalMs = 10_000
 const advice: Readonly<Record<Cause['reason'], string>> = {
   gone: 'messages.peers$ lists the peers that take messages',
   full: 'use sendPaced or broadcastPaced, or raise the limit',
-  unreachable: 'unless the peer has crashed, check that this node can open TCP connections to its address',
+  unreachable:
+    'unless the peer has crashed, check that this node can open TCP connections to its address, and that the MTU of the path lets large packets through',
   invalid: 'use compatible schemas on all nodes',
 }
 

@@ -133,6 +133,24 @@ describe('losses', () => {
     expect([a.lost, a.diagnostics[1]]).toMatchObject([[{ reason: 'unreachable' }], { kind: 'messages-lost', count: 1 }])
   })
 
+  test('a large message that a wrong MTU holds up is reported within 30 s, and arrives after a repair', async () => {
+    const { cluster, a, b } = await startThree()
+    cluster.network.setLink('a', 'b', { mtuBytes: 1400 })
+    const values = ['before', kilobyte.repeat(5), 'after']
+    for (const value of values) {
+      a.send(b.name, 'x', value)
+      cluster.advanceBy(10)
+    }
+    cluster.advanceBy(29_000)
+    expect(b.received).toEqual(['before'])
+    expect(a.diagnostics).toMatchObject([
+      { kind: 'messages-delayed', peer: b.name, message: expect.stringContaining('MTU') as string },
+    ])
+    cluster.network.heal()
+    cluster.advanceBy(10_000)
+    expect([b.received, a.lost]).toEqual([values, []])
+  })
+
   test.each(['leave', 'restart'] as const)(
     'a %s of the peer ends its queue, and a lost broadcast causes no warning',
     async (how) => {
