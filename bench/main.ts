@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
+import { join } from 'node:path'
 import { Command, Option } from 'commander'
 import { integerIn } from '../src/cli/command.js'
 import { besideRedis } from './lib/beside-redis.js'
@@ -38,6 +39,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
   state: {
     description: 'bursts, latency, CPU and catching up, beside a Redis mirror (needs redis-server)',
     page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
     load: () => import('./state/main.js'),
   },
   presence: {
@@ -72,8 +74,14 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/guides/socket.io.md',
     load: () => import('./messages/socket-io-rooms.js'),
   },
+  scale: {
+    description: 'traffic, cold start, detection times and false failures by cluster size (simulated)',
+    page: 'docs/reference/at-scale.md',
+    needsBuild: true,
+    load: () => import('./scale/main.js'),
+  },
   detection: {
-    description: 'detection times, false failures and partitions (simulated)',
+    description: 'pauses, cut links, and partitions that heal (simulated)',
     page: 'docs/reference/at-scale.md',
     load: () => import('./detection/main.js'),
   },
@@ -96,7 +104,6 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
 
 interface Flags extends RunOptions {
   readonly build: boolean
-  readonly baseline?: string
 }
 
 /** Returns the flags, and the names of the benchmarks that they select. */
@@ -109,7 +116,18 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .option('--no-build', 'use dist/ as it is')
     .optionsGroup('Benchmarks:')
   for (const [name, { description }] of Object.entries(benchmarks)) program.option(`--${name}`, description)
-  program.option('--baseline <folder>', 'idle CPU and crash detection, beside another built checkout (Linux)')
+  program
+    .optionsGroup('Comparisons:')
+    .addOption(
+      new Option(
+        '--baseline <folder>',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale',
+      ).conflicts('write'),
+    )
+    .option('--nodes <list>', 'the cluster sizes of --scale, such as 10,100', (list) =>
+      list.split(',').map(integerIn(2, 1000)),
+    )
+    .option('--keys', 'let the nodes of --scale encrypt')
   const flags = program.parse(argv, { from: 'user' }).opts<Flags>()
   const all = Object.keys(benchmarks)
   const named = all.filter((name) => argv.includes(`--${name}`))
@@ -134,12 +152,15 @@ const writeResult = (path: string, name: string, result: string, { runs }: RunOp
 
 /** Prints the results to the standard output, and the progress to the standard error. */
 export const main = async (argv: readonly string[]): Promise<void> => {
-  const { names, baseline, build, ...options } = parseFlags(argv)
+  const { names, build, ...options } = parseFlags(argv)
+  const { baseline } = options
+  if (baseline !== undefined && !existsSync(join(baseline, 'dist')))
+    throw new Error(`${baseline} is not built: run "npm run build" there`)
   if (build && (baseline !== undefined || names.some((name) => benchmarks[name]!.needsBuild))) {
     console.error('building the package')
     execFileSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (baseline !== undefined) {
+  if (baseline !== undefined && !names.includes('scale')) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }

@@ -1,12 +1,10 @@
-import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { Cluster } from '../cluster/cluster.js'
 import { measureIdle, nodeGroup } from '../idle/processes.js'
 import { inChildProcess } from '../lib/child.js'
 import {
   markdown,
-  mean,
+  median,
   milliseconds,
   paragraphs,
   progress,
@@ -15,17 +13,28 @@ import {
   seconds,
 } from '../lib/report.js'
 import { grapevineRx, type Variant } from '../lib/systems.js'
+import { measureBurst } from '../state/main.js'
 
 const nodes = 10
 const crashesPerCluster = 5
 const clustersPerProcess = 3
+const burstWrites = 10_000
 const settleMs = 10_000
 
-/** Compares the idle CPU and the crash detection of this checkout with those of another one, which runs at the same time. */
+/** Compares the idle CPU, a burst of writes and the crash detection of this checkout with those of another one. */
 export const compareWith = async (baseline: string, options: RunOptions): Promise<string> => {
-  if (!existsSync(join(baseline, 'dist'))) throw new Error(`${baseline} is not built: run "npm run build" there`)
   const variants: Variant[] = [{}, { checkout: baseline }]
   const { costs, method } = await measureIdle(variants.map(nodeGroup), options)
+
+  const bursts = variants.map(() => ({ timesMs: [] as number[], cpuMs: [] as number[] }))
+  for (let turn = 0; turn < (options.quick ? 2 : 15 * options.runs); turn++) {
+    progress(`bursts, turn ${turn + 1}`)
+    for (const i of turn % 2 === 0 ? [0, 1] : [1, 0]) {
+      const [time, cpu] = await measureBurst(variants[i]!, burstWrites)
+      bursts[i]!.timesMs.push(time!.value)
+      bursts[i]!.cpuMs.push(cpu!.value)
+    }
+  }
 
   const crashesMs = variants.map((): number[] => [])
   const turns = options.quick ? 1 : 2 * options.runs
@@ -41,19 +50,34 @@ export const compareWith = async (baseline: string, options: RunOptions): Promis
 
   const row = (title: string, [ours = [], theirs = []]: readonly number[][], show: (value: number) => string) => [
     title,
-    show(mean(ours)),
-    show(mean(theirs)),
+    show(median(ours)),
+    show(median(theirs)),
+    (median(ours) / median(theirs)).toFixed(2),
     ratioOfMeans(ours, theirs),
     `${ours.length}`,
   ]
   const cpuMs = costs.map(({ cpuMsPerSecond }) => cpuMsPerSecond)
   return paragraphs(
     method,
-    `Then, in clusters of ${nodes} nodes, ${crashesPerCluster} nodes close their sockets without a goodbye, one after the other.`,
-    'All figures are means. The margins are two standard errors.',
+    `Then the checkouts take turns at a burst: one of three new processes sets ${burstWrites} keys in one loop.`,
+    `Last, in clusters of ${nodes} nodes, ${crashesPerCluster} nodes close their sockets without a goodbye, one after the other.`,
+    'The figures are medians. The margins are two standard errors.',
     markdown(
-      ['', 'this checkout', baseline, 'ratio', 'samples'],
-      [row('idle CPU per second', cpuMs, milliseconds), row('all nodes report a crash', crashesMs, seconds)],
+      ['', 'this checkout', baseline, 'ratio', 'ratio of means', 'samples'],
+      [
+        row('idle CPU per second', cpuMs, milliseconds),
+        row(
+          'a burst is visible everywhere',
+          bursts.map(({ timesMs }) => timesMs),
+          milliseconds,
+        ),
+        row(
+          'CPU for a burst',
+          bursts.map(({ cpuMs }) => cpuMs),
+          milliseconds,
+        ),
+        row('all nodes report a crash', crashesMs, seconds),
+      ],
     ),
   )
 }

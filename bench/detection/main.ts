@@ -1,15 +1,11 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runSimulation } from '../../src/cli/simulate/run.js'
 import { defaultSetup } from '../../src/cli/simulate/setup.js'
-import { markdown, medianAndMax, paragraphs, progress, type Run, seconds, sum, whole } from '../lib/report.js'
+import { markdown, paragraphs, progress, type Run, seconds, sum, whole } from '../lib/report.js'
 import { Scenarios } from './scenarios.js'
 
 export const run: Run = async ({ quick, runs }) =>
-  paragraphs(
-    await detectionTimes(quick ? [3] : [3, 10, 30, 100, 300], runs),
-    await falseFailures(quick ? [3] : [3, 10, 100], runs),
-    await partitions(quick ? [10] : [10, 100]),
-  )
+  paragraphs(await falseFailures(quick ? [3] : [3, 10, 100], runs), await partitions(quick ? [10] : [10, 100]))
 
 /** Runs one cluster for each seed from 1 on. Ctrl-C takes effect between two of them. */
 const forSeeds = async <T>(count: number, run: (seed: number) => T): Promise<T[]> => {
@@ -18,45 +14,20 @@ const forSeeds = async <T>(count: number, run: (seed: number) => T): Promise<T[]
   return results
 }
 
-const detectionTimes = async (sizes: readonly number[], runs: number): Promise<string> => {
-  const rows: string[][] = []
-  for (const size of sizes) {
-    progress(`detection among ${size} nodes`)
-    const faults = Math.min(5, Math.ceil(size / 10)) // a cluster keeps most of its nodes
-    const clusters = runs * (size < 100 ? 30 / faults : Math.ceil(300 / size))
-    const measure = async (fault: 'kill' | 'vanish'): Promise<string> => {
-      const timesMs = await forSeeds(clusters, (seed) => {
-        const scenarios = new Scenarios(size, seed)
-        return Array.from({ length: faults }, () => scenarios[fault]().allMs)
-      })
-      return medianAndMax(timesMs.flat())
-    }
-    rows.push([whole(size), await measure('kill'), await measure('vanish'), whole(clusters * faults)])
-  }
-  return paragraphs(
-    '**Detection.** The median time until all nodes report a failure, with the longest in brackets. The latency is 1 to 2 ms.',
-    markdown(['nodes', 'killed process', 'vanished machine', 'samples'], rows),
-  )
-}
-
-const waitOneNodeHour = ({ cluster }: Scenarios): void => cluster.advanceBy(3_600_000 / cluster.names.length)
-
-const disturbances: readonly (readonly [title: string, loss: number, disturb: (scenarios: Scenarios) => void])[] = [
-  ['a tenth of the processes pauses for 4 s', 0, (scenarios) => scenarios.pause(4000)],
-  ['a fifth of all links is cut for 30 s', 0, (scenarios) => scenarios.cutLinks(0.2, 30_000)],
-  ['5 % loss for one node-hour', 0.05, waitOneNodeHour],
-  ['25 % loss for one node-hour', 0.25, waitOneNodeHour],
+const disturbances: readonly (readonly [title: string, disturb: (scenarios: Scenarios) => void])[] = [
+  ['a tenth of the processes pauses for 4 s', (scenarios) => scenarios.pause(4000)],
+  ['a fifth of all links is cut for 30 s', (scenarios) => scenarios.cutLinks(0.2, 30_000)],
 ]
 
 const falseFailures = async (sizes: readonly number[], runs: number): Promise<string> => {
   const seeds = 3 * runs
   const rows: string[][] = []
-  for (const [title, loss, disturb] of disturbances) {
+  for (const [title, disturb] of disturbances) {
     progress(title)
     const row = [title]
     for (const size of sizes) {
       const counts = await forSeeds(seeds, (seed) => {
-        const scenarios = new Scenarios(size, seed, loss)
+        const scenarios = new Scenarios(size, seed)
         disturb(scenarios)
         return scenarios.falseFailures
       })

@@ -1,4 +1,5 @@
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
+import type { SimulatedClusterOptions } from '../../src/testing/simulated-cluster-options.js'
 import { median } from '../lib/report.js'
 
 /** The time from a fault until half of the other nodes, and all of them, have reported the failure. */
@@ -6,6 +7,17 @@ export interface Detection {
   readonly halfMs: number
   readonly allMs: number
 }
+
+/** What differs from the default setup. */
+export interface Setup {
+  /** The simulator of a built checkout; by default that of the sources. */
+  readonly Cluster?: typeof SimulatedCluster
+  readonly options?: SimulatedClusterOptions['options']
+}
+
+/** An empty cluster on links with a latency of 1 to 2 ms. */
+export const clusterOf = (seed: number, { Cluster = SimulatedCluster, options = {} }: Setup): SimulatedCluster =>
+  new Cluster({ seed, options, link: { latencyMs: 1, jitterMs: 1 } })
 
 /** A simulated cluster with default options whose nodes know each other, and the faults that test its failure detector. */
 export class Scenarios {
@@ -15,8 +27,8 @@ export class Scenarios {
   /** For each victim, the times at which other nodes reported its failure. */
   readonly #reportsMs = new Map<string, number[]>()
 
-  constructor(size: number, seed: number, loss = 0) {
-    const cluster = (this.cluster = new SimulatedCluster({ seed, link: { latencyMs: 1, jitterMs: 1, loss } }))
+  constructor(size: number, seed: number, setup: Setup = {}) {
+    const cluster = (this.cluster = clusterOf(seed, setup))
     for (let i = 0; i < size; i++) {
       const name = `n${i}`
       cluster.start(name, { seeds: [], options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
@@ -31,12 +43,33 @@ export class Scenarios {
     return this.#detect((victim) => this.cluster.crash(victim))
   }
 
+  /** Pauses a process for good. Its machine still accepts connections and data. */
+  hang(): Detection {
+    return this.#detect((victim) => this.cluster.pause(victim))
+  }
+
   /** Switches a machine off. Nothing answers at its address. */
   vanish(): Detection {
     return this.#detect((victim) => {
       this.cluster.network.partition([...this.#reportsMs.keys()])
       this.cluster.crash(victim)
     })
+  }
+
+  /** Splits the network in halves. Returns the time until each node has reported all nodes of the other half. */
+  split(): number {
+    const { cluster } = this
+    const { names } = cluster
+    const half = new Set(names.slice(0, names.length >> 1))
+    const reports = new Set<string>()
+    for (const name of names) {
+      cluster.gossip(name).failures$.subscribe(({ peer }) => {
+        if (half.has(name) !== half.has(peer)) reports.add(`${name} ${peer}`)
+      })
+    }
+    cluster.network.partition([...half])
+    const pairs = 2 * half.size * (names.length - half.size)
+    return cluster.runUntil(() => reports.size === pairs, 120_000) ?? Infinity
   }
 
   /** Pauses a tenth of the processes, at least one and at most ten. */
@@ -50,14 +83,11 @@ export class Scenarios {
     cluster.advanceBy(6000)
   }
 
-  /** Cuts a share of the links in both directions. The links of one path through all nodes stay, so that no node is isolated. */
+  /** Cuts a share of the links. The links of one path through all nodes stay, so that no node is isolated. */
   cutLinks(share: number, ms: number): void {
     const { names, network, random } = this.cluster
     for (const [i, from] of names.entries()) {
-      for (const to of names.slice(i + 2).filter(() => random() < share)) {
-        network.cut(from, to)
-        network.cut(to, from)
-      }
+      for (const to of names.slice(i + 2).filter(() => random() < share)) network.cut(from, to)
     }
     this.cluster.advanceBy(ms)
   }
@@ -70,7 +100,7 @@ export class Scenarios {
     const startMs = cluster.scheduler.now()
     this.#reportsMs.set(victim, reportsMs)
     fault(victim)
-    const observers = cluster.names.length
+    const observers = cluster.names.filter((name) => name !== victim).length
     cluster.runUntil(() => reportsMs.length >= observers, 60_000)
     return { halfMs: median(reportsMs) - startMs, allMs: (reportsMs[observers - 1] ?? Infinity) - startMs }
   }

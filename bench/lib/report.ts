@@ -7,6 +7,11 @@ export interface RunOptions {
   readonly quick: boolean
   /** Whether the result goes into the documentation. */
   readonly write: boolean
+  /** The folder of another built checkout to compare with. */
+  readonly baseline?: string
+  /** The cluster sizes of `--scale`, and whether its nodes encrypt. */
+  readonly nodes?: readonly number[]
+  readonly keys?: boolean
 }
 
 /** Runs a benchmark. Returns Markdown that states the parameters and the results. */

@@ -2,6 +2,7 @@ import { type ChildProcess, fork, type ForkOptions } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { digits, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
+import type { Variant } from '../lib/systems.js'
 import { startBroker } from '../messages/brokers.js'
 import { callerOf, stopProcesses, track } from '../messages/processes.js'
 import type { Commands } from './node.js'
@@ -63,14 +64,21 @@ export const run: Run = async ({ runs, quick }) => {
   )
 }
 
+/** The time and the CPU of one burst among three nodes of a checkout. */
+export const measureBurst = async (variant: Variant, keys: number): Promise<Figure[]> => {
+  const figures = await burst(keys)(await startCluster('grapevine-rx', 3, variant))
+  stopProcesses()
+  return figures
+}
+
 type Cluster = Awaited<ReturnType<typeof startCluster>>
 type Measure = (cluster: Cluster) => Promise<Figure[]>
 
-const startCluster = async (system: System, size: number) => {
+const startCluster = async (system: System, size: number, variant: Variant = {}) => {
   const redis = system === 'Redis' ? await startBroker('redis-server') : undefined
   const ports: number[] = []
   const startProcess = () => track(fork(fileURLToPath(new URL('node.js', import.meta.url)), forkOptions))
-  const create = (node: ChildProcess) => call(node, 'create', system, { ports, redisPort: redis?.port ?? 0 })
+  const create = (node: ChildProcess) => call(node, 'create', system, { variant, ports, redisPort: redis?.port ?? 0 })
   const nodes = Array.from({ length: size }, startProcess)
   for (const node of nodes) {
     await create(node)

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { createGossip } from '../../src/index.js'
 import { sum } from '../lib/report.js'
+import { loadLibrary, type Variant } from '../lib/systems.js'
 import { loadClient } from '../messages/brokers.js'
 
 const host = '127.0.0.1'
@@ -15,6 +15,8 @@ export interface Place {
   /** The ports of the nodes that joined before. Their number is the id of this node. */
   readonly ports: readonly number[]
   readonly redisPort: number
+  /** The build of this library. */
+  readonly variant: Variant
 }
 
 /** Is called for each write of another node. */
@@ -31,9 +33,9 @@ export interface Replicator {
 
 const grapevine =
   (encryptionKeys?: readonly string[]) =>
-  ({ ports }: Place, seen: Seen): Replicator => {
+  ({ ports, variant }: Place, seen: Seen): Replicator => {
     const seeds = ports.slice(0, 1).map((port) => `${host}:${port}`)
-    const gossip = createGossip({ cluster: 'state', name: `n${ports.length}`, seeds, encryptionKeys })
+    const gossip = loadLibrary(variant)({ cluster: 'state', name: `n${ports.length}`, seeds, encryptionKeys })
     gossip.updates$.subscribe(({ value, previous }) => seen(value as Value, previous === undefined))
     return {
       async join() {
