@@ -1,17 +1,24 @@
 import { type Either, isLeft, right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
-import { formatAddress } from '../core/lib/address.js'
+import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Message } from '../core/protocol/message.js'
 import { tolerated } from '../network/transport/tcp/gossip-connection.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
-import type { Codec, Received, WireError } from '../network/transport/transport.js'
+import type { Codec, Encoded, Received, WireError } from '../network/transport/transport.js'
+import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
-import type { SimulatedNetwork } from './simulated-network.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
+
+/** What a connection for gossip needs of its network. */
+export interface GossipNetwork extends Links {
+  readonly encodes: boolean
+  readonly count: (message: Message, from: Address, to: Address) => number
+  readonly intercepted: (frame: Encoded, from: Address, to: Address, message: Message) => readonly Encoded[]
+}
 
 /** What one end of a connection for gossip needs of its transport. */
 export interface GossipHandler {
-  readonly network: SimulatedNetwork
+  readonly network: GossipNetwork
   readonly time: NodeTime
   readonly codec: Codec
   /** The connection closes if nothing arrives for this time. */

@@ -9,12 +9,21 @@ import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import { maxIdle } from '../network/transport/tcp/pool.js'
 import type { Codec, Received, Route, Transport, TransportProblem } from '../network/transport/transport.js'
 import type { NodeTime } from './node-time.js'
-import { type GossipHandler, SimulatedGossip } from './simulated-gossip.js'
-import type { SimulatedNetwork } from './simulated-network.js'
+import { type GossipHandler, type GossipNetwork, SimulatedGossip } from './simulated-gossip.js'
 import { type DialEvents, type Listener, SimulatedSocket, type SocketEvents } from './simulated-socket.js'
 
 /** Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
 type Protocol = 'gossip' | 'channel'
+
+/** What a transport needs of its network. */
+interface Network extends GossipNetwork {
+  readonly connectTimeoutMs: number
+  readonly bind: (address: Address, transport: SimulatedTransport) => Address
+  readonly unbind: (bound: Address) => void
+  readonly transportAt: (address: Address) => SimulatedTransport | undefined
+  readonly resolve: (name: string) => readonly string[]
+  readonly pickAddress: (to: Address) => Address
+}
 
 /** One process's port on a simulated network. It opens, keeps and closes connections as the TCP transport does. */
 export class SimulatedTransport implements Transport {
@@ -33,8 +42,9 @@ export class SimulatedTransport implements Transport {
   #port: { readonly codec: Codec; readonly bound: Address } | undefined
   #stage: 'open' | 'closed' | 'crashed' = 'open'
 
+  /** @internal */
   constructor(
-    private readonly network: SimulatedNetwork,
+    private readonly network: Network,
     private readonly time: NodeTime,
   ) {}
 

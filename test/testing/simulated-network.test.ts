@@ -221,7 +221,7 @@ describe('a connection', () => {
   })
 
   it('stays open while idle only if it is one of the last eight, and tells the dialler of a crash', () => {
-    const hosts = [...'bcdefghij']
+    const hosts = 'b c d e f g h i j'.split(' ')
     const { scheduler, ends, problems, connect } = make({}, ['a', ...hosts])
     for (const host of hosts) ends.get(host)!.received$.subscribe(({ reply }) => reply(message(0)))
     connect(...hosts.map((host) => `a${host}`))
