@@ -1,22 +1,22 @@
-import { type Observable, VirtualTimeScheduler } from 'rxjs'
+import type { Observable } from 'rxjs'
 import type { AllOptions, GossipOptions } from '../../src/api/options/options.js'
 import type { Schema, ValuesOf } from '../../src/api/options/schema.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { GossipEnvironment } from '../../src/api/environment.js'
 import type { Gossip } from '../../src/api/types.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { memoryNetwork } from '../../src/testing/memory-network.js'
+import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { epochMs } from './messages.js'
 
-/** Nodes in one network in memory and in one virtual time: nothing happens but in `run`. */
+/** Nodes from `createGossip` on the network and in the time of a simulated cluster. Unlike its own nodes, they go through `start()`. */
 export class VirtualCluster {
-  readonly #scheduler = new VirtualTimeScheduler()
-  readonly network = memoryNetwork({ scheduler: this.#scheduler, latencyMs: 1, encode: true })
+  readonly #cluster = new SimulatedCluster({ encode: true })
+  readonly network = this.#cluster.network
   readonly #nodes: Pick<Gossip<object>, 'stop'>[] = []
 
   /** Unix ms. */
   get nowMs(): number {
-    return epochMs + this.#scheduler.frame
+    return epochMs + this.#cluster.scheduler.now()
   }
 
   /** A node `name` at `name:9000`, not started. */
@@ -25,12 +25,12 @@ export class VirtualCluster {
     options: Partial<AllOptions<S>> = {},
     environment: Partial<GossipEnvironment> = {},
   ): Gossip<ValuesOf<S>> {
-    const scheduler = this.#scheduler
+    const { scheduler } = this.#cluster
     const given = { cluster: 'test', name, host: name, port: 9000, ...options } as GossipOptions
     const gossip = createGossip<ValuesOf<S>>(given, {
       scheduler,
       transport: this.network.transport(),
-      clock: () => ({ monotonicMs: scheduler.frame, wallMs: this.nowMs }),
+      clock: () => ({ monotonicMs: scheduler.now(), wallMs: this.nowMs }),
       random: seededRandom(this.#nodes.length),
       ...environment,
     })
@@ -53,15 +53,12 @@ export class VirtualCluster {
 
   /** Lets time go by until a promise has settled. */
   async until<T>(promise: Promise<T>): Promise<T> {
-    const pending = Symbol('pending')
-    const isPending = async (): Promise<boolean> => {
-      const turn = new Promise((resolve) => setImmediate(resolve, pending))
-      return (await Promise.race([promise.catch(() => undefined), turn])) === pending
-    }
-    for (let elapsedMs = 0; await isPending(); elapsedMs++) {
-      if (elapsedMs === 60_000) throw new Error('the promise is still pending after a minute of virtual time')
-      this.run(1)
-    }
+    let isSettled = false
+    const settle = (): boolean => (isSettled = true)
+    void promise.then(settle, settle)
+    await new Promise(setImmediate)
+    const elapsedMs = await this.#cluster.runUntilAsync(() => isSettled, 60_000, 1)
+    if (elapsedMs === undefined) throw new Error('the promise is still pending after a minute of virtual time')
     return promise
   }
 
@@ -78,10 +75,7 @@ export class VirtualCluster {
 
   /** Lets time go by. */
   run(ms: number): void {
-    const end = this.#scheduler.frame + ms
-    this.#scheduler.maxFrames = end
-    this.#scheduler.flush()
-    this.#scheduler.frame = end
+    this.#cluster.advanceBy(ms)
   }
 
   async stop(): Promise<void> {
