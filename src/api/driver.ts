@@ -16,7 +16,6 @@ import type { Place } from './local-address.js'
 import type { Config } from './options/config.js'
 import { problemInput } from './problem-input.js'
 import { admitted } from './security/admission.js'
-import { Handshake } from './security/handshake.js'
 import { describeSeeds } from './seed-lookup.js'
 
 /** Creates the state machine of a new generation. */
@@ -57,8 +56,6 @@ export class Driver {
   #wakeMs = Infinity
   #wakeTimer: Subscription | undefined
   #isClosed = false
-  /** Only a node with keys has one. */
-  #handshake: Handshake | undefined
 
   constructor(
     private readonly environment: GossipEnvironment,
@@ -68,10 +65,9 @@ export class Driver {
 
   /** Connects a state machine to the transport, which is bound already. */
   start(node: GossipNode, config: Config): void {
-    const { transport, clock } = this.environment
+    const { transport } = this.environment
     this.node = node
-    if (config.keys !== undefined) this.#handshake = new Handshake(transport, node, config, clock)
-    const received$ = this.#handshake?.received$ ?? admitted(transport.received$, config.admit)
+    const received$ = admitted(transport.received$, config.admit)
     const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
     this.follow(inputs$, (input) => this.feed(input))
     this.#startProtocolTimers(config)
@@ -134,11 +130,8 @@ export class Driver {
   /** Carries out the effects that concern the network. */
   #perform(effect: Effect): void {
     const { transport } = this.environment
-    if (effect.kind === 'send') {
-      const { to, receiver, message, route } = effect
-      if (this.#handshake === undefined) transport.send(to, message, route)
-      else this.#handshake.send(to, message, receiver, route)
-    } else if (effect.kind === 'reply') effect.channel.reply(effect.message)
+    if (effect.kind === 'send') transport.send(effect.to, effect.message, effect.route)
+    else if (effect.kind === 'reply') effect.channel.reply(effect.message)
     else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
       transport.prefetch?.(effect.event.address.host)
     }

@@ -13,7 +13,6 @@ import {
 } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { GossipNode } from '../core/node.js'
-import type { Codec } from '../core/protocol/codec.js'
 import { rolesKey } from '../core/state/member-entries.js'
 import type { Command, Effect } from '../core/step.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
@@ -21,7 +20,7 @@ import { TaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
-import type { Transport } from '../network/transport/transport.js'
+import type { Sessions, Transport } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 import type { NodeNetwork } from './channels.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
@@ -32,7 +31,7 @@ import { addressMoves, advertisedAddress, isDiscovered, type Place } from './loc
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { problemInput } from './problem-input.js'
-import { codecOf } from './security/codec-of.js'
+import { nodeSessions } from './security/node-sessions.js'
 import { NodeKeys } from './security/node-keys.js'
 import { seedLists } from './seed-lookup.js'
 import { changes, States } from './states.js'
@@ -210,8 +209,8 @@ export abstract class Lifecycle<V extends object> {
   }
 
   /** The wire format, encrypted if there are keys. Throws a `ConfigError` if the first list of keys has not arrived. */
-  codec(): Codec {
-    return this.trafficCounter.counted(codecOf(this.config, this.keys.keyring, () => this.environment.clock().wallMs))
+  sessions(): Sessions {
+    return nodeSessions(() => this.driver.node, this.keys.keyring, this.trafficCounter)
   }
 
   async #startOnce(): Promise<void> {
@@ -227,9 +226,9 @@ export abstract class Lifecycle<V extends object> {
     this.#reach('joining')
     if (!transportOwners.has(environment.transport)) transportOwners.set(environment.transport, this)
     await this.#unlessStopped(() => this.keys.open())
-    const codec = this.codec()
+    const sessions = this.sessions()
     const listen = (port: number): Promise<Address> =>
-      this.#unlessStopped(() => environment.transport.listen(codec, { host: config.host, port }))
+      this.#unlessStopped(() => environment.transport.listen(sessions, { host: config.host, port }))
     const bound = await listenOnFirstFree(config.ports, listen)
     if (this.isStopping) throw new LifecycleError(stoppedWhileStarting)
     this.run(bound)

@@ -1,5 +1,3 @@
-import type { Codec } from '../core/protocol/codec.js'
-
 /** Messages in one direction, and their length as they travel: encrypted if there are keys, without the framing of the transport. */
 export interface MessageCount {
   readonly messages: number
@@ -13,29 +11,13 @@ export interface Traffic {
   readonly received: MessageCount
 }
 
-/** Counts messages where they are encoded and decoded, so that it works with every transport. */
+/** Counts frames in sessions and channels, so that it works with every transport. */
 export class TrafficCounter {
   readonly #sent = { messages: 0, bytes: 0 }
   readonly #received = { messages: 0, bytes: 0 }
 
   get traffic(): Traffic {
     return { sent: { ...this.#sent }, received: { ...this.#received } }
-  }
-
-  /** Wraps a codec and counts the messages that pass through it. */
-  counted({ encode, decode, ...sizes }: Codec): Codec {
-    return {
-      ...sizes,
-      encode: (message) => {
-        const encoded = encode(message)
-        this.count('sent', Buffer.byteLength(encoded))
-        return encoded
-      },
-      decode: (data) => {
-        this.count('received', Buffer.byteLength(data))
-        return decode(data)
-      },
-    }
   }
 
   count(direction: keyof Traffic, bytes: number): void {

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { isRight } from 'fp-ts/lib/Either.js'
-import { filter, firstValueFrom, map, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
+import { filter, firstValueFrom, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
 import { createGossip, nssocketTransport } from '../index.js'
 import type { Diagnostic, Gossip, PeerName, Transport } from '../index.js'
 import type { Message } from '../protocol/index.js'
@@ -126,7 +126,7 @@ export class Source {
       message.type === 'digest' && this.name === '' ? { ...message, why } : message
     this.replies$ = replies.asObservable()
     this.transport = {
-      listen: (codec, bind) => inner.listen(codec, bind),
+      listen: (sessions, bind) => inner.listen(sessions, bind),
       close: (flushMs) => inner.close(flushMs),
       send: (to, message, route) => inner.send(to, asking(message), route),
       problems$: inner.problems$,
@@ -138,8 +138,6 @@ export class Source {
           this.#repliedMs = performance.now()
           replies.next()
         }),
-        // After a handshake, the observer repeats its digest as a reply.
-        map((received) => ({ ...received, reply: (message) => received.reply(asking(message)) })),
       ),
     }
   }

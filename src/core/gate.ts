@@ -15,24 +15,24 @@ const maxReported = 1024
 const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
 
 /** What to do after a refusal. */
-const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name' | 'receiver'>, string>> = {
+const refusalAdvice: Readonly<Record<Exclude<RefusalMessage['reason'], 'name'>, string>> = {
   cluster: 'check "cluster" and "seeds" here',
   'protocol-version': upgradeInSteps,
-  key: 'give all nodes the same "encryptionKeys"',
   certificate: 'give each node a certificate for its name, and check the clocks',
   admission: 'check the option "admit" there',
 }
 
+const sameKeys = 'give all nodes the same "encryptionKeys"'
 const unknownSender = 'find out which program connects to this port'
 
-/** The advice for each kind of invalid message. Duplicates and unknown types are not reported: networks and upgrades cause them. */
-const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'possible-replay' | 'unknown-type'>, string>> = {
+/** The advice for each kind of invalid message. Unknown types are not reported, because upgrades cause them. */
+const faultAdvice: Readonly<Record<Exclude<WireError['kind'], 'unknown-type'>, string>> = {
   'not-json': unknownSender,
   'wrong-shape': unknownSender,
   'out-of-bounds': unknownSender,
   'unknown-version': upgradeInSteps,
-  'other-key': refusalAdvice.key,
-  'refused-key': refusalAdvice.key,
+  'other-key': sameKeys,
+  'refused-key': sameKeys,
   'not-admitted': 'if it belongs to the cluster, correct its certificate or the option "admit"',
   forged: unknownSender,
 }
@@ -91,11 +91,10 @@ export class Gate {
   /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received }: RefusalMessage, channel: Channel): void {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
-    if (reason === 'receiver' || !this.#markReported('refused-by-peer', sender)) return
+    if (!this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
     const mismatch = {
       cluster: `cluster is ${received} here, ${expected} there`,
-      key: `key is ${received} here, ${expected} there`,
       'protocol-version': `it speaks ${expected}, this node ${received}`,
       certificate: `it expects ${expected}, but ${received}`,
       admission: `"admit" does not accept ${received}`,
@@ -106,7 +105,7 @@ export class Gate {
 
   /** Reports something that is not an acceptable message, and tells its sender why if that helps. */
   refuse({ kind, detail, refusal, versions }: WireError, channel: Channel): void {
-    if (kind === 'possible-replay' || kind === 'unknown-type') return
+    if (kind === 'unknown-type') return
     if (versions !== undefined) {
       const [expected, received] = [formatVersions(protocolVersions), formatVersions(versions)]
       this.#answer({ reason: 'protocol-version', expected, received }, channel)
@@ -123,7 +122,7 @@ export class Gate {
       message,
       address: channel.from,
     })
-    // The source address may be forged, so this node sends it at most one refusal a minute.
+    // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
     if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) {
       this.#answer(refusal, channel)
     }

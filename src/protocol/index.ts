@@ -20,4 +20,12 @@ export type { Message } from '../core/protocol/message.js'
 
 export type { Clock, Instant } from '../core/lib/clock.js'
 export type { Random } from '../core/lib/random.js'
-export type { Codec, Received, TransportProblem, WireError } from '../network/transport/transport.js'
+export type {
+  Encoded,
+  Received,
+  Session,
+  SessionConnection,
+  Sessions,
+  TransportProblem,
+  WireError,
+} from '../network/transport/transport.js'

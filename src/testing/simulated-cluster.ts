@@ -126,7 +126,7 @@ export class SimulatedCluster<S extends object = Schema> {
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
     const { host, ports } = config.right
     this.#addresses.set(name, { host, port: ports[0] ?? simulatedPort })
-    this.#binds.set(name, () => bindFirstFree(ports, (port) => transport.bind(gossip.codec(), { host, port })))
+    this.#binds.set(name, () => bindFirstFree(ports, (port) => transport.bind(gossip.sessions(), { host, port })))
     return gossip
   }
 

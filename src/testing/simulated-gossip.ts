@@ -1,10 +1,9 @@
-import { type Either, isLeft, right } from 'fp-ts/lib/Either.js'
+import { type Either, right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Message } from '../core/protocol/message.js'
-import { tolerated } from '../network/transport/tcp/gossip-connection.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
-import type { Codec, Encoded, Received, WireError } from '../network/transport/transport.js'
+import type { Encoded, Received, Session, Sessions, WireError } from '../network/transport/transport.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
@@ -13,14 +12,16 @@ import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js
 export interface GossipNetwork extends Links {
   readonly encodes: boolean
   readonly count: (message: Message, from: Address, to: Address) => number
-  readonly intercepted: (frame: Encoded, from: Address, to: Address, message: Message) => readonly Encoded[]
+  readonly intercepted: (frame: Encoded, from: Address, to: Address) => readonly Encoded[]
 }
 
 /** What one end of a connection for gossip needs of its transport. */
 export interface GossipHandler {
   readonly network: GossipNetwork
   readonly time: NodeTime
-  readonly codec: Codec
+  readonly sessions: Sessions
+  /** Left out for an inbound connection. */
+  readonly dialled?: Address
   /** The connection closes if nothing arrives for this time. */
   readonly idleTimeoutMs: number
   /** Whether it stays open although it is idle. It still closes if the peer has not answered the last message. */
@@ -30,19 +31,30 @@ export interface GossipHandler {
   readonly ended: (lost: string | undefined) => void
 }
 
-/** Gossip over one end of a simulated connection, with the timeouts of the TCP transport. It encodes and decodes the messages. */
+/** Gossip over one end of a simulated connection, with the timeouts of the TCP transport. */
 export class SimulatedGossip implements SocketEvents {
-  /** The messages that wait for the connection, and their sizes. They are not encoded yet, because the keys may change. */
+  /** The messages that wait for the connection, and their sizes. */
   #waiting: (readonly [Message, number])[] | undefined = []
-  #stage: 'open' | 'ends-when-connected' | 'ended' = 'open'
+  #stage: 'open' | 'stops-when-connected' | 'ended' = 'open'
   #awaitsAnswer = false
   #dueMs = Infinity
   #timer: Subscription | undefined
+  readonly #session: Session
 
   constructor(
     private readonly socket: SimulatedSocket,
     private readonly handler: GossipHandler,
-  ) {}
+  ) {
+    this.#session = handler.sessions.open({
+      dialled: handler.dialled,
+      write: (frame) => this.#writeEncoded(frame),
+      received: (content) => this.#emit(content),
+      close: () => {
+        this.end()
+        socket.close()
+      },
+    })
+  }
 
   /** The connection is established. */
   connected(): this {
@@ -50,7 +62,7 @@ export class SimulatedGossip implements SocketEvents {
     this.#waiting = undefined
     this.#postponeTimeout()
     for (const [message, bytes] of waiting) this.#write(message, bytes)
-    if (this.#stage === 'ends-when-connected') this.end()
+    if (this.#stage === 'stops-when-connected') this.#session.end()
     return this
   }
 
@@ -61,10 +73,15 @@ export class SimulatedGossip implements SocketEvents {
     else this.#waiting.push([message, bytes])
   }
 
+  /** The transport closes. The messages that wait for the connection or for its handshake still leave. */
+  stop(): void {
+    if (this.#waiting === undefined) this.#session.end()
+    else if (this.#stage === 'open') this.#stage = 'stops-when-connected'
+  }
+
   /** Closes after the queued messages. Answers are still read for `lingerMs`. */
   end(): void {
     if (this.#stage === 'ended') return
-    if (this.#waiting !== undefined) return void (this.#stage = 'ends-when-connected')
     this.socket.end()
     this.closed(undefined)
     this.#dueMs = this.#nowMs + nssocketDefaults.lingerMs
@@ -74,12 +91,8 @@ export class SimulatedGossip implements SocketEvents {
     if (this.#stage !== 'ended') this.#postponeTimeout()
     else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
-    const content = this.#decode(frame)
-    this.handler.received({ from: formatAddress(this.socket.remote), content, reply: this.send })
-    if (isLeft(content) && !tolerated.includes(content.left.kind)) {
-      this.end()
-      this.socket.close()
-    }
+    if (typeof frame === 'string' || frame instanceof Uint8Array) this.#session.receive(frame)
+    else this.#emit(right(frame))
   }
 
   closed(lost: string | undefined): void {
@@ -90,17 +103,26 @@ export class SimulatedGossip implements SocketEvents {
   }
 
   #write(message: Message, bytes: number): void {
-    const { socket } = this
-    const { network, codec } = this.handler
-    this.#awaitsAnswer = true
-    if (this.#timer === undefined) this.#postponeTimeout()
-    if (!network.encodes) return void socket.write(message, bytes)
-    for (const frame of network.intercepted(codec.encode(message), socket.local, socket.remote, message))
-      socket.write(frame, Buffer.byteLength(frame))
+    if (this.handler.network.encodes) this.#session.send(message)
+    else this.#writeFrame(message, bytes)
   }
 
-  #decode(frame: Frame): Either<WireError, Message> {
-    return typeof frame === 'string' || frame instanceof Uint8Array ? this.handler.codec.decode(frame) : right(frame)
+  #writeEncoded(written: Encoded): void {
+    const { local, remote } = this.socket
+    for (const frame of this.handler.network.intercepted(written, local, remote))
+      this.#writeFrame(frame, Buffer.byteLength(frame))
+  }
+
+  #writeFrame(frame: Frame, bytes: number): void {
+    if (this.#stage === 'ended') return
+    this.#awaitsAnswer = true
+    if (this.#timer === undefined) this.#postponeTimeout()
+    this.socket.write(frame, bytes)
+  }
+
+  #emit(content: Either<WireError, Message>): void {
+    const { dialled = this.socket.remote, received } = this.handler
+    received({ from: formatAddress(dialled), remote: formatAddress(this.socket.remote), content, reply: this.send })
   }
 
   /** A timer that is running stays, and starts again for the rest of the time when it fires. */

@@ -21,12 +21,7 @@ export interface SimulatedNetworkOptions extends LinksOptions {
 export type Tap = (message: Message, from: Address, to: Address) => void
 
 /** Sees each encoded gossip frame as it enters a connection. It may return the frames that travel in its place. */
-export type Interceptor = (
-  frame: Encoded,
-  from: Address,
-  to: Address,
-  message: Message,
-) => readonly Encoded[] | undefined
+export type Interceptor = (frame: Encoded, from: Address, to: Address) => readonly Encoded[] | undefined
 
 /**
  * A network in virtual time that behaves as TCP does. Gossip and messages travel over connections, whole, once and in order. Loss, cuts
@@ -88,8 +83,8 @@ export class SimulatedNetwork extends Links {
   }
 
   /** @internal */
-  intercepted(frame: Encoded, from: Address, to: Address, message: Message): readonly Encoded[] {
-    return this.#interceptor?.(frame, from, to, message) ?? [frame]
+  intercepted(frame: Encoded, from: Address, to: Address): readonly Encoded[] {
+    return this.#interceptor?.(frame, from, to) ?? [frame]
   }
 
   /** @internal The hosts behind a DNS name; empty for any other host. */

@@ -1,13 +1,12 @@
-import { isRight, right } from 'fp-ts/lib/Either.js'
+import { right } from 'fp-ts/lib/Either.js'
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
-import { isHandshakeRefusal } from '../core/protocol/codec.js'
 import type { Message } from '../core/protocol/message.js'
 import { BindError } from '../lib/errors.js'
 import type { Attach, Connections } from '../network/channels/connections.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import { maxIdle } from '../network/transport/tcp/pool.js'
-import type { Codec, Received, Route, Transport, TransportProblem } from '../network/transport/transport.js'
+import type { Received, Route, Sessions, Transport, TransportProblem } from '../network/transport/transport.js'
 import type { NodeTime } from './node-time.js'
 import { type GossipHandler, type GossipNetwork, SimulatedGossip } from './simulated-gossip.js'
 import { type DialEvents, type Listener, SimulatedSocket, type SocketEvents } from './simulated-socket.js'
@@ -39,7 +38,7 @@ export class SimulatedTransport implements Transport {
   /** The connection for each dialled address. In order of use, the longest unused first. */
   readonly #pool = new Map<string, SimulatedGossip>()
   #acceptChannel: Attach | undefined
-  #port: { readonly codec: Codec; readonly bound: Address } | undefined
+  #port: { readonly sessions: Sessions; readonly bound: Address } | undefined
   #stage: 'open' | 'closed' | 'crashed' = 'open'
 
   /** @internal */
@@ -49,13 +48,13 @@ export class SimulatedTransport implements Transport {
   ) {}
 
   /** Binds synchronously, because virtual time cannot wait for a promise. Throws a `BindError` on failure. */
-  bind(codec: Codec, address: Address): Address {
+  bind(sessions: Sessions, address: Address): Address {
     const refuse = (why: string): BindError => new BindError(`cannot listen on ${formatAddress(address)}: ${why}`)
     if (this.#stage !== 'open') throw refuse('this transport was closed; make a new one')
     if (this.#port !== undefined) throw refuse('this transport listens already; make another one')
     if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
     const bound = this.network.bind(address, this)
-    this.#port = { codec, bound }
+    this.#port = { sessions, bound }
     this.connections = {
       listen: (_, attach) => this.#listenForChannels(bound, attach),
       dial: (to, attach, failed) => this.#dialChannel(this.#socket(bound, to), attach, failed),
@@ -64,7 +63,7 @@ export class SimulatedTransport implements Transport {
   }
 
   // eslint-disable-next-line @typescript-eslint/require-await -- so that a refusal is a rejection, as it is with sockets
-  readonly listen = async (codec: Codec, address: Address): Promise<Address> => this.bind(codec, address)
+  readonly listen = async (sessions: Sessions, address: Address): Promise<Address> => this.bind(sessions, address)
 
   readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
     if (this.#stage !== 'open') return
@@ -74,7 +73,7 @@ export class SimulatedTransport implements Transport {
       return void this.time.schedule(() => this.#report('unreachable', address, detail))
     }
     const pooled = route === 'any' ? this.#pool.get(address) : undefined
-    const gossip = pooled ?? this.#dialGossip(this.#socket(this.#port.bound, to), this.#port.codec, address, route)
+    const gossip = pooled ?? this.#dialGossip(this.#socket(this.#port.bound, to), this.#port.sessions, to, route)
     if (route === 'any') {
       this.#pool.delete(address)
       this.#pool.set(address, gossip)
@@ -88,7 +87,7 @@ export class SimulatedTransport implements Transport {
   readonly close = (): Promise<void> => {
     if (this.#stage === 'open' && this.#port !== undefined) this.network.unbind(this.#port.bound)
     if (this.#stage === 'open') this.#stage = 'closed'
-    for (const gossip of this.#gossips) gossip.end()
+    for (const gossip of this.#gossips) gossip.stop()
     this.#received.complete()
     this.#problems.complete()
     return Promise.resolve()
@@ -132,12 +131,12 @@ export class SimulatedTransport implements Transport {
     const { time } = this
     const [port, attach, sockets] = [this.#port, this.#acceptChannel, this.#sockets]
     if (protocol === 'channel') return attach && { time, sockets, accept: (socket) => channelOn(socket, attach) }
-    return port && { time, sockets, accept: (socket) => this.#acceptGossip(socket, port.codec) }
+    return port && { time, sockets, accept: (socket) => this.#acceptGossip(socket, port.sessions) }
   }
 
-  #acceptGossip(socket: SimulatedSocket, codec: Codec): SocketEvents {
+  #acceptGossip(socket: SimulatedSocket, sessions: Sessions): SocketEvents {
     const gossip: SimulatedGossip = this.#gossipOn(socket, {
-      codec,
+      sessions,
       idleTimeoutMs: nssocketDefaults.inboundIdleTimeoutMs,
       received: (received) => this.#received.next(received),
       ended: () => this.#gossips.delete(gossip),
@@ -145,15 +144,17 @@ export class SimulatedTransport implements Transport {
     return gossip.connected()
   }
 
-  #dialGossip(socket: SimulatedSocket, codec: Codec, address: string, route: Route): SimulatedGossip {
+  #dialGossip(socket: SimulatedSocket, sessions: Sessions, to: Address, route: Route): SimulatedGossip {
+    const address = formatAddress(to)
     const gossip: SimulatedGossip = this.#gossipOn(socket, {
-      codec,
+      sessions,
+      dialled: to,
       idleTimeoutMs: nssocketDefaults.idleTimeoutMs,
       isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),
       received: (received) => {
         this.#received.next(received)
-        // A connection to a seed serves one exchange.
-        if (route === 'new' && !isHandshake(received)) this.network.later(() => gossip.end(), 0)
+        // A new route serves one exchange.
+        if (route === 'new') this.network.later(() => gossip.end(), 0)
       },
       ended: (lost) => {
         this.#gossips.delete(gossip)
@@ -196,8 +197,6 @@ export class SimulatedTransport implements Transport {
     this.#problems.next({ kind, address, outbound: true, refused, detail })
   }
 }
-
-const isHandshake = ({ content }: Received): boolean => isRight(content) && isHandshakeRefusal(content.right)
 
 const channelOn = (socket: SimulatedSocket, attach: Attach): SocketEvents => {
   const { received, drained, closed } = attach({

@@ -2,7 +2,7 @@ import assert from 'node:assert'
 import type { MembershipEvent } from '../../src/core/events.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { Json } from '../../src/core/lib/json.js'
-import { codecOf } from '../../src/api/security/codec-of.js'
+import { jsonCodec } from '../../src/network/wire/codec.js'
 import { parseOptions } from '../../src/api/options/parse.js'
 import type { FlatOptions } from '../../src/api/options/config.js'
 import type { Gossip } from '../../src/api/types.js'
@@ -35,7 +35,7 @@ interface Plan {
 export const observed = (options: FlatOptions = {}, { link = {}, seed = 1, checked = true }: Plan = {}) => {
   const config = parseOptions({ cluster: 'simulation' }, options)
   if (config._tag === 'Left') throw new Error(config.left)
-  const check = safetyCheckers(() => config.right.settings, codecOf(config.right))
+  const check = safetyCheckers(() => config.right.settings, jsonCodec(config.right.settings.maxMessageBytes))
   const events: Event[] = []
   const violations: Violation[] = []
   const cluster: SimulatedCluster = new SimulatedCluster({

@@ -9,6 +9,7 @@ import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
 import type { Received, TransportProblem } from '../../src/network/transport/transport.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
+import { testSessions } from '../network/transport/json-codec.js'
 import { message } from '../network/transport/messages.js'
 
 const port = 7000
@@ -22,7 +23,7 @@ const make = (link: Partial<LinkRule> = {}, hosts: readonly string[] = ['a', 'b'
   const problems: (TransportProblem & { atMs: number })[] = []
   const open = (host: string, time = new NodeTime(scheduler)) => {
     const transport = network.transport(time)
-    transport.bind(codec, { host, port })
+    transport.bind(testSessions(codec), { host, port })
     transport.received$.subscribe(({ from, content }) => {
       if (content._tag === 'Left' || content.right.type !== 'digest') throw new Error('not a digest')
       told.push(`${scheduler.now()} ${from.slice(0, -5)}>${host} ${content.right.exchange}`)

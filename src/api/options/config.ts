@@ -4,7 +4,6 @@ import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit, AllOptions, Limits, Tuning } from './options.js'
 import type { Addresses } from './addresses.js'
-import { sealBytes } from '../../network/security/sealed-frame.js'
 import type { Schema } from './schema.js'
 
 /** The validated options, with defaults. */
@@ -15,8 +14,6 @@ export interface Config extends Addresses {
   readonly roles: readonly string[]
   readonly settings: Settings
   readonly roundJitterMs: number
-  /** The maximum size of a message on the wire. `settings.maxMessageBytes` excludes the overhead of encryption. */
-  readonly maxMessageBytes: number
   readonly maxEntryBytes: number
   readonly maxKeyBytes: number
   readonly maxDepth: number
@@ -57,7 +54,6 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed, addresses: Addres
   name: all.name,
   roles: [...new Set(all.roles)],
   roundJitterMs: all.roundJitterMs,
-  maxMessageBytes: all.maxMessageBytes,
   maxEntryBytes: all.maxEntryBytes,
   maxKeyBytes: all.maxKeyBytes,
   maxDepth: all.maxDepth,
@@ -66,8 +62,6 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed, addresses: Addres
   keys: keys === undefined ? undefined : () => (isObservable(keys) ? keys : of(keys)),
   settings: {
     ...all,
-    // what encryption adds must fit into a message, too
-    maxMessageBytes: all.maxMessageBytes - (keys === undefined ? 0 : sealBytes),
     phi: {
       distribution: all.phiDistribution,
       minDeviationMs: all.phiMinDeviationMs,

@@ -78,7 +78,7 @@ const adviceFor = (name: string): string => {
 }
 
 const checkEntrySize = (config: Config): E.Either<string, Config> => {
-  const maxBytes = Math.floor(config.maxMessageBytes / 4)
+  const maxBytes = Math.floor(config.settings.maxMessageBytes / 4)
   if (config.maxEntryBytes <= maxBytes) return E.right(config)
   return E.left(
     `option "limits.maxEntryBytes" (${config.maxEntryBytes}) must be at most a quarter of "limits.maxMessageBytes": ${maxBytes}`,

@@ -20,11 +20,14 @@ export function admitted(received$: Observable<Received>, admit: Admit | undefin
   )
 }
 
-const faultOf = ({ from, content, names }: Received, admit: Admit | undefined): WireError | undefined => {
+const faultOf = (
+  { from, remote = from, content, names }: Received,
+  admit: Admit | undefined,
+): WireError | undefined => {
   if (isLeft(content)) return undefined
   // Stryker disable next-line ConditionalExpression: the shortcut only saves parsing the address of each message
   if (names === undefined && admit === undefined) return undefined
-  return admissionFault(content.right.sender.name, parseAddress(from)?.host ?? from, names, admit)
+  return admissionFault(content.right.sender.name, parseAddress(remote)?.host ?? remote, names, admit)
 }
 
 /** Why a sender may not take part, if there is a reason. `names` are those in its certificate. */

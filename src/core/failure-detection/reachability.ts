@@ -44,7 +44,7 @@ export class Reachability {
     const pending = exchange === undefined ? undefined : this.exchange.initiator.pending.settle(exchange)
     // A node that cannot read a digest does not know the number of its exchange.
     const address = exchange === undefined ? from : pending?.to
-    if (address !== undefined && reason !== 'name' && reason !== 'receiver') {
+    if (address !== undefined && reason !== 'name') {
       this.seeds.refused(address, reason === 'cluster', this.context.now.monotonicMs)
     }
     if (pending === undefined) return false

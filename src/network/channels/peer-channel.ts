@@ -8,7 +8,14 @@ import { messageOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
 import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
 import type { Connections, FrameConnection } from './connections.js'
-import { maxHandshakeBytes, readRefusal, recordOverheadBytes, Records, Refusal, refusalRecord } from './records.js'
+import {
+  maxHandshakeBytes,
+  readRefusal,
+  recordOverheadBytes,
+  Records,
+  Refusal,
+  refusalRecord,
+} from '../security/records.js'
 
 /** What all channels of a node share. */
 export interface ChannelContext extends ChannelOptions {
@@ -56,7 +63,7 @@ export class PeerChannel implements Channel {
   ) {
     this.peer = dialled?.peer ?? ''
     this.#events = dialled?.events
-    this.#records = new Records(context.keyring, dialled !== undefined)
+    this.#records = new Records(context.keyring, 'channel', dialled !== undefined)
     this.#timeout = context.scheduler.schedule(
       () => this.#fail(`no handshake in ${handshakeTimeoutMs} ms`),
       handshakeTimeoutMs,

@@ -7,7 +7,7 @@ import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
 import type { TransportProblem } from '../transport/transport.js'
 import type { ChannelEvents } from './channel.js'
 import type { Attach, Connections } from './connections.js'
-import { maxHandshakeBytes } from './records.js'
+import { maxHandshakeBytes } from '../security/records.js'
 
 /** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */
 const maxBacklogBytes = 64 * 1024 * 1024
@@ -48,7 +48,7 @@ const handlerOf = (connection: Connection, attach: Attach): Handler => {
   const handler: Handler = {
     maxFrameBytes: maxHandshakeBytes,
     idleTimeoutMs: Infinity,
-    closesItself: true,
+    stop: () => undefined, // the channel closes it after its last frames
     received: (frame) => {
       if (isBinary(frame)) events.received(frame.subarray(binaryHeaderBytes))
       else connection.drop('socket-error', 'a line of text on a connection for messages')

@@ -9,11 +9,11 @@ export type KeyId = string
 /** Bytes of a key's id on the wire. */
 export const keyIdBytes = 4
 
-/** The random bytes that a sender contributes to a secret. */
+/** The random bytes that each end of a connection contributes to a secret. */
 export const saltBytes = 16
 
 /** Each use has its own secrets, so bytes that were encrypted for one fail authentication in all others. */
-export type SecretUse = 'gossip' | 'channel dialler' | 'channel acceptor'
+export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
 
 /**
  * A key that all nodes of a cluster share.
@@ -31,7 +31,7 @@ export class ClusterKey {
   }
 
   /**
-   * Derives a secret for one use (HKDF, RFC 5869). No two senders share a secret, so a counter is a safe nonce. Random nonces under
+   * Derives a secret for one use (HKDF, RFC 5869). No two connections share a secret, so a counter is a safe nonce. Random nonces under
    * one key would repeat in a large cluster within days.
    *
    * @param salt In hexadecimal digits.

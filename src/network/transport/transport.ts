@@ -1,15 +1,18 @@
 import type { Either } from 'fp-ts/lib/Either.js'
 import type { Observable, ObservableInput } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
-import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
+import type { Encoded, WireError } from '../../core/protocol/codec.js'
 import type { Message } from '../../core/protocol/message.js'
+import type { Session, SessionConnection, Sessions } from '../security/session.js'
 
-export type { Codec, Encoded, WireError }
+export type { Encoded, Session, SessionConnection, Sessions, WireError }
 
 /** A received message, with a function to answer it. */
 export interface Received {
-  /** The source `host:port` on the network. It may differ from the address that the peer advertises. */
+  /** The `host:port` that this node dialled, or the source of an inbound connection. The peer may advertise another address. */
   readonly from: string
+  /** The IP address and port of the other end, for `admit`. The default is `from`. */
+  readonly remote?: string | undefined
   /** The decoded message, or why it is invalid. */
   readonly content: Either<WireError, Message>
   /** The names in the sender's certificate. Left out if the transport uses no certificates. */
@@ -22,8 +25,8 @@ export interface Received {
  * How a message gets to its address.
  *
  * - `any`: over the connection that is open, if there is one.
- * - `new`: by a new name lookup and a new connection. An address may stand for several nodes, as a
- *   DNS name or a load balancer does: only a new route can lead to another one of them.
+ * - `new`: by a new name lookup and a connection of its own, which ends after the first answer. So the message waits behind no other.
+ *   An address may stand for several nodes, as a DNS name or a load balancer does: only a new route can lead to another one of them.
  */
 export type Route = 'any' | 'new'
 
@@ -50,8 +53,8 @@ export interface TransportProblem {
 }
 
 /**
- * Carries messages with the guarantees of datagrams: they may be lost, repeated, delayed and reordered, but never cut. A
- * transport opens nothing before `listen`. Its streams are hot, never error, and complete on `close`.
+ * Carries the frames of sessions over connections: whole, once and in order. A connection may end at any time, and lose its last
+ * frames. A transport opens nothing before `listen`. Its streams are hot, never error, and complete on `close`.
  */
 export interface Transport {
   /** Whether the transport encrypts its traffic or keeps it inside the process. */
@@ -60,11 +63,8 @@ export interface Transport {
    * Binds. Rejects with a `BindError` when it cannot. Resolves to the bound address, in which port 0 has become a real one.
    * A wrapper around a built-in transport resolves to the same object, so that messages find the transport's TCP port.
    */
-  readonly listen: (codec: Codec, bind: Address) => Promise<Address>
-  /**
-   * Sends a message, which may get lost. Never throws and never waits. `route` is `any` unless given. Pass the message to the
-   * codec unchanged, also in `reply`: replay protection needs all its properties.
-   */
+  readonly listen: (sessions: Sessions, bind: Address) => Promise<Address>
+  /** Passes a message to the session of a connection to that address. Never throws and never waits. `route` is `any` unless given. */
   readonly send: (to: Address, message: Message, route?: Route) => void
   /** Called with the host of each peer that joins or restarts. A transport may resolve it now, to be ready for a DNS outage. */
   readonly prefetch?: (host: string) => void

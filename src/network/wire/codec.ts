@@ -1,6 +1,7 @@
-import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
+import { chain, type Either, left, mapLeft, right } from 'fp-ts/lib/Either.js'
+import { pipe } from 'fp-ts/lib/function.js'
 import * as t from 'io-ts'
-import type { Encoded, TextCodec, WireError } from '../../core/protocol/codec.js'
+import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
 import type { Message } from '../../core/protocol/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/protocol/version.js'
 import { fitsBytes, wireLimits } from './bytes.js'
@@ -13,13 +14,10 @@ import { integer } from './scalars.js'
  *
  * @example jsonCodec().decode('{"v":2,"t":"digest"}') // left({ kind: 'unknown-version', ... })
  */
-export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): TextCodec => ({
+export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): Codec => ({
   maxMessageBytes,
   encode: rememberingLast(encode),
-  decode: (data) => {
-    const json = parse(data, maxMessageBytes)
-    return isLeft(json) ? json : decode(json.right)
-  },
+  decode: (data) => pipe(parse(data, maxMessageBytes), chain(decode)),
 })
 
 /** The size of a message without encryption. */
@@ -30,7 +28,7 @@ const codecOf = (type: Message['type']) => messages[type] as t.Type<Message, unk
 const encode = (message: Message): string => JSON.stringify(codecOf(message.type).encode(message))
 
 /** A push goes to several peers in a row. */
-const rememberingLast = (encode: TextCodec['encode']): TextCodec['encode'] => {
+const rememberingLast = (encode: Codec['encode']): Codec['encode'] => {
   let last: { readonly message: Message; readonly text: string } | undefined
   return (message) => {
     if (last?.message !== message) last = { message, text: encode(message) }
@@ -64,19 +62,24 @@ const header = t.type(
 
 const knownType = t.keyof(messages)
 
-const decode = (json: unknown): Either<WireError, Message> => {
-  const start = header.decode(json)
-  if (isLeft(start)) return wrongShape(start.left)
-  const { v, vs, t: type } = start.right
+const decode = (json: unknown): Either<WireError, Message> =>
+  pipe(
+    header.decode(json),
+    mapLeft(wrongShape),
+    chain(readableType),
+    chain((type) => pipe(codecOf(type).decode(json), mapLeft(wrongShape))),
+  )
+
+/** The type of a message, if this release can read it. A refusal has the same form in every version. */
+const readableType = ({ v, vs, t: type }: t.TypeOf<typeof header>): Either<WireError, Message['type']> => {
   if (type !== 'refusal' && commonVersion([v, v]) === undefined) {
     const versions = vs ?? [v, v]
     const detail = `it speaks ${formatVersions(versions)}, this node ${formatVersions(protocolVersions)}`
     return left({ kind: 'unknown-version', detail, versions })
   }
-  if (!knownType.is(type)) return left({ kind: 'unknown-type', detail: `a message of the type ${describe(type)}` })
-  const message = codecOf(type).decode(json)
-  return isLeft(message) ? wrongShape(message.left) : message
+  return knownType.is(type)
+    ? right(type)
+    : left({ kind: 'unknown-type', detail: `a message of the type ${describe(type)}` })
 }
 
-const wrongShape = (errors: t.Errors): Either<WireError, never> =>
-  left({ kind: 'wrong-shape', detail: firstError(errors) })
+const wrongShape = (errors: t.Errors): WireError => ({ kind: 'wrong-shape', detail: firstError(errors) })

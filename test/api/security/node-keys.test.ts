@@ -59,8 +59,8 @@ describe('a stream of key lists', () => {
   })
 
   test('that has not emitted prevents the synchronous start of a simulation', () => {
-    const node = cluster.make('a', { encryptionKeys: NEVER }) as unknown as Pick<GossipInstance<AnyValues>, 'codec'>
-    expect(() => node.codec()).toThrow('has not emitted a list yet')
+    const node = cluster.make('a', { encryptionKeys: NEVER }) as unknown as Pick<GossipInstance<AnyValues>, 'sessions'>
+    expect(() => node.sessions()).toThrow('has not emitted a list yet')
   })
 
   test('that has not emitted delays start(), which rejects on stop()', async () => {

@@ -327,7 +327,7 @@ describe('set and delete with --map', () => {
     const tcp = nssocketTransport()
     const hang = new Subject<void>()
     const transport: Transport = {
-      listen: (codec, bind) => tcp.listen(codec, bind),
+      listen: (sessions, bind) => tcp.listen(sessions, bind),
       send: (to, message, route) => tcp.send(to, message, route),
       close: (flushMs) => tcp.close(flushMs),
       problems$: tcp.problems$,

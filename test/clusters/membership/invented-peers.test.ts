@@ -1,5 +1,6 @@
 import type { Message } from '../../../src/core/protocol/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
+import { testSessions } from '../../network/transport/json-codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { delta } from '../../core/support/make.js'
 
@@ -17,7 +18,7 @@ describe.each(['rumor', 'deltas', 'reply'] as const)('peers that a stranger inve
     )
     const message = { type, cluster: 'simulation', sender, deltas, exchange: 1, rows: [] } as Message
     const stranger = cluster.network.transport()
-    stranger.bind(jsonCodec(), { host: 'stranger', port: 7000 })
+    stranger.bind(testSessions(jsonCodec()), { host: 'stranger', port: 7000 })
 
     for (let i = 0; i < 5; i++) {
       stranger.send(a.address, message)

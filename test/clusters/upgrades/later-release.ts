@@ -1,7 +1,6 @@
 import { isRight, left } from 'fp-ts/lib/Either.js'
 import { formatAddress } from '../../../src/core/lib/address.js'
-import type { TextCodec } from '../../../src/core/protocol/codec.js'
-import type { Message } from '../../../src/core/protocol/message.js'
+import type { Codec } from '../../../src/core/protocol/codec.js'
 import { commonVersion, type VersionRange } from '../../../src/core/protocol/version.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 
@@ -15,24 +14,22 @@ interface Parsed {
 const current = jsonCodec()
 
 /**
- * The codec of an imagined later release that follows docs/guides/upgrades.md. It makes each kind of change that the page allows:
+ * The codec of one connection of an imagined later release that follows docs/guides/upgrades.md. It makes each kind of change that the page allows:
  *
  * - All its messages have a new property.
  * - Every third rumor has the new type `hint`.
  * - Its version 2 nests the message in `body`, so that version 1 cannot read it.
  *
- * @param written Receives the destination and the version of each message.
+ * @param written Receives the destination and the version of each message, once the other end has been heard.
  */
-export const laterCodec = (vs: VersionRange, written: (to: string, version: number) => void): TextCodec => {
-  const announced = new Map<string, VersionRange>()
+export const laterCodec = (vs: VersionRange, written: (to: string, version: number) => void): Codec => {
+  let other: { readonly address: string; readonly versions: VersionRange } | undefined
   let rumors = 0
   return {
     ...current,
     encode: (message) => {
-      const to = destinationOf(message)
-      const theirs = announced.get(to)
-      const v = (theirs && commonVersion(theirs, vs)) ?? vs[0]
-      written(to, v)
+      const v = (other && commonVersion(other.versions, vs)) ?? vs[0]
+      if (other !== undefined) written(other.address, v)
       const t = message.type === 'rumor' && ++rumors % 3 === 0 ? 'hint' : message.type
       const body = { ...(JSON.parse(current.encode(message)) as object), zone: { name: 'eu-1' } }
       return JSON.stringify(v === 1 || t === 'refusal' ? { ...body, v, vs, t } : { v, vs, t, body })
@@ -44,13 +41,8 @@ export const laterCodec = (vs: VersionRange, written: (to: string, version: numb
         return left({ kind: 'unknown-version', detail: `version ${v}`, versions: theirs })
       }
       const decoded = current.decode(JSON.stringify({ ...body, v: 1, t: t === 'hint' ? 'rumor' : t }))
-      if (isRight(decoded)) announced.set(formatAddress(decoded.right.sender.address), theirs)
+      if (isRight(decoded)) other = { address: formatAddress(decoded.right.sender.address), versions: theirs }
       return decoded
     },
   }
-}
-
-const destinationOf = (message: Message): string => {
-  if (message.type === 'digest') return message.to
-  return message.receiver === undefined ? '' : formatAddress(message.receiver.address)
 }

@@ -1,15 +1,14 @@
-import type * as Codecs from '../../../src/api/security/codec-of.js'
-import { codecOf } from '../../../src/api/security/codec-of.js'
 import { commonVersion, type VersionRange } from '../../../src/core/protocol/version.js'
 import { generateKey } from '../../../src/network/security/key.js'
-import { SealingCodec } from '../../../src/network/security/sealing-codec.js'
+import type * as Session from '../../../src/network/security/session.js'
+import { sessionsOf } from '../../../src/network/security/session.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 import { closeAll, listening, several } from '../../network/transport/sockets.js'
 import { laterCodec } from './later-release.js'
 
-jest.mock('../../../src/api/security/codec-of.js')
-const actual = jest.requireActual<typeof Codecs>('../../../src/api/security/codec-of.js')
+jest.mock('../../../src/network/security/session.js')
+const actual = jest.requireActual<typeof Session>('../../../src/network/security/session.js')
 
 const hosts = ['a', 'b', 'c', 'd']
 
@@ -24,10 +23,12 @@ class Deployment {
   /** Starts or replaces a node. Without `later` it runs this release. */
   deploy(host: string, later?: VersionRange, seeds = this.cluster.names.filter((name) => name !== host)): void {
     if (this.cluster.names.includes(host)) this.cluster.leave(host)
-    const text = later && laterCodec(later, (to, version) => this.written.push({ to, version }))
-    jest
-      .mocked(codecOf)
-      .mockImplementation(text ? (_, keyring, wallMs) => new SealingCodec(text, keyring!, wallMs!) : actual.codecOf)
+    const codecOf = ({ codec }: Session.SessionContext) =>
+      later === undefined ? codec : laterCodec(later, (to, version) => this.written.push({ to, version }))
+    jest.mocked(sessionsOf).mockImplementation((context) => ({
+      ...actual.sessionsOf(context),
+      open: (connection) => actual.sessionsOf({ ...context, codec: codecOf(context) }).open(connection),
+    }))
     const gossip = this.cluster.start(host, { seeds })
     gossip.failures$.subscribe(({ peer }) => this.problems.push(`${host} saw ${peer} fail`))
     if (later === undefined) gossip.diagnostics$.subscribe(({ message }) => this.problems.push(message))
@@ -101,6 +102,7 @@ test('a node without a common version cannot join, and the diagnostic names both
 afterEach(closeAll)
 
 test('a TCP connection delivers the message that follows an unknown type and an unknown version', async () => {
+  jest.mocked(sessionsOf).mockImplementation(actual.sessionsOf)
   const json = jsonCodec()
   const unknown = ['{"v":1,"t":"hint"}', '{"v":2,"vs":[1,2],"t":"rumor"}']
   const old = await listening({}, json)

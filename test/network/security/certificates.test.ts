@@ -12,7 +12,7 @@ import {
 } from '../../../src/index.js'
 import { ConfigError } from '../../../src/lib/errors.js'
 import { readCertificate } from '../../../src/network/transport/tcp/tls/certificate.js'
-import { jsonCodec } from '../transport/json-codec.js'
+import { testSessions } from '../transport/json-codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll, listening, next } from '../transport/sockets.js'
 import { makeAuthority } from './certificates.js'
@@ -62,7 +62,7 @@ test('a paused process is not unreachable, although its TLS handshake times out'
   const transport = nssocketTransport({ tls: a, connectTimeoutMs: 100 })
   cleanUp(() => void paused.close())
   cleanUp(() => transport.close())
-  await transport.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })
+  await transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })
   transport.send({ host: '127.0.0.1', port: (paused.address() as AddressInfo).port }, message(1))
   expect(await next(transport.problems$)).toMatchObject({ kind: 'stalled' })
 })

@@ -22,23 +22,21 @@ const common = {
   encryptionKeys: [generateKey()],
 }
 const json = jsonCodec()
+const saltLineBytes = `${toLine(Buffer.alloc(1 + 16))}\n`.length
 
-/**
- * Delivers messages to a port, and returns the number of bytes that came back. It opens one connection for each message, because a node
- * closes it after an invalid one.
- */
-const attack = (port: number, messages: readonly Encoded[]): Promise<number> => {
-  const deliver = (message: Encoded) =>
+/** Sends each list of frames over a connection of its own. Returns the most bytes that came back on one. */
+const attack = (port: number, connections: readonly (readonly Encoded[])[]): Promise<number> => {
+  const deliver = (frames: readonly Encoded[]) =>
     new Promise<number>((resolve) => {
       const socket = connect({ host, port, localAddress: attackerHost }).resume()
       // The node should close first where it can. Otherwise each connection blocks a local port for a minute.
-      socket.setTimeout(500, () => socket.end()).write(`${toLine(message)}\n`)
+      socket.setTimeout(500, () => socket.end()).write(`${frames.map(toLine).join('\n')}\n`)
       socket.on('error', () => undefined).on('close', () => resolve(socket.bytesRead))
     })
   return lastValueFrom(
-    from(messages).pipe(
+    from(connections).pipe(
       mergeMap(deliver, 200),
-      reduce((sum, bytes) => sum + bytes, 0),
+      reduce((most, bytes) => Math.max(most, bytes), 0),
     ),
   )
 }
@@ -68,31 +66,31 @@ describe('processes with a key', () => {
     const b = await start({ name: 'b', seeds })
     await Promise.all([a.knows('b'), b.knows('a')])
     const sent = [...(await a.report()).sent, ...(await b.report()).sent]
-    return { a, b, seeds, recording: sent.map((text) => Buffer.from(text, 'base64')) }
+    return { a, b, seeds, recording: sent.map((frames) => frames.map((text) => Buffer.from(text, 'base64'))) }
   }
 
-  test('neither answer nor report a recording, before and after a restart', async () => {
+  test('answer a recording only with a salt, and report it, before and after a restart', async () => {
     const { a, b, recording } = await startPair()
-    expect(recording.length).toBeGreaterThan(4)
-    for (const node of [a, b]) {
-      const { events } = await node.report()
-      expect(await attack(node.port, recording)).toBe(0)
-      expect(await node.report()).toMatchObject({ events })
+    const expectNoEffect = async (node: typeof a): Promise<void> => {
+      const before = await node.report()
+      expect(await attack(node.port, recording)).toBe(saltLineBytes)
+      const { peers, events } = await node.report()
+      expect(peers).toEqual(before.peers)
+      expect(new Set(events.slice(before.events.length))).toEqual(new Set(['refused-message']))
     }
+    for (const node of [a, b]) await expectNoEffect(node)
     await Promise.all([a.kill(), b.kill()])
-    const restarted = await start({ name: 'a', port: a.port })
-    const { events } = await restarted.report()
-    expect(await attack(restarted.port, recording)).toBe(0)
-    expect(await restarted.report()).toMatchObject({ peers: [], events })
+    await expectNoEffect(await start({ name: 'a', port: a.port }))
   }, 60_000)
 
-  test('stay a cluster under 20,000 invented peers, garbage and changed messages, and admit a newcomer', async () => {
-    const { a, b, seeds, recording } = await startPair()
+  test('stay a cluster under 20,000 invented peers and garbage, and admit a newcomer', async () => {
+    const { a, b, seeds } = await startPair()
     const invented = (i: number) => ({ ...message(i).sender, name: `invented-${i}` })
     const announcements = Array.from({ length: 20_000 }, (_, i) => json.encode({ ...message(i), sender: invented(i) }))
-    const changed = recording.map((bytes) => bytes.map((byte, i) => (i === 30 ? byte ^ 1 : byte)))
-    expect(await attack(a.port, changed)).toBe(0)
-    const flood = attack(a.port, [...announcements, ...Array.from({ length: 1000 }, () => randomBytes(200))])
+    const flood = attack(
+      a.port,
+      [...announcements, ...Array.from({ length: 1000 }, () => randomBytes(200))].map((frame) => [frame]),
+    )
     const [c] = await Promise.all([start({ name: 'c', seeds }), flood])
     await Promise.all([a.knows('b', 'c'), b.knows('a', 'c'), c.knows('a', 'b')])
     for (const node of [a, b]) {

@@ -1,30 +1,33 @@
-import { isLeft, isRight } from 'fp-ts/lib/Either.js'
+import { isLeft } from 'fp-ts/lib/Either.js'
 import type { MembershipEvent } from '../../../src/core/events.js'
-import type { Codec, Encoded } from '../../../src/core/protocol/codec.js'
+import type { Encoded } from '../../../src/core/protocol/codec.js'
 import type { Delta, Message, Sender } from '../../../src/core/protocol/message.js'
 import { formatAddress } from '../../../src/core/lib/address.js'
 import type { Input } from '../../../src/core/step.js'
-import { plainCodec } from '../../../src/network/security/plain-codec.js'
+import type { Session, SessionConnection } from '../../../src/network/security/session.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 
 export const names = ['a', 'b', 'c'] as const
 export const nameOf = (host: string): string => `${host}:7000`
 export const attacker = { host: 'attacker', port: 1 }
-const codec = plainCodec(jsonCodec())
+const codec = jsonCodec()
 
 /** Three nodes that know each other, and an attacker on their network. */
 export class Scene {
   readonly cluster: SimulatedCluster
   readonly events: MembershipEvent[] = []
-  /** What each node has sent since the start, as it travelled. */
-  readonly recorded: { readonly from: string; readonly encoded: Encoded }[] = []
+  /** What each node has sent to each other one, as it travelled. Each salt starts a new recording. */
+  readonly recorded: { readonly from: string; readonly to: string; readonly frames: Encoded[] }[] = []
+  /** The frames that the attacker has received. */
+  readonly heard: Encoded[] = []
   /** Whether the attacker has read a value. */
   isRead = false
-  /** The messages of the attacker, valid or not, that have reached the state machine of a node. */
+  /** The messages of the attacker that have reached the state machine of a node. */
   readonly intrusions: Input[] = []
-  /** What the attacker's transport sends in place of a message. */
-  readonly #frames = new WeakMap<Message, Encoded>()
+  /** The frames that the attacker writes in place of a message. */
+  readonly #forgeries = new WeakMap<Message, readonly Encoded[]>()
+  #answers: (exchange: number) => readonly Message[] = () => []
   readonly #transport
 
   constructor(keys: readonly string[] | undefined) {
@@ -32,35 +35,44 @@ export class Scene {
       encode: true,
       options: { encryptionKeys: keys },
       watch: (_, input) => {
-        if ('channel' in input && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
+        if (input.kind === 'message' && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
       },
     })
-    this.cluster.network.intercept((encoded, from) => void this.recorded.push({ from: from.host, encoded }))
+    this.cluster.network.intercept((frame, { host: from }, { host: to }) => {
+      const last = frame[0] === 0 ? undefined : this.recorded.findLast((one) => one.from === from && one.to === to)
+      if (last === undefined) this.recorded.push({ from, to, frames: [frame] })
+      else last.frames.push(frame)
+    })
     for (const node of this.cluster.startMany(names)) node.set('owner', 'me')
     this.cluster.advanceBy(10_000)
     const { membership$ } = this.cluster.gossip('a')
     membership$.subscribe((event) => this.events.push(event))
     this.#transport = this.cluster.network.transport()
-    const sends: Codec = { ...codec, encode: (message) => this.#frames.get(message) ?? codec.encode(message) }
-    this.#transport.bind(sends, attacker)
-    this.#transport.received$.subscribe(({ content }) => {
-      this.isRead ||= isRight(content) && 'deltas' in content.right && content.right.deltas.length > 0
-    })
+    this.#transport.bind({ maxFrameBytes: Infinity, open: (connection) => this.#session(connection) }, attacker)
+  }
+
+  #session({ write, close }: SessionConnection): Session {
+    const receive = (frame: Encoded): void => {
+      this.heard.push(frame)
+      const content = codec.decode(frame)
+      if (isLeft(content)) return
+      const message = content.right
+      this.isRead ||= 'deltas' in message && message.deltas.length > 0
+      if (message.type === 'digest') this.#answers(message.exchange).map(codec.encode).forEach(write)
+    }
+    return { send: (message) => this.#forgeries.get(message)!.forEach(write), receive, end: close, waitingBytes: 0 }
   }
 
   /** The attacker answers each digest that it can read. */
   answerAs(answers: (exchange: number) => readonly Message[]): void {
-    this.#transport.received$.subscribe(({ content, reply }) => {
-      if (isLeft(content) || content.right.type !== 'digest') return
-      for (const answer of answers(content.right.exchange)) reply(answer)
-    })
+    this.#answers = answers
   }
 
-  /** The attacker sends something, by default to all nodes. */
-  send(encoded: Encoded, hosts: readonly string[] = names): void {
-    const anything = { type: 'deltas', cluster: '', sender: this.sender('a'), deltas: [] } as const
-    this.#frames.set(anything, encoded)
-    for (const host of hosts) this.#transport.send({ host, port: 7000 }, anything)
+  /** The attacker sends frames over a new connection, by default to all nodes. */
+  send(frames: readonly Encoded[], hosts: readonly string[] = names): void {
+    const message = { type: 'deltas', cluster: '', sender: this.sender('a'), deltas: [] } as const
+    this.#forgeries.set(message, [...frames])
+    for (const host of hosts) this.#transport.send({ host, port: 7000 }, message, 'new')
   }
 
   sender(host: string): Sender {
@@ -83,8 +95,11 @@ export class Scene {
     this.say({ type: 'rumor', cluster: 'simulation', sender, deltas })
   }
 
+  /** Sends a message as text, and as a plain record after a handshake. */
   say(message: Message): void {
-    this.send(codec.encode(message))
+    const text = codec.encode(message)
+    this.send([text])
+    this.send([Buffer.alloc(1 + 16), Buffer.from(`\x01${text}`)])
   }
 
   /** Whether node `a` sees the cluster as it is. */

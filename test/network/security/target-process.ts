@@ -8,22 +8,26 @@ export interface Report {
   readonly peers: readonly string[]
   /** The kinds of all membership events, updates and diagnostics. */
   readonly events: readonly string[]
-  /** All sent messages as a wiretap would record them, in base64. */
-  readonly sent: readonly string[]
+  /** The frames that it has sent on each connection, in base64. */
+  readonly sent: readonly (readonly string[])[]
 }
 
 const [options = ''] = process.argv.slice(2)
 const events: string[] = []
-const sent: string[] = []
+const sent: string[][] = []
 
 const inner = nssocketTransport()
-const listen: Transport['listen'] = (codec, bind) => {
-  const encode: typeof codec.encode = (message) => {
-    const encoded = codec.encode(message)
-    sent.push(Buffer.from(encoded).toString('base64'))
-    return encoded
+const listen: Transport['listen'] = (sessions, bind) => {
+  const open: typeof sessions.open = (connection) => {
+    const frames: string[] = []
+    sent.push(frames)
+    const write: typeof connection.write = (frame) => {
+      frames.push(Buffer.from(frame).toString('base64'))
+      connection.write(frame)
+    }
+    return sessions.open({ ...connection, write })
   }
-  return inner.listen({ ...codec, encode }, bind)
+  return inner.listen({ ...sessions, open }, bind)
 }
 const gossip = createGossip(JSON.parse(options) as GossipOptions, { transport: { ...inner, listen } })
 merge(gossip.membership$, gossip.updates$, gossip.diagnostics$).subscribe(({ kind }) => events.push(kind))

@@ -58,7 +58,7 @@ describe('an eavesdropper', () => {
     const startTapped = async (seeds: readonly string[]) => {
       const inner = nssocketTransport()
       let bound = { host, port: 1 }
-      const listen: Transport['listen'] = async (codec, bind) => (bound = await inner.listen(codec, bind))
+      const listen: Transport['listen'] = async (sessions, bind) => (bound = await inner.listen(sessions, bind))
       const wire = await tcpProxy(() => bound)
       return {
         wire,

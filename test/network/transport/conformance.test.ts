@@ -1,9 +1,10 @@
 // What the TCP transport and the network in memory must both do, so that a simulation says something about real sockets.
 import { lastValueFrom, merge, toArray } from 'rxjs'
 import { type Address, BindError, nssocketTransport, type TlsCredentials, type Transport } from '../../../src/index.js'
+import type { Keyring } from '../../../src/network/security/keyring.js'
 import { memoryNetwork } from '../../../src/testing/memory-network.js'
 import { makeAuthority } from '../security/certificates.js'
-import { jsonCodec } from './json-codec.js'
+import { jsonCodec, keyring, testSessions } from './json-codec.js'
 import { message } from './messages.js'
 import { cleanUp, closeAll, next, problem, several } from './sockets.js'
 
@@ -12,20 +13,22 @@ afterEach(closeAll)
 // Some tests use a port again after closing it. No other test binds this address, which only Linux has.
 const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
 const memory = memoryNetwork({ encode: true, latencyMs: 2 })
-const wire = jsonCodec()
 
 let tls: TlsCredentials
 beforeAll(async () => (tls = await (await makeAuthority()).issue('peer')))
 
-describe.each<[string, () => Transport]>([
-  ['TCP', () => nssocketTransport()],
-  ['TLS', () => nssocketTransport({ tls })],
-  ['the network in memory', () => memory.transport()],
-])('%s', (_, create) => {
+describe.each<[string, () => Transport, Keyring | undefined]>([
+  ['TCP', () => nssocketTransport(), undefined],
+  ['TCP with a key', () => nssocketTransport(), keyring],
+  ['TLS', () => nssocketTransport({ tls }), undefined],
+  ['the network in memory', () => memory.transport(), undefined],
+  ['the network in memory with a key', () => memory.transport(), keyring],
+])('%s', (_, create, keys) => {
+  const sessions = testSessions(jsonCodec(), keys)
   const listening = async (bind: Address = { host, port: 0 }) => {
     const transport = create()
     cleanUp(() => transport.close(0))
-    return { transport, address: await transport.listen(wire, bind) }
+    return { transport, address: await transport.listen(sessions, bind) }
   }
 
   test.each([host, '::1', 'localhost'])('carries a message, its reply and the answer to that at %s', async (at) => {
@@ -77,10 +80,10 @@ describe.each<[string, () => Transport]>([
 
   test('rejects a port in use, a second listen and a listen after close', async () => {
     const { transport, address } = await listening()
-    await expect(create().listen(wire, address)).rejects.toThrow(BindError)
-    await expect(transport.listen(wire, { host, port: 0 })).rejects.toThrow(BindError)
+    await expect(create().listen(sessions, address)).rejects.toThrow(BindError)
+    await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
     await transport.close()
-    await expect(transport.listen(wire, { host, port: 0 })).rejects.toThrow(BindError)
+    await expect(transport.listen(sessions, { host, port: 0 })).rejects.toThrow(BindError)
   })
 
   test('completes its streams when it closes, however often that is', async () => {

@@ -1,12 +1,10 @@
-import { left } from 'fp-ts/lib/Either.js'
 import { Socket } from 'node:net'
-import type { Codec } from '../../../src/network/transport/transport.js'
 import { Connection } from '../../../src/network/transport/tcp/connection.js'
 import { GossipConnection } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
 import { Watchdog } from '../../../src/network/transport/timeouts.js'
-import { jsonCodec } from './json-codec.js'
+import { testSessions } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 
 beforeEach(() => jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask'], now: 0 }))
@@ -16,7 +14,7 @@ afterEach(() => jest.useRealTimers())
 const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(resolve))
 
 /** An inbound connection that has 100 ms for its first message. */
-const newcomer = (codec: Codec = jsonCodec()) => {
+const newcomer = () => {
   const socket = new Socket()
   const events = {
     received: jest.fn(),
@@ -28,8 +26,8 @@ const newcomer = (codec: Codec = jsonCodec()) => {
   const limits = new InboundLimits(options, (_, kind, detail) => void events.problem(kind, detail))
   const context = { options, limits, report: events.problem, watchdog: new Watchdog(watched) }
   const connection = new Connection({ tcp: socket, stream: socket, remote: '10.0.0.1:1' }, context)
-  const { received } = new GossipConnection(connection, codec, events.received)
-  connection.use({ maxFrameBytes: 1e6, idleTimeoutMs: 1000, received, ended: events.ended })
+  const { handler } = new GossipConnection(connection, testSessions(), events.received)
+  connection.use({ ...handler, idleTimeoutMs: 1000, ended: events.ended })
   limits.add(socket)
   watched.push(connection)
   const says = async (text: string): Promise<void> => {
@@ -72,15 +70,5 @@ test('after a pause of this process, pending data is read before a timeout fires
   expect(events.received).toHaveBeenCalledTimes(1)
   expect(events.problem).not.toHaveBeenCalled()
   expect(events.ended).not.toHaveBeenCalled()
-  connection.destroy()
-})
-
-test('a connection stays open through 64 messages for an earlier run, and closes at the 65th', async () => {
-  const decode: Codec['decode'] = () => left({ kind: 'possible-replay', detail: 'for another run' })
-  const { connection, events, says } = newcomer({ ...jsonCodec(), decode })
-  await says(lineOf(message(1)).repeat(64))
-  expect(events.ended).not.toHaveBeenCalled()
-  await says(lineOf(message(1)).repeat(64))
-  expect(events.received).toHaveBeenCalledTimes(65)
   connection.destroy()
 })

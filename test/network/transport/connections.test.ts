@@ -1,7 +1,7 @@
 import { once } from 'node:events'
-import type { Socket } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { lineOf, message } from './messages.js'
-import { jsonCodec } from './json-codec.js'
+import { jsonCodec, keyring } from './json-codec.js'
 import {
   cleanUp,
   closeAll,
@@ -12,6 +12,7 @@ import {
   type RawServer,
   rawClient,
   rawServer,
+  several,
   unusedAddress,
 } from './sockets.js'
 
@@ -89,6 +90,30 @@ describe('connection reuse', () => {
     expect((await atB).content).toMatchObject({ right: message(1) })
     expect((await atA).content).toMatchObject({ right: message(2) })
   })
+})
+
+test('on a path that swallows large segments, a new route gets its answer, and the stuck connection is replaced', async () => {
+  const [node, peer] = [
+    await listening({ idleTimeoutMs: 200 }, jsonCodec(), undefined, keyring),
+    await listening({}, jsonCodec(), undefined, keyring),
+  ]
+  const path = await rawServer()
+  path.server.on('connection', (outside) => {
+    const inside = connect(peer.address).on('error', () => undefined)
+    cleanUp(() => inside.destroy())
+    inside.pipe(outside)
+    let isStuck = false
+    outside.on('data', (chunk: Buffer) => (isStuck ||= chunk.length > 536) || inside.write(chunk))
+  })
+  peer.transport.received$.subscribe(({ content, reply }) => 'right' in content && reply(content.right))
+  const answers = several(node.transport.received$, 2)
+  node.transport.send(path.address, message(1, 'x'.repeat(5000)))
+  node.transport.send(path.address, message(2))
+  node.transport.send(path.address, message(3), 'new')
+  await path.connections(2)
+  await Promise.all(path.accepted.map(({ closed }) => closed))
+  node.transport.send(path.address, message(4))
+  expect(await answers).toMatchObject([{ content: { right: message(3) } }, { content: { right: message(4) } }])
 })
 
 describe('idle connections', () => {
@@ -226,6 +251,13 @@ describe('send queues', () => {
     } finally {
       clearInterval(sending)
     }
+  })
+
+  test('a peer that does not answer the handshake is dropped when maxQueuedBytes wait for it', async () => {
+    const server = await rawServer()
+    const node = await listening({ maxQueuedBytes: 200_000 }, jsonCodec(), undefined, keyring)
+    for (let i = 0; i < 3; i++) node.transport.send(server.address, message(i, padding))
+    expect((await problem(node, 'slow-reader')).detail).toContain('wait for the handshake')
   })
 
   test('at most 1024 messages wait for a connection', async () => {

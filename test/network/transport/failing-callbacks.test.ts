@@ -1,6 +1,6 @@
 import { NEVER, Observable } from 'rxjs'
 import { BindError, nssocketTransport, type TlsCredentials } from '../../../src/index.js'
-import { jsonCodec } from './json-codec.js'
+import { jsonCodec, testSessions } from './json-codec.js'
 import { message } from './messages.js'
 import { closeAll, listening, next } from './sockets.js'
 
@@ -29,7 +29,7 @@ test.each([
   ['throws in its teardown', new Observable<TlsCredentials>(() => fail)],
 ])('close rejects a listen that waits for a stream of certificates which %s', async (_, tls) => {
   const transport = nssocketTransport({ tls })
-  const rejected = expect(transport.listen(jsonCodec(), { host: '127.0.0.1', port: 0 })).rejects.toThrow(BindError)
+  const rejected = expect(transport.listen(testSessions(), { host: '127.0.0.1', port: 0 })).rejects.toThrow(BindError)
   await transport.close()
   await rejected
 })

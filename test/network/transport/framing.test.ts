@@ -3,7 +3,6 @@ import { right } from 'fp-ts/lib/Either.js'
 import nssocket from 'nssocket'
 import { binaryFrame, FrameReader } from '../../../src/network/transport/tcp/frame.js'
 import { fromLine, toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
-import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, rawClient, rawServer, several } from './sockets.js'
 
@@ -48,16 +47,14 @@ describe('the TCP transport', () => {
     expect(await server.accepted[0]!.heard).toBe(lineOf(message(1, 'π')) + lineOf(message(2)))
   })
 
-  test.each(['text', 'bytes'])('exchanges %s with an nssocket that has its default encoding', async (form) => {
-    const bytesOf = (content: unknown): Buffer => Buffer.from(JSON.stringify(content))
-    const payloadOf = (content: unknown): unknown => (form === 'text' ? content : bytesOf(content).toString('base64'))
-    const node = await listening({}, form === 'text' ? jsonCodec() : { ...jsonCodec(), encode: bytesOf })
+  test('exchanges messages with an nssocket that has its default encoding', async () => {
+    const node = await listening()
     node.transport.received$.subscribe(({ content, reply }) => 'right' in content && reply(content.right))
     const { socket } = await rawClient(node.address)
     const client = new nssocket.NsSocket(socket, { type: 'tcp4' } as never)
-    client.send(['grapevine'], payloadOf(message(1)))
+    client.send(['grapevine'], message(1))
     const send = jest.spyOn(nssocket.NsSocket.prototype, 'send')
-    expect(await new Promise((resolve) => client.data(['grapevine'], resolve))).toEqual(payloadOf(message(1)))
+    expect(await new Promise((resolve) => client.data(['grapevine'], resolve))).toEqual(message(1))
     expect(send).toHaveBeenCalledTimes(1)
     send.mockRestore()
   })

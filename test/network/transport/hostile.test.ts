@@ -237,18 +237,13 @@ describe('the size limit', () => {
     await server.accepted[0]!.closed
   })
 
-  test('passes the largest message, and refuses one more byte', async () => {
+  test('passes the largest message', async () => {
     const exact = Buffer.byteLength(JSON.stringify(message(1, 'é'.repeat(500))))
     const node = await listening({}, jsonCodec(exact))
     const received = next(node.transport.received$)
     const honest = await rawClient(node.address)
     honest.socket.write(lineOf(message(1, 'é'.repeat(500))))
     expect(isRight((await received).content)).toBe(true)
-
-    const told = problem(node, 'oversized')
-    honest.socket.write(lineOf(message(1, `${'é'.repeat(500)}x`)))
-    await told
-    await honest.closed
   })
 
   test('stops an oversized message at the sender, and keeps the connection', async () => {

@@ -1,7 +1,8 @@
-import { left } from 'fp-ts/lib/Either.js'
+import { once } from 'node:events'
 import { Socket } from 'node:net'
 import { InboundLimits } from '../../../src/network/transport/tcp/inbound-limits.js'
 import { nssocketDefaults } from '../../../src/network/transport/tcp/options.js'
+import { toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, next, type Node, problem, rawClient, type RawSocket } from './sockets.js'
@@ -70,15 +71,13 @@ test('a proven connection may send a frame above the budget of unproven ones', a
   await expectServed(node, await member(node), lineOf(message(1)).replace('{', '{'.padEnd(9_000_000)))
 })
 
-test('a replayed message does not prove a connection', async () => {
-  const codec = { ...jsonCodec(), decode: () => left({ kind: 'possible-replay', detail: 'repeated' } as const) }
-  const node = await listening({ maxUnprovenConnections: 1 }, codec)
-  const received = next(node.transport.received$)
-  const replaying = await rawClient(node.address)
-  replaying.socket.write(lineOf(message(1)))
-  await received
+test('a handshake does not prove a connection', async () => {
+  const node = await listening({ maxUnprovenConnections: 1 })
+  const stranger = await rawClient(node.address)
+  stranger.socket.write(`${toLine(Buffer.alloc(1 + 16))}\n`)
+  await once(stranger.socket, 'data')
   const reported = problem(node, 'too-many-connections')
-  const address = `127.0.0.1:${replaying.socket.localPort}`
+  const address = `127.0.0.1:${stranger.socket.localPort}`
   await rawClient(node.address)
   expect(await reported).toMatchObject({ address })
 })

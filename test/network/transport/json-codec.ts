@@ -1,6 +1,9 @@
 import { left, right } from 'fp-ts/lib/Either.js'
+import type { Codec } from '../../../src/core/protocol/codec.js'
 import type { Message } from '../../../src/core/protocol/message.js'
-import type { Codec } from '../../../src/network/transport/transport.js'
+import { generateKey, readKey } from '../../../src/network/security/key.js'
+import { Keyring } from '../../../src/network/security/keyring.js'
+import { type Sessions, sessionsOf } from '../../../src/network/security/session.js'
 
 /** A codec that knows only that messages are objects: the transport's tests are not about what is in them. */
 export const jsonCodec = (maxMessageBytes = 262_144): Codec => ({
@@ -17,3 +20,9 @@ export const jsonCodec = (maxMessageBytes = 262_144): Codec => ({
     }
   },
 })
+
+export const keyring = new Keyring([readKey(generateKey())!])
+
+/** The sessions of a transport that belongs to no node. */
+export const testSessions = (codec: Codec = jsonCodec(), keys?: Keyring): Sessions =>
+  sessionsOf({ codec, keyring: keys, isPeerAt: () => false, isOwnAddress: () => false, count: () => undefined })

@@ -1,7 +1,7 @@
 import { BindError, ConfigError } from '../../../src/lib/errors.js'
 import { bindError } from '../../../src/lib/ports.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
-import { jsonCodec } from './json-codec.js'
+import { jsonCodec, testSessions } from './json-codec.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, next, problem, rawClient, rawServer, unusedAddress } from './sockets.js'
 
@@ -10,27 +10,27 @@ afterEach(closeAll)
 describe('listening on TCP', () => {
   test('rejects with advice if the port is in use', async () => {
     const { address } = await listening()
-    const second = nssocketTransport().listen(jsonCodec(), address)
+    const second = nssocketTransport().listen(testSessions(), address)
     await expect(second).rejects.toThrow(BindError)
     await expect(second).rejects.toThrow(`cannot listen on 127.0.0.1:${address.port}: the port is in use; stop`)
   })
 
   test('rejects for an address of another machine', async () => {
-    const elsewhere = nssocketTransport().listen(jsonCodec(), { host: '192.0.2.1', port: 0 })
+    const elsewhere = nssocketTransport().listen(testSessions(), { host: '192.0.2.1', port: 0 })
     await expect(elsewhere).rejects.toThrow(BindError)
     await expect(elsewhere).rejects.toThrow('not an address of this machine')
   })
 
   test('rejects for a name that does not resolve', async () => {
-    const unknown = nssocketTransport().listen(jsonCodec(), { host: 'nowhere.invalid', port: 0 })
+    const unknown = nssocketTransport().listen(testSessions(), { host: 'nowhere.invalid', port: 0 })
     await expect(unknown).rejects.toThrow(BindError)
   })
 
   test('rejects for an invalid host or port', async () => {
-    await expect(nssocketTransport().listen(jsonCodec(), { host: '127.0.0.1', port: 99_999 })).rejects.toThrow(
+    await expect(nssocketTransport().listen(testSessions(), { host: '127.0.0.1', port: 99_999 })).rejects.toThrow(
       BindError,
     )
-    await expect(nssocketTransport().listen(jsonCodec(), { host: '', port: 0 })).rejects.toThrow(BindError)
+    await expect(nssocketTransport().listen(testSessions(), { host: '', port: 0 })).rejects.toThrow(BindError)
   })
 
   test('gives advice if permission is denied', () => {
@@ -44,8 +44,8 @@ describe('listening on TCP', () => {
   test('can be tried again after a BindError', async () => {
     const { address } = await listening()
     const transport = nssocketTransport()
-    await expect(transport.listen(jsonCodec(), address)).rejects.toThrow(BindError)
-    expect((await transport.listen(jsonCodec(), { ...address, port: 0 })).port).toBeGreaterThan(0)
+    await expect(transport.listen(testSessions(), address)).rejects.toThrow(BindError)
+    expect((await transport.listen(testSessions(), { ...address, port: 0 })).port).toBeGreaterThan(0)
     await transport.close()
   })
 })
@@ -96,7 +96,7 @@ describe('closing the TCP transport', () => {
   test('while binding: rejects the bind, and leaves nothing listening', async () => {
     const transport = nssocketTransport()
     const address = await unusedAddress()
-    const bound = transport.listen(jsonCodec(), address)
+    const bound = transport.listen(testSessions(), address)
     let settled = false
     bound.catch(() => (settled = true))
     await transport.close()

@@ -2,7 +2,7 @@ import { VirtualTimeScheduler } from 'rxjs'
 import { BindError } from '../../../src/lib/errors.js'
 import { memoryNetwork } from '../../../src/testing/memory-network.js'
 import type { Received, TransportProblem } from '../../../src/network/transport/transport.js'
-import { jsonCodec } from './json-codec.js'
+import { testSessions } from './json-codec.js'
 import { message } from './messages.js'
 
 const bind = { host: '10.0.0.1', port: 9000 }
@@ -11,8 +11,8 @@ test('messages arrive after the handshake and the latency, in virtual time', asy
   const scheduler = new VirtualTimeScheduler()
   const network = memoryNetwork({ scheduler, latencyMs: 5 })
   const [a, b] = [network.transport(), network.transport()]
-  await a.listen(jsonCodec(), bind)
-  const to = await b.listen(jsonCodec(), { host: '10.0.0.2', port: 9000 })
+  await a.listen(testSessions(), bind)
+  const to = await b.listen(testSessions(), { host: '10.0.0.2', port: 9000 })
   const arrivals: number[] = []
   b.received$.subscribe(({ reply }) => {
     arrivals.push(scheduler.now())
@@ -29,7 +29,7 @@ test('the memory network delivers the same object, unless it encodes messages', 
     const scheduler = new VirtualTimeScheduler()
     const network = memoryNetwork({ scheduler, encode })
     const a = network.transport()
-    const address = await a.listen(jsonCodec(), bind)
+    const address = await a.listen(testSessions(), bind)
     const received: Received[] = []
     a.received$.subscribe((told) => received.push(told))
     const sent = message(1)
@@ -46,9 +46,9 @@ test('two memory networks are separate, and a wildcard listener is reached at an
   const one = memoryNetwork({ scheduler })
   const [a, b] = [one.transport(), one.transport()]
   const stranger = memoryNetwork({ scheduler }).transport()
-  await a.listen(jsonCodec(), bind)
-  await b.listen(jsonCodec(), { host: '0.0.0.0', port: 9001 })
-  await stranger.listen(jsonCodec(), { host: '10.0.0.9', port: 9002 })
+  await a.listen(testSessions(), bind)
+  await b.listen(testSessions(), { host: '0.0.0.0', port: 9001 })
+  await stranger.listen(testSessions(), { host: '10.0.0.9', port: 9002 })
   const received: Received[] = []
   const problems: TransportProblem[] = []
   b.received$.subscribe((told) => received.push(told))
@@ -58,5 +58,5 @@ test('two memory networks are separate, and a wildcard listener is reached at an
   scheduler.flush()
   expect(received).toMatchObject([{ from: '10.0.0.1:9000' }])
   expect(problems).toMatchObject([{ kind: 'unreachable', address: '10.0.0.9:9002', refused: true }])
-  await expect(one.transport().listen(jsonCodec(), { host: '10.0.0.7', port: 9001 })).rejects.toThrow(BindError)
+  await expect(one.transport().listen(testSessions(), { host: '10.0.0.7', port: 9001 })).rejects.toThrow(BindError)
 })

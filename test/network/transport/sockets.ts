@@ -2,11 +2,13 @@ import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net'
 import { filter, type Observable, take, timeout, toArray } from 'rxjs'
 import type { Address } from '../../../src/core/lib/address.js'
+import type { Codec } from '../../../src/core/protocol/codec.js'
+import type { Keyring } from '../../../src/network/security/keyring.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
 import type { NssocketTransportOptions } from '../../../src/network/transport/tcp/options.js'
-import type { Codec, Transport, TransportProblem } from '../../../src/network/transport/transport.js'
+import type { Transport, TransportProblem } from '../../../src/network/transport/transport.js'
 import { reservePorts } from '../../support/ports.js'
-import { jsonCodec } from './json-codec.js'
+import { jsonCodec, testSessions } from './json-codec.js'
 
 // Only a failing test waits this long.
 const patienceMs = 10_000
@@ -34,10 +36,11 @@ export const listening = async (
   options: Partial<NssocketTransportOptions> = {},
   codec: Codec = jsonCodec(),
   bind: Address = { host: '127.0.0.1', port: 0 },
+  keyring?: Keyring,
 ): Promise<Node> => {
   const transport = nssocketTransport(options)
   cleanUp(() => transport.close(0))
-  return { transport, address: await transport.listen(codec, bind) }
+  return { transport, address: await transport.listen(testSessions(codec, keyring), bind) }
 }
 
 /** The next `count` values; rejects when they do not come. */

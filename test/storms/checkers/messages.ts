@@ -12,7 +12,7 @@ export const messagesFit = (codec: Codec): Checker => {
     if (fitting.has(message)) return undefined
     fitting.add(message)
     const bytes = Buffer.byteLength(codec.encode(message))
-    const maxBytes = codec.packedBytes ?? codec.maxMessageBytes
+    const maxBytes = codec.maxMessageBytes
     if (bytes > maxBytes) return `takes ${bytes} bytes, more than ${maxBytes}`
     if (message.type === 'digest' && bytes > maxBytes / 2) return `takes ${bytes} bytes, more than half`
     return undefined

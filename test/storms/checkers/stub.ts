@@ -4,7 +4,7 @@ import { makeGeneration } from '../../../src/core/generation.js'
 import { GossipNode } from '../../../src/core/node.js'
 import type { DeltaEntry, Delta, Message } from '../../../src/core/protocol/message.js'
 import type { Effect, Input } from '../../../src/core/step.js'
-import { codecOf } from '../../../src/api/security/codec-of.js'
+import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { Step } from './index.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
@@ -12,7 +12,7 @@ import { jsonSizes } from '../../../src/network/wire/sizes.js'
 const parsed = parseOptions({ cluster: 'c' })
 if (parsed._tag === 'Left') throw new Error(parsed.left)
 export const settings: Settings = parsed.right.settings
-export const codec = codecOf(parsed.right)
+export const codec = jsonCodec(settings.maxMessageBytes)
 
 const atMs = (ms: number) => ({ monotonicMs: ms, wallMs: 1_700_000_000_000 + ms })
 

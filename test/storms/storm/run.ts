@@ -1,6 +1,6 @@
 import assert from 'node:assert'
 import { GossipNode } from '../../../src/core/node.js'
-import { codecOf } from '../../../src/api/security/codec-of.js'
+import { jsonCodec } from '../../../src/network/wire/codec.js'
 import type { Generation } from '../../../src/core/generation.js'
 import type { PeerName } from '../../../src/core/protocol/message.js'
 import type { Settings } from '../../../src/core/settings.js'
@@ -38,7 +38,10 @@ export const runStorm = (storm: Storm, log?: (step: Step, nowMs: number) => void
   const report = (rule: string, detail: string | undefined): void => {
     if (detail !== undefined) violations.push({ rule, detail })
   }
-  const checkSafety = safetyCheckers(({ own }) => settingsOn(own.address.host), codecOf(configOn(storm, '')))
+  const checkSafety = safetyCheckers(
+    ({ own }) => settingsOn(own.address.host),
+    jsonCodec(configOn(storm, '').settings.maxMessageBytes),
+  )
   const checkQuiet = noFalseFailures((name, generation) => isRunning(cluster, name, generation))
   const yielded = new Set<Step['node']>()
   let quietFromMs = Infinity

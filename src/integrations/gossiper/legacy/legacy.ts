@@ -46,8 +46,8 @@ export class Legacy {
 
   /** For `createGossip`. Starts and closes the old protocol along with the new one. */
   readonly transport: Transport = {
-    listen: async (codec, bind) => {
-      const bound = await this.#inner.listen(codec, bind)
+    listen: async (sessions, bind) => {
+      const bound = await this.#inner.listen(sessions, bind)
       this.#port = boundPorts.get(bound)
       if (this.#isOn) await this.#start()
       return bound

@@ -28,13 +28,11 @@ export interface Handler {
   readonly idleTimeoutMs: number
   /** Whether it stays open although it is idle. It still closes if the peer has not answered the last write. */
   readonly isKept?: () => boolean
-  /** Whether the protocol closes the connection itself when the node stops. It gets `flushMs` to do so. */
-  readonly closesItself?: boolean
+  /** The node stops, and the protocol has `flushMs` to close the connection. Without this function it closes at once. */
+  readonly stop?: () => void
   /** If this throws, the connection reports the error and closes. */
   readonly received: (frame: Buffer) => void
   readonly drained?: () => void
-  /** Writes any frames that the protocol holds back, because the connection is about to end. */
-  readonly flush?: () => void
   /** Called once, when the connection stops sending. `lost` is the reason, unless this side has closed it. */
   readonly ended?: (lost: string | undefined) => void
   /** Called once and last, when the socket is closed. */
@@ -78,7 +76,7 @@ export class Connection implements Watched {
   /** The creator calls `use` in the same turn. */
   constructor(
     readonly socket: Established,
-    private readonly context: ConnectionContext,
+    readonly context: ConnectionContext,
   ) {
     socket.tcp.setKeepAlive(true, keepAliveMs)
     socket.stream
@@ -124,7 +122,8 @@ export class Connection implements Watched {
 
   /** The node stops. */
   stop(): void {
-    if (this.#handler.closesItself !== true) this.end('muted')
+    if (this.#handler.stop === undefined) this.end('muted')
+    else this.#handler.stop()
   }
 
   /** Closes at once. The kernel still delivers the bytes that it has accepted. */
@@ -199,7 +198,6 @@ export class Connection implements Watched {
   }
 
   #end(lost: string | undefined): void {
-    this.#handler.flush?.()
     if (this.#stage !== 'open') return
     this.#stage = 'ending'
     this.socket.stream.end()

@@ -1,12 +1,11 @@
-import { isRight, left } from 'fp-ts/lib/Either.js'
-import { isHandshakeRefusal } from '../../../core/protocol/codec.js'
+import { left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress, isDialable } from '../../../core/lib/address.js'
 import type { Message } from '../../../core/protocol/message.js'
-import type { Codec, Received, Route, TransportProblem } from '../transport.js'
+import type { Received, Route, Sessions, TransportProblem } from '../transport.js'
 import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
 import type { Connection } from './connection.js'
 import type { DialFailure } from './dial.js'
-import { GossipConnection, maxLineBytes } from './gossip-connection.js'
+import { GossipConnection } from './gossip-connection.js'
 import type { TcpPort } from './tcp-port.js'
 
 /**
@@ -20,7 +19,6 @@ const maxWaitingMessages = 1024
 interface Outbound {
   readonly address: string
   readonly route: Route
-  /** Not encoded yet, because the keys of the node may change before the connection is established. */
   readonly waiting: Message[]
   gossip?: GossipConnection
 }
@@ -35,7 +33,7 @@ export class Pool {
 
   constructor(
     private readonly port: TcpPort,
-    private readonly codec: Codec,
+    private readonly sessions: Sessions,
     private readonly emit: (received: Received) => void,
   ) {}
 
@@ -79,25 +77,23 @@ export class Pool {
 
   #dial(to: Address, outbound: Outbound): Outbound {
     this.port.dial(to, {
-      connected: (connection) => this.#connected(outbound, connection),
+      connected: (connection) => this.#connected(outbound, connection, to),
       failed: (failure) => this.#failed(outbound, failure),
     })
     return outbound
   }
 
-  #connected(outbound: Outbound, connection: Connection): void {
-    const { idleTimeoutMs, maxQueuedBytes } = this.port.options
-    const gossip = new GossipConnection(connection, this.codec, (received) => {
+  #connected(outbound: Outbound, connection: Connection, to: Address): void {
+    const emit = (received: Received): void => {
       this.emit(received)
-      // A connection to a seed serves one exchange. Otherwise the seed would hold one for each node that has just started.
-      if (outbound.route === 'new' && !isHandshake(received)) setImmediate(() => connection.end('listening'))
-    })
+      // A new route serves one exchange. Otherwise a seed would hold a connection for each node that has just started.
+      if (outbound.route === 'new') setImmediate(() => connection.end('listening'))
+    }
+    const gossip = new GossipConnection(connection, this.sessions, emit, to)
     connection.use({
-      maxFrameBytes: maxLineBytes(this.codec),
-      idleTimeoutMs,
+      ...gossip.handler,
+      idleTimeoutMs: this.port.options.idleTimeoutMs,
       isKept: () => [...this.#byAddress.values()].slice(-maxIdle).includes(outbound),
-      received: gossip.received,
-      flush: gossip.flush,
       ended: (lost) => {
         if (lost !== undefined) connection.report('disconnected', lost)
         this.#retire(outbound)
@@ -106,11 +102,7 @@ export class Pool {
     })
     outbound.gossip = gossip
     this.#unknown.reached(outbound.address)
-    for (const message of outbound.waiting.splice(0)) {
-      if (connection.socket.stream.writableLength <= maxQueuedBytes) gossip.send(message)
-      else connection.report('slow-reader', 'too many bytes waited for the connection')
-      gossip.flush()
-    }
+    for (const message of outbound.waiting.splice(0)) gossip.send(message)
   }
 
   #failed(outbound: Outbound, { kind, refused, detail }: DialFailure): void {
@@ -132,5 +124,3 @@ export class Pool {
     this.port.report({ kind, address, outbound: true, refused, detail })
   }
 }
-
-const isHandshake = ({ content }: Received): boolean => isRight(content) && isHandshakeRefusal(content.right)

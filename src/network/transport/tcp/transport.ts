@@ -3,7 +3,7 @@ import { type Address, formatAddress, isAddress } from '../../../core/lib/addres
 import type { Message } from '../../../core/protocol/message.js'
 import { BindError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/options.js'
-import type { Codec, Received, Route, Transport, TransportProblem } from '../transport.js'
+import type { Received, Route, Sessions, Transport, TransportProblem } from '../transport.js'
 import { isBinary } from './frame.js'
 import { GossipConnection, maxLineBytes } from './gossip-connection.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
@@ -27,7 +27,7 @@ export interface TlsOption {
  * @example
  * const transport = nssocketTransport({ idleTimeoutMs: 30_000 })
  * transport.received$.subscribe(({ from, content }) => console.log(from, content))
- * await transport.listen(codec, { host: '127.0.0.1', port: 0 })
+ * await transport.listen(sessions, { host: '127.0.0.1', port: 0 })
  */
 export const nssocketTransport = (options: Overrides<NssocketTransportOptions> & TlsOption = {}): Transport => {
   const settings = completeNssocketOptions(options)
@@ -53,11 +53,11 @@ class NssocketTransport implements Transport {
   }
 
   // Arrow functions, so that a wrapper can copy them from the transport.
-  readonly listen = async (codec: Codec, bind: Address): Promise<Address> => {
+  readonly listen = async (sessions: Sessions, bind: Address): Promise<Address> => {
     const refusal = this.#bindFault(bind)
     if (refusal !== undefined) throw new BindError(`cannot listen on ${formatAddress(bind)}: ${refusal}`)
-    const stopServing = this.#port.serve(this.#gossip(codec))
-    this.#pool = new Pool(this.#port, codec, (one) => this.#received.next(one))
+    const stopServing = this.#port.serve(this.#gossip(sessions))
+    this.#pool = new Pool(this.#port, sessions, (one) => this.#received.next(one))
     try {
       return await this.#port.listen(bind)
     } catch (error) {
@@ -81,19 +81,14 @@ class NssocketTransport implements Transport {
   readonly close = (flushMs = this.#port.options.flushMs): Promise<void> => (this.#closing ??= this.#close(flushMs))
 
   /** Gossip takes every line that no other protocol claims, so that the node reports the invalid ones. */
-  #gossip(codec: Codec): Protocol {
+  #gossip(sessions: Sessions): Protocol {
     return {
-      maxFirstFrameBytes: maxLineBytes(codec),
+      maxFirstFrameBytes: maxLineBytes(sessions),
       matches: (frame) => !isBinary(frame),
-      accept: (connection) => {
-        const { received, flush } = new GossipConnection(connection, codec, (one) => this.#received.next(one))
-        return {
-          maxFrameBytes: maxLineBytes(codec),
-          idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
-          received,
-          flush,
-        }
-      },
+      accept: (connection) => ({
+        ...new GossipConnection(connection, sessions, (one) => this.#received.next(one)).handler,
+        idleTimeoutMs: this.#port.options.inboundIdleTimeoutMs,
+      }),
     }
   }
 

@@ -1,6 +1,6 @@
 import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
-import { type ClusterKey, keyIdBytes, saltBytes, type SecretUse } from '../security/key.js'
-import { idOf, type Keyring, plain } from '../security/keyring.js'
+import { type ClusterKey, type KeyId, keyIdBytes, saltBytes, type SecretUse } from './key.js'
+import { idOf, type Keyring, plain } from './keyring.js'
 
 /** The first byte of each record. */
 const kinds = { salt: 0, plain: 1, sealed: 2, refusal: 3 } as const
@@ -18,7 +18,7 @@ export const recordOverheadBytes = sealedHeaderBytes + tagBytes
 /** The limit for a record before the other end is authenticated. */
 export const maxHandshakeBytes = 16 * 1024
 
-/** Why this node closes a channel. The peer gets the message unencrypted, so it must not quote a frame. */
+/** Why this node closes a connection. The peer gets the message unencrypted, so it must not quote a frame. */
 export class Refusal extends Error {
   constructor(
     readonly kind: 'other-key' | 'not-admitted' | 'refused-message',
@@ -27,6 +27,17 @@ export class Refusal extends Error {
     super(message)
   }
 }
+
+/** The refusal of a frame under a key that this node does not accept. */
+export const otherKey = (keyring: Keyring | undefined, received: KeyId): Refusal => {
+  const [theirs, ours] = [received, idOf(keyring?.sending ?? plain)].map((id) =>
+    id === plain ? 'no key' : `the key ${id}`,
+  )
+  return new Refusal('other-key', `the sender uses ${theirs}, and the receiver uses ${ours}`)
+}
+
+/** No JSON text starts with the first byte of a record. */
+export const isRecord = ([first = Infinity]: Uint8Array): boolean => first <= kinds.refusal
 
 export const refusalRecord = (reason: string): Buffer[] => [
   Buffer.of(kinds.refusal),
@@ -57,7 +68,7 @@ class Direction {
 }
 
 /**
- * Wraps the frames of one channel in records:
+ * Wraps the frames of one connection, for gossip or for a channel, in records:
  *
  * | first byte | then |
  * |---|---|
@@ -68,7 +79,7 @@ class Direction {
  *
  * A secret depends on the key, the direction and both salts. So a record is useless on any other connection, also for a replay of
  * the whole connection. The nonce is the record's number, which both ends count. So a record cannot be repeated or left out. Each
- * record uses the current key, so a channel stays open through a rotation.
+ * record uses the current key, so a connection stays open through a rotation.
  */
 export class Records {
   readonly #ownSalt = randomBytes(saltBytes)
@@ -80,10 +91,11 @@ export class Records {
 
   constructor(
     private readonly keyring: Keyring | undefined,
+    protocol: 'gossip' | 'channel',
     private readonly isDialler: boolean,
   ) {
-    this.#sending = new Direction(isDialler ? 'channel dialler' : 'channel acceptor')
-    this.#receiving = new Direction(isDialler ? 'channel acceptor' : 'channel dialler')
+    this.#sending = new Direction(`${protocol} ${isDialler ? 'dialler' : 'acceptor'}`)
+    this.#receiving = new Direction(`${protocol} ${isDialler ? 'acceptor' : 'dialler'}`)
   }
 
   get saltRecord(): Buffer[] {
@@ -113,14 +125,14 @@ export class Records {
   unwrap(record: Buffer): Buffer {
     const nonce = this.#receiving.nextNonce()
     if (record[0] === kinds.plain) {
-      if (this.keyring?.acceptsPlain === false) throw this.#otherKey(plain)
+      if (this.keyring?.acceptsPlain === false) throw otherKey(this.keyring, plain)
       return record.subarray(1)
     }
     if (record[0] !== kinds.sealed || record.length < recordOverheadBytes)
       throw new Refusal('refused-message', 'a record is malformed')
     const keyId = record.toString('hex', 1, sealedHeaderBytes)
     const key = this.keyring?.find(keyId)
-    if (key === undefined) throw this.#otherKey(keyId)
+    if (key === undefined) throw otherKey(this.keyring, keyId)
     // Stryker disable next-line ObjectLiteral: the tag is always cut to this length; the option is a second guard
     const decipher = createDecipheriv(algorithm, this.#receiving.secretOf(key, this.#salts), nonce, {
       authTagLength: tagBytes,
@@ -132,12 +144,5 @@ export class Records {
       throw new Refusal('refused-message', 'a record was changed, repeated or left out on the way')
     }
     return frame
-  }
-
-  #otherKey(received: string): Refusal {
-    const [theirs, ours] = [received, idOf(this.keyring?.sending ?? plain)].map((id) =>
-      id === plain ? 'no key' : `the key ${id}`,
-    )
-    return new Refusal('other-key', `the sender uses ${theirs}, and the receiver uses ${ours}`)
   }
 }

@@ -4,7 +4,7 @@ import {
   recordOverheadBytes,
   Records,
   refusalRecord,
-} from '../../../src/network/channels/records.js'
+} from '../../../src/network/security/records.js'
 import { ClusterKey, generateKey, readKey } from '../../../src/network/security/key.js'
 import { Keyring } from '../../../src/network/security/keyring.js'
 
@@ -12,7 +12,7 @@ const key = readKey(generateKey())!
 const frame = Buffer.from('a secret')
 const forged = 'changed, repeated or left out'
 
-const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([key]), role === 'dialler')
+const end = (role: 'dialler' | 'acceptor'): Records => new Records(new Keyring([key]), 'channel', role === 'dialler')
 const saltOf = ({ saltRecord }: Records): Buffer => Buffer.concat(saltRecord)
 const nextRecord = (sender: Records): Buffer => Buffer.concat(sender.wrap(frame))
 
@@ -77,9 +77,11 @@ test('a salt has 128 bits, and a shorter one is refused', () => {
   expect(() => end('acceptor').readSalt(salt.subarray(0, -1))).toThrow('not a salt')
 })
 
-test('gossip and the two directions of a channel derive different secrets from the same key and salt', () => {
-  const uses = ['gossip', 'channel dialler', 'channel acceptor'] as const
-  expect(new Set(uses.map((use) => key.secretOf('00', use).export().toString('hex'))).size).toBe(3)
+test('gossip refuses the records of a channel', () => {
+  const [dialler, acceptor] = [end('dialler'), new Records(new Keyring([key]), 'gossip', false)]
+  dialler.readSalt(saltOf(acceptor))
+  acceptor.readSalt(saltOf(dialler))
+  expect(() => acceptor.unwrap(nextRecord(dialler))).toThrow(forged)
 })
 
 const refusal = (kind: string, message: string) =>
@@ -97,8 +99,8 @@ test('each kind of invalid record is refused with its own explanation', () => {
 })
 
 test('ends without keys exchange plain records, which an end with a key refuses', () => {
-  const open = new Records(undefined, true)
-  for (const receiver of [open, new Records(new Keyring([key, 'plain']), false)]) {
+  const open = new Records(undefined, 'channel', true)
+  for (const receiver of [open, new Records(new Keyring([key, 'plain']), 'channel', false)]) {
     expect(receiver.unwrap(nextRecord(open))).toEqual(frame)
   }
   expect(() => end('acceptor').unwrap(nextRecord(open))).toThrow(
