@@ -1,4 +1,7 @@
 import { availableParallelism } from 'node:os'
+import nssocketPatches from './scripts/nssocket-patches.cjs'
+
+const patched = `(${nssocketPatches.files.join('|')})$`
 
 /** @type {import('jest').Config} */
 export default {
@@ -21,7 +24,9 @@ export default {
     // Sources import each other as `./x.js`, the name of the emitted file.
     '^(\\.{1,2}/.*)\\.js$': ['$1.ts', '$1.js'],
   },
+  transformIgnorePatterns: [`/node_modules/(?!(.*/)?${patched})`],
   transform: {
+    [`/node_modules/${patched}`]: `${import.meta.dirname}/scripts/nssocket-patches.cjs`,
     // Types are checked apart, by `npm run typecheck`.
     '\\.ts$': [
       '@swc/jest',

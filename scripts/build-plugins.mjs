@@ -1,5 +1,6 @@
 // The three places where the package differs from the sources. Each is there so that an application can bundle the package.
 import { join } from 'node:path'
+import nssocketPatches from './nssocket-patches.cjs'
 
 const src = join(import.meta.dirname, '../src')
 
@@ -43,26 +44,7 @@ export const guardPeerDependencies = (names) => ({
   },
 })
 
-const nssocketPatches = {
-  // webpack offers AMD. In that branch eventemitter2 exports something else, and nssocket throws as it loads.
-  'eventemitter2/lib/eventemitter2.js': { "typeof define === 'function' && define.amd": 'false' },
-  // Node prints a warning when code outside node_modules calls the deprecated `Buffer()`.
-  'nssocket/lib/nssocket.js': { 'message = Buffer(': 'message = Buffer.from(' },
-  'lazy/lazy.js': {
-    'new Buffer(chunk)': 'Buffer.from(chunk)',
-    'new Buffer(finalBufferLength)': 'Buffer.allocUnsafe(finalBufferLength)', // the next lines fill all of it
-  },
-}
-
-/** Changes the four expressions of nssocket and its two dependencies that fail or warn in a bundle. */
 export const patchNssocket = () => ({
   name: 'patch-nssocket',
-  transform(code, id) {
-    const patches = nssocketPatches[id.replaceAll('\\', '/').split('/node_modules/').at(-1)]
-    if (patches === undefined) return
-    return Object.entries(patches).reduce((patched, [before, after]) => {
-      if (!patched.includes(before)) throw new Error(`${id} no longer contains: ${before}`)
-      return patched.replace(before, after)
-    }, code)
-  },
+  transform: (code, id) => nssocketPatches.process(code, id)?.code,
 })

@@ -60,6 +60,10 @@ describe('the TCP transport', () => {
   })
 })
 
+test('the tests load nssocket with the patches of the package', () => {
+  expect(String(Reflect.get(nssocket.NsSocket.prototype, 'send'))).toContain('message = Buffer.from(')
+})
+
 const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => Buffer.from(array))
 
 test('fromLine returns the text or the bytes that toLine has wrapped', () => {
