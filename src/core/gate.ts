@@ -91,7 +91,7 @@ export class Gate {
   /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received }: RefusalMessage, channel: Channel): void {
     if (reason === 'name') return this.#reportConflict(sender.name, expected, received)
-    if (!this.#markReported('refused-by-peer', sender)) return
+    if (this.#isReused(channel.from, reason === 'cluster') || !this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, channel)
     const mismatch = {
       cluster: `cluster is ${received} here, ${expected} there`,
@@ -113,19 +113,26 @@ export class Gate {
       if (commonVersion(versions) !== undefined) return
     }
     const { monotonicMs } = this.context.now
+    // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
+    if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) this.#answer(refusal, channel)
+    if ((kind === 'refused-key' || kind === 'not-admitted') && this.#isReused(channel.from, false)) return
     // These refusals are not authenticated, so an attacker could flood the log with them.
     if (kind === 'refused-key' && !this.#keyRefusals.tryAcquire(hostOf(channel.from), monotonicMs)) return
     const subject = kind === 'refused-key' ? `${channel.from} cannot read the messages of this node` : channel.from
     const message = `${subject}: ${detail}; ${faultAdvice[kind]}`
-    this.context.report({
-      kind: diagnosticOf[kind] ?? 'refused-message',
-      message,
-      address: channel.from,
-    })
-    // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
-    if (refusal !== undefined && this.#refusals.tryAcquire(channel.from, monotonicMs)) {
-      this.#answer(refusal, channel)
-    }
+    this.context.report({ kind: diagnosticOf[kind] ?? 'refused-message', message, address: channel.from })
+  }
+
+  /**
+   * Whether a refusal only shows that the address of a peer has gone to another process. Nobody has to act then.
+   *
+   * A node of another cluster says so. One with another key or certificate cannot, so the peer must have failed or left. This node must
+   * also have a live peer, because otherwise its own key or certificate may be the wrong one.
+   */
+  #isReused(address: string, isOtherCluster: boolean): boolean {
+    const owners = [...this.peers.all()].filter((peer) => formatAddress(peer.address) === address)
+    if (owners.length === 0) return false
+    return isOtherCluster || (this.peers.live.size > 0 && owners.every(({ status }) => status !== 'alive'))
   }
 
   #reportConflict(name: PeerName, keeps: string, loses: string): void {

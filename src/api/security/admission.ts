@@ -27,7 +27,9 @@ const faultOf = (
   if (isLeft(content)) return undefined
   // Stryker disable next-line ConditionalExpression: the shortcut only saves parsing the address of each message
   if (names === undefined && admit === undefined) return undefined
-  return admissionFault(content.right.sender.name, parseAddress(remote)?.host ?? remote, names, admit)
+  const fault = admissionFault(content.right.sender.name, parseAddress(remote)?.host ?? remote, names, admit)
+  // A node never answers a refusal. Its sender may belong to another cluster, and would report an error.
+  return fault !== undefined && content.right.type === 'refusal' ? { kind: fault.kind, detail: fault.detail } : fault
 }
 
 /** Why a sender may not take part, if there is a reason. `names` are those in its certificate. */
