@@ -72,7 +72,7 @@ module.exports = {
     },
     {
       name: 'security-knows-core-only',
-      comment: 'Encryption wraps the codec. It works over every transport, and can be reviewed without the rest.',
+      comment: 'A session wraps the codec. It works over every transport, and can be reviewed without the rest.',
       severity: 'error',
       from: { path: layer('network/security') },
       to: { path: layer('network/transport', 'runtime', 'api', 'network/wire', 'index') },
