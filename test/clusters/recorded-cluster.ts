@@ -24,11 +24,10 @@ export class RecordedNode {
   readonly updates: Update<Values>[] = []
   readonly events: MembershipEvent[] = []
   readonly diagnostics: Diagnostic[] = []
-  /** What a test emits here reaches the node as a problem of its transport. */
-  readonly problems = new Subject<TransportProblem>()
   readonly gossip: Gossip<Values>
   /** The state of the node, for reading only. */
   readonly state: Pick<ReturnType<SimulatedCluster['node']>, 'own' | 'peers'>
+  readonly #problems = new Subject<TransportProblem>()
   readonly #forged = new Subject<Received>()
 
   constructor(
@@ -41,7 +40,7 @@ export class RecordedNode {
     const transport = transports.mock.results[0]!.value as Transport
     transports.mockRestore()
     const { received$, problems$ } = transport
-    Object.assign(transport, { received$: merge(received$, this.#forged), problems$: merge(problems$, this.problems) })
+    Object.assign(transport, { received$: merge(received$, this.#forged), problems$: merge(problems$, this.#problems) })
     this.gossip.updates$.subscribe((update) => this.updates.push(update))
     this.gossip.membership$.subscribe((event) => this.events.push(event))
     this.gossip.diagnostics$.subscribe((diagnostic) => this.diagnostics.push(diagnostic))
@@ -102,6 +101,11 @@ export class RecordedNode {
   /** Like `receive`, for data that the codec has refused. */
   receiveInvalid(error: WireError): Message[] {
     return this.#arrive(left(error), 'somewhere:40000')
+  }
+
+  /** Hands the node a problem of its transport. */
+  receiveProblem(problem: TransportProblem): void {
+    this.#problems.next(problem)
   }
 
   /** Hands the node a rumor with these deltas. */

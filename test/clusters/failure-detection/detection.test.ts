@@ -173,7 +173,7 @@ test('a message that this node could not send is reported, and does not count as
   const [a] = cluster.join('a', 'b')
   cluster.pause('b')
   const problem = { kind: 'not-sent', address: 'b:7000', outbound: true, refused: false, detail: 'EMFILE' } as const
-  cluster.network.tap(() => void cluster.scheduler.schedule(() => a.problems.next(problem), 1))
+  cluster.network.tap(() => void cluster.scheduler.schedule(() => a.receiveProblem(problem), 1))
   cluster.advanceBy(30_000)
   expect(failuresOf(a)).toEqual([])
   expect(a.reported('transport')[0]?.message).toBe(

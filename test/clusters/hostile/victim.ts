@@ -97,7 +97,7 @@ export class Victim {
 
   #act(): void {
     const dice = this.#dice
-    const { gossip, problems } = this.#node
+    const { gossip } = this.#node
     const what = dice.between(1, 100)
     if (what <= 78) {
       const decoded = this.#codec.decode(this.#codec.encode(this.#liar.message()))
@@ -112,7 +112,13 @@ export class Victim {
       gossip.delete(dice.one(keys))
     } else {
       const kind = dice.one(['unreachable', 'disconnected', 'not-sent'] as const)
-      problems.next({ kind, address: dice.one(addresses), outbound: true, refused: dice.chance(0.5), detail: 'x' })
+      this.#node.receiveProblem({
+        kind,
+        address: dice.one(addresses),
+        outbound: true,
+        refused: dice.chance(0.5),
+        detail: 'x',
+      })
     }
   }
 

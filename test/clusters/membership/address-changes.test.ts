@@ -81,7 +81,8 @@ test('a delayed delta from before a move does not bring the former address back'
 test('a node that moves during a long outage recovers, and is not reported as restarted', () => {
   const { cluster, nodes, move } = settled()
   move(['n1'], 20_000)
-  cluster.advanceBy(10_000)
+  // The simulated host stays the same, so its closed connections still deliver messages with the old address for a while.
+  cluster.advanceBy(30_000)
   expectAddressesKnown(nodes, ['n1'])
   expect(nodes[0]!.eventsOf('n1')).toEqual(['failed', 'recovered'])
 })

@@ -72,7 +72,7 @@ test('a peer that left is forgotten with its values after a minute, and a failed
   expect(values()).toEqual([undefined, 'old3'])
 })
 
-/** Digests of 1 kB have sections at 40 nodes, as the default ones have at a few hundred. */
+/** Digests of 1 kB are partial at 40 nodes, as the default ones are at a few hundred. */
 const sizes = [
   { count: 5, settings: {} },
   { count: 12, settings: {} },
@@ -121,7 +121,7 @@ describe.each(sizes)('among $count nodes, a node that has missed a deploy', ({ c
 })
 
 // A process that is only paused finds the goodbyes in its sockets. A suspended machine receives nothing.
-test('a suspended node whose digests list no names reports no failure of the 15 peers that have left meanwhile', () => {
+test('a suspended node with partial digests reports no failure of the 15 peers that have left meanwhile', () => {
   const cluster = started(40, 1, { maxDigestBytes: 1024 })
   const events = eventsOf(cluster.gossip('old1'))
   cluster.pause('old1')

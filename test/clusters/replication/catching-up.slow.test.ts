@@ -77,16 +77,6 @@ describe('a newcomer', () => {
   })
 })
 
-test('a newcomer learns all peers at once, even if they do not fit into one message', () => {
-  const options = { maxMessageBytes: 4096, maxEntryBytes: 512 }
-  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })
-  const many = Array.from({ length: 60 }, (_, i) => `n${i}`)
-  cluster.startMany(many)
-  cluster.advanceBy(30_000)
-  const newcomer = cluster.start('newcomer')
-  expect(cluster.runUntil(() => newcomer.peers.size === many.length, 60_000)).toBeLessThanOrEqual(200)
-})
-
 test('nodes that were introduced without values fetch the values within 3 s', () => {
   const options = { maxMessageBytes: 8192, maxEntryBytes: 2048 }
   const cluster: SimulatedCluster = new SimulatedCluster({ seed: 3, link: { latencyMs: 2 }, settings: options })

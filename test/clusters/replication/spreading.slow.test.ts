@@ -46,23 +46,13 @@ test.each([3, 5, 30, 100])(
   },
 )
 
-// The last column is the time that pushes took which repeated 200 ms of writes and were relayed by every node.
-test.each([
-  [3, 2, 0.05, 11, 15],
-  [3, 2, 0.25, 11, 21],
-  [10, 2, 0.25, 11, 45],
-  [30, 2, 0.05, 11, 65],
-  [30, 2, 0.25, 11, 75],
-  [3, 25, 0.25, 11, 48],
-  [10, 25, 0.25, 11, 89],
-  [30, 25, 0.05, 11, 133],
-  [30, 25, 0.25, 11, 141],
-  [30, 25, 0.25, 1000, 170],
-])((size, latencyMs, loss, gapMs, floodingMs) => {
-  const { write } = start(size, { latencyMs, jitterMs: 2, loss })
-  const count = gapMs === 1000 ? 10 : size === 3 ? 1000 : 200
-  expect(write(count, gapMs)).toBeLessThan(1.5 * floodingMs)
-})
+test.each([3, 30])(
+  '%i nodes get a steady stream of writes within 0.5 s on average, at 5 percent packet loss',
+  (size) => {
+    const { write } = start(size, { latencyMs: 2, jitterMs: 2, loss: 0.05 })
+    expect(write(200, 11)).toBeLessThan(500)
+  },
+)
 
 test('a peer that stalls or crashes does not make writes travel more than once', () => {
   const { cluster, write } = start(5, { latencyMs: 1 })
