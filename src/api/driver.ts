@@ -6,7 +6,7 @@ import { formatAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
 import { GossipNode } from '../core/node.js'
-import type { Effect, Input } from '../core/step.js'
+import type { Command, Effect, Input } from '../core/step.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { Received } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
@@ -46,8 +46,8 @@ export interface DriverListener {
 
 /** Runs the state machine: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
 export class Driver {
-  /** `undefined` before `start`. */
-  node: GossipNode | undefined
+  /** A private field, so that logging a gossip object does not print the state of the cluster. */
+  #node: GossipNode | undefined
   readonly #unanswered = new Subject<void>()
   /** Emits when a peer does not answer in time. */
   readonly unanswered$ = this.#unanswered.asObservable()
@@ -63,10 +63,15 @@ export class Driver {
     private readonly listener: DriverListener,
   ) {}
 
+  /** `undefined` before `start`. */
+  get node(): GossipNode | undefined {
+    return this.#node
+  }
+
   /** Connects a state machine to the transport, which is bound already. */
   start(node: GossipNode, config: Config): void {
     const { transport } = this.environment
-    this.node = node
+    this.#node = node
     const received$ = admitted(transport.received$, config.admit)
     const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
     this.follow(inputs$, (input) => this.feed(input))
@@ -83,6 +88,10 @@ export class Driver {
   /** Lets the node handle an input after the earlier ones. Does nothing unless the node runs by then. */
   feed(input: Input): void {
     this.queue.run(() => this.#step(input))
+  }
+
+  command(command: Command): void {
+    this.feed({ kind: 'command', command })
   }
 
   /** Reports in order: after all subscribers have received the event that caused the report. */

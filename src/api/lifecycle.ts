@@ -14,7 +14,7 @@ import {
 import type { Address } from '../core/lib/address.js'
 import type { GossipNode } from '../core/node.js'
 import { rolesKey } from '../core/state/member-entries.js'
-import type { Command, Effect } from '../core/step.js'
+import type { Effect } from '../core/step.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { TaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
@@ -27,7 +27,7 @@ import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencr
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { createNode, Driver } from './driver.js'
 import type { GossipEnvironment } from './environment.js'
-import { addressMoves, advertisedAddress, isDiscovered, type Place } from './local-address.js'
+import { addressMoves$, advertisedAddress, isDiscovered, type Place } from './local-address.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { problemInput } from './problem-input.js'
@@ -194,8 +194,8 @@ export abstract class Lifecycle<V extends object> {
       driver.start(node, config)
       // The roles are the first write, so that peers learn them together with the node.
       const { roles } = config
-      if (roles.length > 0) this.#command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
-      if (this.isDraining) this.#command({ kind: 'drain' })
+      if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
+      if (this.isDraining) driver.command({ kind: 'drain' })
       this.#reach(node.hasJoined ? 'joined' : 'joining')
       this.keys.publish()
       this.own.start(now)
@@ -244,14 +244,14 @@ export abstract class Lifecycle<V extends object> {
   #followSeeds(node: GossipNode, place: Place): void {
     const { config, driver } = this
     const joining = { joined$: this.#joined$, hasJoined: (): boolean => node.hasJoined }
-    const seeds$ = seedLists({ ...this.environment, ...place, ...joining, config, report: driver.report })
+    const lists$ = seedLists({ ...this.environment, ...place, ...joining, config, report: driver.report })
     const known = config.seedSource === undefined ? 1 : 0 // the node was created with the fixed seeds
-    driver.follow(seeds$.pipe(skip(known)), (seeds) => driver.feed({ kind: 'seeds', seeds }))
+    driver.follow(lists$.pipe(skip(known)), (seeds) => driver.feed({ kind: 'seeds', seeds }))
   }
 
   #followAddress(node: GossipNode, bound: Address): void {
     const { driver } = this
-    const moves$ = addressMoves(() => node.own.address, bound, driver, this.environment.scheduler)
+    const moves$ = addressMoves$(() => node.own.address, bound, driver, this.environment.scheduler)
     driver.follow(moves$, (address) => {
       boundPorts.get(bound)?.resetConnections()
       driver.feed({ kind: 'moved', address })
@@ -264,10 +264,6 @@ export abstract class Lifecycle<V extends object> {
     if (yielded !== undefined) void this.#stopBecause(new NameConflictError(yielded.message, yielded.rival))
   }
 
-  #command(command: Command): void {
-    this.driver.feed({ kind: 'command', command })
-  }
-
   #reach(kind: NodeStatus['kind']): void {
     this.#queue.run(() => this.streams.reach({ kind }))
   }
@@ -276,13 +272,13 @@ export abstract class Lifecycle<V extends object> {
     if (this.isDraining || this.isStopping) return
     this.isDraining = true
     if (this.node === undefined) this.#reach('draining')
-    else this.#command({ kind: 'drain' })
+    else this.driver.command({ kind: 'drain' })
   }
 
   /** As one task, so that no write of a subscriber follows the goodbye. */
   #sayGoodbye(): void {
     this.#queue.runNow(() => {
-      this.#command({ kind: 'leave' })
+      this.driver.command({ kind: 'leave' })
       void this.stop()
     })
   }

@@ -37,7 +37,7 @@ const promptCheckMs = 100
  *
  * Listing the interfaces costs too much CPU to do it every second. After a move, the first unanswered probe prompts the check.
  */
-export const addressMoves = (
+export const addressMoves$ = (
   current: () => Address,
   bound: Address,
   { unanswered$, report }: { readonly unanswered$: Observable<void>; readonly report: (found: Diagnostic) => void },

@@ -69,7 +69,7 @@ export class OwnValues<V extends object> {
       if (node === undefined) return
       queue.run(() => this.#waiting.get(key) === write && this.#waiting.delete(key))
     }
-    this.driver.feed({ kind: 'command', command })
+    this.driver.command(command)
   }
 
   /** Whether the key would exceed `maxKeysPerPeer`. Only keys with a value count, even if their writes still wait. */

@@ -1,4 +1,4 @@
-import { interval, type Subscription, takeWhile, timer } from 'rxjs'
+import { interval, map, type Subscription, takeWhile, timer } from 'rxjs'
 import { isSameAddress } from '../core/lib/address.js'
 import { Backoff } from '../core/lib/pacing.js'
 import type { PeerName } from '../index.js'
@@ -90,7 +90,10 @@ export class Outgoing {
   flush(toFrame = frameOf): void {
     if (this.queue.isSettled || this.#isSuspended) return
     if (this.#ticks?.closed !== false) {
-      const ticks$ = interval(tickMs, this.context.scheduler).pipe(takeWhile(() => !this.queue.isSettled))
+      const ticks$ = interval(tickMs, this.context.scheduler).pipe(
+        map(() => this.queue.isSettled),
+        takeWhile((isSettled) => !isSettled),
+      )
       this.#ticks = ticks$.subscribe(() => this.#tick())
     }
     const connection = this.#connection

@@ -28,7 +28,7 @@ test('nodes of a headless service meet although DNS first returns their own addr
       { transport: transportOf(itselfFirst(index)) },
     ),
   )
-  await Promise.all(nodes.map((node) => node.start()))
+  const started = nodes.map((node) => node.start())
   await Promise.all(nodes.map(({ peers$ }) => next(peers$, ({ size }) => size === 2)))
-  await Promise.all(nodes.map((node) => node.stop()))
+  await Promise.all([...started, ...nodes.map((node) => node.stop())])
 })

@@ -42,6 +42,15 @@ describe.each<[string, unknown]>([
     await cluster.start('a')
   })
 
+  test('a node reports a teardown of its transport that throws, and frees its port', async () => {
+    const a = cluster.make('a', {}, { transport: { ...memoryTransport(), problems$: new Observable(() => fail) } })
+    const diagnostics = record(a.diagnostics$)
+    await a.start()
+    await expectNothingUncaught(() => a.stop())
+    expect(diagnostics).toMatchObject([{ kind: 'internal-error' }])
+    await cluster.start('a')
+  })
+
   test('a value whose getter throws causes a ValueError in set, and a diagnostic in a sink', async () => {
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$)
@@ -117,5 +126,6 @@ describe('start rejects with a LifecycleError if the node stops', () => {
     const a = cluster.make('a', {}, { transport })
     await Promise.all([expect(a.start()).rejects.toThrow(LifecycleError), a.stop()])
     expect(listen).not.toHaveBeenCalled()
+    await cluster.start('a')
   })
 })

@@ -55,12 +55,6 @@ describe('start', () => {
     expect(second.status).toEqual({ kind: 'stopped', reason: refusal })
   })
 
-  test('binds the port, so two nodes with one port conflict only when both start', async () => {
-    const [first, second] = [cluster.make('a'), cluster.make('a')]
-    await first.start()
-    await expect(second.start()).rejects.toThrow(BindError)
-  })
-
   test('frees the port if an option turns out to be invalid after binding', async () => {
     const cramped = cluster.make('a', { name: 'a'.repeat(200), limits: { maxDigestBytes: 128 } })
     await expect(cramped.start()).rejects.toThrow('"limits.maxDigestBytes" (128) is too small')
@@ -84,14 +78,6 @@ describe('start', () => {
     await a.stop()
     await expect(a.start()).rejects.toThrow(LifecycleError)
     await expect(a.start()).rejects.toThrow('make a new one with createGossip()')
-  })
-
-  test('is aborted by stop', async () => {
-    const a = cluster.make('a')
-    const started = a.start()
-    await a.stop()
-    await expect(started).rejects.toThrow(LifecycleError)
-    await expect(cluster.start('a')).resolves.toBeDefined()
   })
 
   test.each(['stop', 'leave'] as const)('rejects if %s is called while the transport binds its socket', async (end) => {

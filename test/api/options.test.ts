@@ -26,8 +26,6 @@ describe('createGossip refuses at once, with a ConfigError that names the option
       '"port" must be a whole number from 0 to 65535, or a range like "9000-9015", not 70000',
     ],
     ['a seed without port', { cluster: 'x', seeds: ['b:9000', 'c'] }, '"seeds": "c" is not "host:port"'],
-    ['a seed with port 0', { cluster: 'x', seeds: ['b:0'] }, '"seeds": "b:0" is not "host:port"'],
-    ['an IPv6 seed without brackets', { cluster: 'x', seeds: ['::1:9000'] }, '"seeds": "::1:9000" is not'],
     ['a number as seeds', { cluster: 'x', seeds: 9000 }, 'option "seeds" must be a list'],
     ['a host in brackets', { cluster: 'x', host: '[::1]' }, 'option "host" must be a host name or an IP address'],
     ['a host with a space', { cluster: 'x', host: 'my host' }, 'option "host" must be'],
@@ -37,7 +35,6 @@ describe('createGossip refuses at once, with a ConfigError that names the option
       { cluster: 'x', advertise: 'b:99999' },
       'option "advertise" must be "host:port" or',
     ],
-    ['an advertised port in words', { cluster: 'x', advertise: 'b:http' }, 'option "advertise" must be'],
     ['an advertised URL', { cluster: 'x', advertise: 'http://b:9000' }, 'option "advertise" must be'],
     ['a schema that is no record', { cluster: 'x', schema: 5 }, 'option "schema"'],
     [

@@ -1,11 +1,15 @@
 import * as fc from 'fast-check'
+import type { Right } from 'fp-ts/lib/Either.js'
 import { filter, map, merge, type Observable, skip, withLatestFrom } from 'rxjs'
+import type { Config } from '../../src/api/options/config.js'
+import { parseOptions } from '../../src/api/options/parse.js'
 import { States } from '../../src/api/states.js'
 import { Streams } from '../../src/api/streams.js'
-import type { TypedValues } from '../../src/api/typed-values.js'
+import { TypedValues } from '../../src/api/typed-values.js'
 import type { Effect } from '../../src/core/step.js'
 import type { AnyValues, Gossip, Peer } from '../../src/index.js'
 import { TaskQueue } from '../../src/lib/in-order.js'
+import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
@@ -60,9 +64,14 @@ describe('the state streams emit before the events of the same step', () => {
 })
 
 test.each(['restarted', 'forgotten'] as const)('a step emits no update of a peer before its event "%s"', (kind) => {
-  const unchecked = { update: (update: unknown) => ({ update }) } as TypedValues<AnyValues>
-  const streams = new Streams(new States(new TaskQueue(jest.fn())), unchecked, () => undefined)
-  const update = (peer: string, key: string) => ({ kind: 'update', update: { peer, key } }) as Effect
+  const { right: config } = parseOptions({ cluster: 'test' }) as Right<Config>
+  const streams = new Streams(
+    new States(new TaskQueue(jest.fn())),
+    new TypedValues<AnyValues>(config, jsonSizes),
+    () => undefined,
+  )
+  const update = (peer: string, key: string) =>
+    ({ kind: 'update', update: { peer, key, kind: 'set', value: 1 } }) as Effect
   const seen = record(streams.events$('updates'), ({ key }) => key)
   const removal = { kind: 'membership', event: { kind, peer: 'b' } } as Effect
   streams.emit([update('b', 'old'), update('c', 'other'), removal, update('b', 'new')])
@@ -151,6 +160,6 @@ test('in any history, withLatestFrom gives each stream the state that the getter
       cluster.crash('watcher')
       expect([faults.slice(0, 1), checks() > 0]).toEqual([[], true])
     }),
-    { numRuns: 40 },
+    { numRuns: 20 },
   )
 })

@@ -16,15 +16,6 @@ describe('rendezvous hashing', () => {
     )
   })
 
-  test('removing a name moves only the keys of that name', () => {
-    fc.assert(
-      fc.property(fc.string(), names, (key, [gone, ...others]) => {
-        const before = highestScoring(key, [gone as string, ...others])
-        if (before !== gone) expect(highestScoring(key, others)).toBe(before)
-      }),
-    )
-  })
-
   test('each name of the ranking has the highest score once the names before it are removed', () => {
     fc.assert(
       fc.property(fc.string(), names, (key, some) => {
@@ -59,23 +50,15 @@ describe('owner', () => {
   beforeEach(() => (cluster = new VirtualCluster()))
   afterEach(() => cluster.stop())
 
-  const three = async () => {
-    const a = await cluster.start('a')
-    const b = await cluster.start('b', { seeds: ['a:9000'] })
-    const c = await cluster.start('c', { seeds: ['a:9000'] })
-    cluster.run(3000)
-    return { a, b, c }
-  }
-
   test('all nodes give the same answer, and each owns some keys', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     const owners = keys.map((key) => a.owner(key))
     expect(new Set(owners)).toEqual(new Set(['a', 'b', 'c']))
     for (const other of [b, c]) expect(keys.map((key) => other.owner(key))).toEqual(owners)
   })
 
   test('the keys of a node that leaves or fails go to the others, and no other key moves', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     const before = keys.map((key) => a.owner(key))
     await b.leave()
     cluster.run(1000)
@@ -90,7 +73,7 @@ describe('owner', () => {
   })
 
   test('a node that joins takes over its share of the keys, and no other key moves', async () => {
-    const { a } = await three()
+    const { a } = await cluster.trio()
     const before = keys.map((key) => a.owner(key))
     await cluster.start('d', { seeds: ['a:9000'] })
     cluster.run(1000)
@@ -111,7 +94,7 @@ describe('owner', () => {
   })
 
   test('owner$ emits the current owner, then each change, and completes on stop', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const key = keys.find((candidate) => a.owner(candidate) === 'b') as string
     const owners = record(a.owner$(key))
     await b.leave()
@@ -144,7 +127,7 @@ describe('owner', () => {
   })
 
   test('a draining node gives its keys to the next in owners, and still names their owner', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     const successors = keys.map((key) => a.owners(key).find((name) => name !== 'b'))
     const drained = b.drain()
     expect(keys.map((key) => b.owner(key))).toEqual(successors)

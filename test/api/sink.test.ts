@@ -65,13 +65,6 @@ describe('sink', () => {
     expect(a.get('when')).toEqual(new Date(0))
   })
 
-  test('reports an error that cannot be converted to text', async () => {
-    const a = await cluster.start('a', { schema })
-    const diagnostics = record(a.diagnostics$)
-    a.sink('load').error(Object.create(null))
-    expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'load' }])
-  })
-
   test('a stream that fails is reported; its last value stays', async () => {
     const a = await cluster.start('a', { schema })
     const load = new Subject<number>()

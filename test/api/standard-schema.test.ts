@@ -32,7 +32,8 @@ describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
     cleanUp(() => node.stop())
     await node.start()
     // without a schema, as a program of another version
-    const peer = createGossip({ cluster: 'test', seeds: [`${node.address.host}:${node.address.port}`] })
+    const seeds = [`${node.address.host}:${node.address.port}`]
+    const peer = createGossip({ cluster: 'test', seeds, tuning: { roundIntervalMs: 50 } })
     cleanUp(() => peer.stop())
     await peer.start()
 

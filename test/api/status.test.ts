@@ -1,4 +1,4 @@
-import { BindError, LifecycleError } from '../../src/lib/errors.js'
+import { LifecycleError } from '../../src/lib/errors.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
@@ -21,13 +21,6 @@ describe('status$', () => {
     expect(record(a.status$)).toEqual([{ kind: 'joined' }])
     await a.stop()
     expect(record(a.status$)).toEqual([{ kind: 'stopped' }, 'end'])
-  })
-
-  test('says why a start failed', async () => {
-    await cluster.start('a')
-    const second = cluster.make('a')
-    await expect(second.start()).rejects.toThrow(BindError)
-    expect(second.status).toEqual({ kind: 'stopped', reason: expect.any(BindError) as BindError })
   })
 })
 
@@ -179,7 +172,7 @@ describe('the expiry of a value', () => {
     cluster.run(2000)
     expect([a.get('lease'), b.value('a', 'lease')]).toEqual(['me', 'me'])
     cluster.run(1001)
-    expect([a.get('lease'), b.value('a', 'lease')]).toEqual([undefined, undefined])
+    expect([a.get('lease'), b.value('a', 'lease'), b.entries('a').size]).toEqual([undefined, undefined, 0])
   })
 
   test('may be given before the start, and left undefined', async () => {

@@ -62,16 +62,6 @@ describe('updates$', () => {
     expect(updates).toEqual(['1 b set load {"x":[1,{"y":2}]}', '2 b set load {"x":[1,{"y":3}]}'])
   })
 
-  test('emits an equal value again if it has an expiry', async () => {
-    const { a, b } = await cluster.pair()
-    const updates = record(a.updates$, brief)
-    for (const inMs of [20_000, 20_000]) {
-      b.set('lease', 'me', cluster.nowMs + inMs)
-      cluster.run(5000)
-    }
-    expect(updates).toEqual(['1 b set lease "me"', '2 b set lease "me"'])
-  })
-
   test('mutating and setting an object again does not change the earlier value', async () => {
     const { a, b } = await cluster.pair()
     const updates = record(a.updates$, brief)

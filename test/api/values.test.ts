@@ -7,18 +7,9 @@ let cluster: VirtualCluster
 beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
-const three = async () => {
-  const a = await cluster.start('a')
-  const b = await cluster.start('b', { seeds: ['a:9000'] })
-  const c = await cluster.start('c', { seeds: ['a:9000'] })
-  cluster.run(8000)
-  expect(a.peers.size).toBe(2)
-  return { a, b, c }
-}
-
 describe('peers$', () => {
   test('emits the current peers, then each change, and completes on stop', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const statuses = record(a.peers$, (peers) =>
       [...peers.values()].map(({ name, status }) => `${name} ${status}`).sort(),
     )
@@ -34,7 +25,7 @@ describe('peers$', () => {
   })
 
   test('contains name, address, generation and time of each peer', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const { name, address, status, generation, since } = a.peers.get('b')!
     expect({ name, address, status }).toEqual({ name: 'b', address: b.address, status: 'alive' })
     expect(generation).toBeGreaterThan(1e15)
@@ -47,7 +38,7 @@ describe('peers$', () => {
 
 describe('values$', () => {
   test('includes this node, so all nodes emit the same map in the same order', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     const seen = [a, b, c].map((node) => record(node.values$('load'), (map) => JSON.stringify([...map])))
     for (const [load, node] of [c, a, b].entries()) node.set('load', load)
     cluster.run(5000)
@@ -73,7 +64,7 @@ describe('values$', () => {
   })
 
   test('emits the current values, then each change, then completes', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     b.set('load', 1)
     cluster.run(5000)
     const values = record(a.values$('load'), (map) => Object.fromEntries(map))
@@ -89,7 +80,7 @@ describe('values$', () => {
   })
 
   test('excludes peers that failed or left', async () => {
-    const { a, b, c } = await three()
+    const { a, b, c } = await cluster.trio()
     b.set('load', 1)
     c.set('load', 2)
     cluster.run(5000)
@@ -103,7 +94,7 @@ describe('values$', () => {
   })
 
   test('does not emit while the values of its key are unchanged', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const values = record(a.values$('load'), (map) => Object.fromEntries(map))
     b.set('other', 1)
     await cluster.start('d', { seeds: ['a:9000'] })
@@ -113,7 +104,7 @@ describe('values$', () => {
   })
 
   test('does not emit when a value is only renewed', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const [values, updates] = [record(a.values$('lease'), (map) => Object.fromEntries(map)), record(a.updates$)]
     for (let i = 0; i < 3; i++) {
       b.set('lease', ['me'], cluster.nowMs + 60_000)
@@ -124,7 +115,7 @@ describe('values$', () => {
   })
 
   test.each(['valueOf', 'toString', 'constructor'])('compares values that have a key %s', async (name) => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const values = record(a.values$('doc'), (map) => map.get('b'))
     for (const value of [1, 2, 2]) {
       b.set('doc', { [name]: value })
@@ -134,7 +125,7 @@ describe('values$', () => {
   })
 
   test('removes a value when it expires', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     const values = record(a.values$('lease'), (map) => Object.fromEntries(map))
     b.set('lease', 'me', cluster.nowMs + 6000)
     cluster.run(5000)
@@ -146,7 +137,7 @@ describe('values$', () => {
 
 describe('pressure$', () => {
   test('stops emitting some time after the last write', async () => {
-    const { a } = await three()
+    const { a } = await cluster.trio()
     const pressures = record(a.pressure$, ({ wantedPerSecond }) => wantedPerSecond)
     a.set('load', 1)
     cluster.run(60_000)
@@ -161,7 +152,7 @@ describe('pressure$', () => {
 
 describe('reading', () => {
   test('get, value and entries return the published values', async () => {
-    const { a, b } = await three()
+    const { a, b } = await cluster.trio()
     b.set('load', 1)
     b.set('role', ['api'])
     cluster.run(5000)
@@ -200,16 +191,6 @@ describe('reading', () => {
     const c = await cluster.start('c', { seeds: ['b:9000'] })
     cluster.run(5000)
     expect(c.value('a', 'doc')).toEqual({ list: [3, 1, 2], at: { n: 2 } })
-  })
-
-  test('returns no expired value, on its owner or on a peer', async () => {
-    const { a, b } = await three()
-    b.set('lease', 'me', cluster.nowMs + 6000)
-    expect(b.get('lease')).toBe('me')
-    cluster.run(5900)
-    expect([b.get('lease'), a.value('b', 'lease')]).toEqual(['me', 'me'])
-    cluster.run(200)
-    expect([b.get('lease'), a.value('b', 'lease'), a.entries('b').size]).toEqual([undefined, undefined, 0])
   })
 })
 

@@ -3,7 +3,8 @@ import { box, type Content, encode, envelopesIn, frameOf } from '../../src/messa
 
 test('a frame carries any text and binary values unchanged', () => {
   const leaf = fc.oneof(
-    fc.string({ unit: 'binary' }),
+    // Not `fc.string({ unit: 'binary' })`, which takes a second to set up.
+    fc.array(fc.oneof(fc.nat(0x7f), fc.nat(0xffff), fc.nat(0x10ffff))).map((codes) => String.fromCodePoint(...codes)),
     fc.uint8Array().map((bytes) => Buffer.from(bytes)),
     fc.constantFrom(null, '\0', '\ud800', 'é'.repeat(10_000)),
   )

@@ -73,6 +73,15 @@ export class VirtualCluster {
     return { a, b }
   }
 
+  /** Three nodes that know each other. */
+  async trio(): Promise<Record<'a' | 'b' | 'c', Gossip>> {
+    const { a, b } = await this.pair()
+    const c = await this.start('c', { seeds: ['a:9000'] })
+    this.run(3000)
+    expect([a, b, c].map(({ peers }) => peers.size)).toEqual([2, 2, 2])
+    return { a, b, c }
+  }
+
   /** Lets time go by. */
   run(ms: number): void {
     this.#cluster.advanceBy(ms)

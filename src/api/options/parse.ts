@@ -24,7 +24,7 @@ export const parseOptions = (options: AllOptions, overrides: FlatOptions = {}): 
     E.tap(({ limits = {} }) => checkGroup(limits, groupCodecs.limits, 'limits.')),
     E.tap(({ tuning = {} }) => checkGroup(tuning, groupCodecs.tuning, 'tuning.')),
     E.tap(({ cluster }) => E.fromNullable('option "cluster" is missing: the name that all nodes share')(cluster)),
-    E.tap(({ encryptionKeys }) => checkKeys(encryptionKeys)),
+    E.tap(() => checkKeys(options.encryptionKeys)),
     E.tap(({ schema }) => checkSchema(schema)),
     E.flatMap(parseAddresses),
     E.flatMap((addresses) => checkEntrySize(configOf(options, addresses, overrides))),

@@ -46,10 +46,7 @@ export class NodeKeys {
     const { driver } = this
     if (this.#source === undefined || driver.node === undefined) return
     driver.queue.run(() => this.states.change(keyIdsEntry)) // flow control may delay the write, but not `otherKeys$`
-    driver.feed({
-      kind: 'command',
-      command: { kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity },
-    })
+    driver.command({ kind: 'set', key: keyIdsEntry, value: this.#ids, expiresInMs: Infinity })
   }
 
   close(): void {

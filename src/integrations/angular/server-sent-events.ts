@@ -43,7 +43,7 @@ export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: 
   })
   return defer(() => {
     const backoff = new Backoff(firstRetryMs, longestRetryMs)
-    const delay = (error: unknown): Observable<unknown> => {
+    const delay$ = (error: unknown): Observable<unknown> => {
       onEnd?.(error instanceof DeniedError ? 'denied' : 'lost')
       // eslint-disable-next-line no-restricted-properties -- spreads the browsers of a stopped server over time
       const share = 0.5 + Math.random() / 2
@@ -51,7 +51,7 @@ export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: 
     }
     return messages$.pipe(
       tap(() => backoff.succeeded()),
-      retry({ delay }),
+      retry({ delay: delay$ }),
     )
   })
 }

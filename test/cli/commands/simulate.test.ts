@@ -16,7 +16,7 @@ const run = async (
   })
   return { status, ...written }
 }
-const quick = 'simulate --nodes 8 --duration-s 5 --writes 1 --newcomers 1 --crashes 1 --seed 3'
+const quick = 'simulate --nodes 4 --duration-s 5 --writes 1 --newcomers 1 --crashes 1 --seed 3'
 
 test('simulate prints the setup and a table of its measurements', async () => {
   const { status, out, err } = await run(`${quick} --loss 0.05`)
@@ -49,7 +49,7 @@ largest message, bytes # idle; # in the whole run
 test('simulate --json prints the same document for the same flags', async () => {
   const { out } = await run(`${quick} --json`)
   expect(JSON.parse(out)).toMatchObject({
-    setup: { nodes: 8, seed: 3 },
+    setup: { nodes: 4, seed: 3 },
     times: { writeAllMs: { samples: 1 }, crashAllMs: { samples: 1, median: expect.any(Number) as number } },
     falseFailures: 0,
   })

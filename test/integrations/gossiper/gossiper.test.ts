@@ -21,8 +21,8 @@ const start = (gossiper: Gossiper): Promise<void> =>
 const stop = (gossiper: Gossiper): Promise<void> => new Promise((resolve) => gossiper.stop(resolve))
 
 /** Two Gossipers that know each other; the second has the first as its seed. */
-const pair = async (): Promise<[Gossiper, Gossiper]> => {
-  const seed = await create()
+const pair = async (ofSeed: Partial<GossiperOptions> = {}): Promise<[Gossiper, Gossiper]> => {
+  const seed = await create(ofSeed)
   await start(seed)
   const other = await create({ seeds: [seed.peer_name] })
   const met = once(seed, 'new_peer')
@@ -169,7 +169,7 @@ test('a restarted Gossiper keeps its local state, and its peers emit peer_failed
 })
 
 test('each round emits a gossip event for each contacted peer', async () => {
-  const [seed, other] = await pair()
+  const [seed, other] = await pair({ tuning: { roundIntervalMs: 50 } })
   const began = once(seed, 'gossip start')
   const [peer] = (await once(seed, 'gossip')) as [PeerState]
   await began
