@@ -12,7 +12,7 @@ const mockMoves = new Map<string, Subject<Address>>()
 jest.mock('../../../src/api/local-address.js', (): typeof LocalAddress => ({
   ...jest.requireActual<typeof LocalAddress>('../../../src/api/local-address.js'),
   isDiscovered: () => true,
-  addressMoves: (_current, { host }) => mockMoves.get(host)!,
+  addressMoves$: (_current, { host }) => mockMoves.get(host)!,
 }))
 
 const names = hosts(8)
