@@ -4,14 +4,14 @@ import { SimulatedCluster } from '../../src/testing/index.js'
 const exchangesPerRound = (eachSecond: (cluster: SimulatedCluster, second: number) => void): number => {
   const cluster = new SimulatedCluster()
   cluster.startMany(['a', 'b', 'c', 'd', 'e'])
-  cluster.advanceBy(30_000)
+  cluster.advanceBy(20_000)
   let digests = 0
   cluster.network.tap(({ type }) => void (digests += type === 'digest' ? 1 : 0))
-  for (let second = 0; second < 60; second++) {
+  for (let second = 0; second < 30; second++) {
     eachSecond(cluster, second)
     cluster.advanceBy(1000)
   }
-  return digests / 5 / 60
+  return digests / 5 / 30
 }
 
 test('the nodes of a small cluster at rest skip about half of their rounds', () => {

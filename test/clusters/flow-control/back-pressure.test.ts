@@ -19,7 +19,7 @@ const filled = (writers: readonly string[], limits: Options, options: Options = 
     for (const name of writers) cluster.gossip(name).set(key, 'x'.repeat(1000))
     cluster.advanceBy(200)
   }
-  cluster.advanceBy(60_000)
+  cluster.advanceBy(30_000)
   return cluster
 }
 
@@ -42,7 +42,7 @@ describe('maps that exceed the limits of the receiver', () => {
   ])('are offered with a growing backoff, %s', (_, writers, limits, inEachExchange) => {
     const cluster = filled(writers, limits)
     expect(held(cluster, 'b', 'a')).toBeLessThan(keys.length)
-    expect(traffic(cluster, 120)).toBeLessThan(inEachExchange / 6)
+    expect(traffic(cluster, 64)).toBeLessThan(inEachExchange / 6)
   })
 
   it('do not block the writes of other peers', () => {

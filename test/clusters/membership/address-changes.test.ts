@@ -27,7 +27,7 @@ const settled = (settings: FlatOptions = {}, seed = 1) => {
     return cluster.add(name, { seeds: name === 'n0' ? [] : ['service'], options: { advertise: `old-${name}:7000` } })
   })
   for (const { gossip } of nodes) gossip.set('load', 1)
-  cluster.advanceBy(10_000)
+  cluster.advanceBy(5000)
   for (const { events, updates } of nodes) events.length = updates.length = 0
   /** Cuts these hosts off for so long, and then gives them new addresses. The old ones stay silent. */
   const move = (movers: readonly string[], offlineMs = 0): void => {

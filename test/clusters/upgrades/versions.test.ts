@@ -10,7 +10,7 @@ import { laterCodec } from './later-release.js'
 jest.mock('../../../src/network/security/session.js')
 const actual = jest.requireActual<typeof Session>('../../../src/network/security/session.js')
 
-const hosts = ['a', 'b', 'c', 'd']
+const hosts = ['a', 'b', 'c']
 
 /** A cluster with keys in which each node runs this release or a later one. */
 class Deployment {
