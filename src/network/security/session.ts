@@ -26,7 +26,7 @@ export interface Sessions {
 export interface SessionConnection {
   /** The address that `send` was called with. Left out at the end that accepted the connection. */
   readonly dialled?: Address | undefined
-  /** Sends a frame to the other end: text without a newline, or bytes. */
+  /** Sends a frame to the other end: text without a newline, or bytes. It must not arrive during this call. */
   readonly write: (frame: Encoded) => void
   /** Takes a message for `received$`, or why a frame is invalid. */
   readonly received: (content: Either<WireError, Message>) => void

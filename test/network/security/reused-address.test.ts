@@ -39,7 +39,7 @@ describe.each<[string, Options, Options, RegExp]>([
   const billing = { seeds: [], options: { cluster: 'billing', encryptionKeys: undefined, ...theirs } }
 
   test('takes the address of a crashed peer, and no node on either side reports an error', () => {
-    const { cluster, nodes } = orders({ ...ours, admit: ({ name }) => name.startsWith('pod-') })
+    const { cluster, nodes } = orders(ours)
     cluster.crash('c')
     cluster.advanceBy(3000)
     const stranger = cluster.start('c', billing)
@@ -57,6 +57,14 @@ describe.each<[string, Options, Options, RegExp]>([
     cluster.advanceBy(30_000)
     expect([misled.peers.size, errors]).toEqual([3, [expect.stringMatching(advice)]])
   })
+})
+
+test('a node whose "admit" refuses the new owner of an address causes no error there', () => {
+  const { cluster } = orders({ admit: ({ name }) => name.startsWith('pod-') })
+  cluster.crash('c')
+  const errors = errorsOf([cluster.start('c', { seeds: [], options: { cluster: 'billing', admit: undefined } })])
+  cluster.advanceBy(30_000)
+  expect(errors).toEqual([])
 })
 
 test('a node that missed a key rotation during a partition reports it, although all its peers have failed', () => {
