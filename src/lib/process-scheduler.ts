@@ -38,7 +38,8 @@ export const exactScheduler = realTime((delayMs) => delayMs)
 
 /** Scheduled work and its timer. Scheduling it again replaces the timer. */
 class TimedAction<T> extends Subscription implements SchedulerAction<T> {
-  #cancel: (() => void) | undefined
+  #timeout: NodeJS.Timeout | undefined
+  #immediate: NodeJS.Immediate | undefined
 
   constructor(
     private readonly work: Work<T>,
@@ -49,31 +50,31 @@ class TimedAction<T> extends Subscription implements SchedulerAction<T> {
 
   schedule(state?: T, delay = 0): Subscription {
     if (this.closed) return this
-    this.#cancel?.()
+    this.#cancel()
     const run = (): void => this.#run(state)
-    this.#cancel = delay <= 0 ? soon(run) : after(this.adjust(delay), run)
+    if (delay <= 0) this.#immediate = setImmediate(run)
+    else this.#timeout = setTimeout(run, this.adjust(delay))
     return this
   }
 
   override unsubscribe(): void {
-    this.#cancel?.()
+    this.#cancel()
     super.unsubscribe()
   }
 
   #run(state?: T): void {
-    const cancel = this.#cancel
+    this.#timeout = this.#immediate = undefined
     this.work.call(this, state)
-    if (this.#cancel === cancel) this.unsubscribe()
+    if (!this.#isWaiting) this.unsubscribe()
   }
-}
 
-/** These two return a function that cancels the work. */
-const soon = (work: () => void): (() => void) => {
-  const immediate = setImmediate(work)
-  return () => clearImmediate(immediate)
-}
+  get #isWaiting(): boolean {
+    return this.#timeout !== undefined || this.#immediate !== undefined
+  }
 
-const after = (delayMs: number, work: () => void): (() => void) => {
-  const timer = setTimeout(work, delayMs)
-  return () => clearTimeout(timer)
+  #cancel(): void {
+    clearTimeout(this.#timeout)
+    clearImmediate(this.#immediate)
+    this.#timeout = this.#immediate = undefined
+  }
 }
