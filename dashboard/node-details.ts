@@ -1,5 +1,5 @@
 import { Component, computed, inject, input } from '@angular/core'
-import { explainFailure } from '../src/core/events.js'
+import { explainFailure } from '../src/core/state/events.js'
 import { formatCount, formatDuration, formatTime } from './format.js'
 import { History } from './history.js'
 import { Nodes } from './nodes.js'

@@ -45,10 +45,10 @@ export {
   UnknownKeyError,
   ValueError,
 } from './lib/errors.js'
-export type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/events.js'
+export type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from './core/state/events.js'
 export type { Address } from './core/lib/address.js'
 export type { Json } from './core/lib/json.js'
-export type { PeerName, Status } from './core/protocol/message.js'
+export type { PeerName, Status } from './core/state/messages/message.js'
 
 // The cluster for browsers.
 export { clusterFeed, type ClusterFeedOptions } from './integrations/feed/cluster-feed.js'

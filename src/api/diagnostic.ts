@@ -1,4 +1,4 @@
-import type { Diagnostic as Reported } from '../core/events.js'
+import type { Diagnostic as Reported } from '../core/state/events.js'
 
 /**
  * - `error`: this node cannot do its work until somebody acts.

@@ -1,16 +1,17 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { map, merge, type Observable, Subject, Subscription, tap } from 'rxjs'
-import type { Diagnostic } from '../core/events.js'
-import { makeGeneration } from '../core/generation.js'
+import type { Diagnostic } from '../core/state/events.js'
+import { makeGeneration } from '../core/state/generation.js'
 import { formatAddress } from '../core/lib/address.js'
 import type { Instant } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
 import { GossipNode } from '../core/node.js'
-import type { Command, Effect, Input } from '../core/step.js'
+import type { Command, Input } from '../core/inputs.js'
+import type { Effect } from '../core/state/journal.js'
+import type { NodeIdentity } from '../core/state/node-state.js'
 import type { TaskQueue } from '../lib/in-order.js'
 import type { Received } from '../network/transport/transport.js'
 import { jsonSizes } from '../network/wire/sizes.js'
-import { gossipRounds, heartbeatTicks, phiEvaluations } from '../runtime/timers.js'
 import type { GossipEnvironment } from './environment.js'
 import type { Place } from './local-address.js'
 import type { Config } from './options/config.js'
@@ -18,18 +19,17 @@ import { problemInput } from './problem-input.js'
 import { admitted } from './security/admission.js'
 import { describeSeeds } from './seed-lookup.js'
 
+/** The identity of a new generation. */
+export const identityOf = (config: Config, place: Place, random: Random, now: Instant): NodeIdentity => ({
+  name: config.name ?? formatAddress(place.advertised),
+  address: place.advertised,
+  generation: makeGeneration(now.wallMs, random),
+  seeds: config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined,
+})
+
 /** Creates the state machine of a new generation. */
-export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode => {
-  const { settings } = config
-  const address = place.advertised
-  const name = config.name ?? formatAddress(address)
-  const seeds = config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined
-  const generation = makeGeneration(now.wallMs, random)
-  // A late reply to an earlier generation must not match an exchange of this one.
-  const firstExchange = 1 + (generation % 2 ** 16)
-  const identity = { name, address, generation, seeds, firstExchange }
-  return new GossipNode({ settings, random, sizes: jsonSizes }, identity, now)
-}
+export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode =>
+  new GossipNode({ settings: config.settings, random, sizes: jsonSizes }, identityOf(config, place, random, now), now)
 
 /** One day. Node's timers overflow after 24 days. */
 const maxDelayMs = 86_400_000
@@ -52,7 +52,6 @@ export class Driver {
   /** Emits when a peer does not answer in time. */
   readonly unanswered$ = this.#unanswered.asObservable()
   readonly #sources = new Subscription()
-  readonly #nextEvaluationMs = new Subject<number>()
   #wakeMs = Infinity
   #wakeTimer: Subscription | undefined
   #isClosed = false
@@ -75,7 +74,6 @@ export class Driver {
     const received$ = admitted(transport.received$, config.admit)
     const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
     this.follow(inputs$, (input) => this.feed(input))
-    this.#startProtocolTimers(config)
     this.#setWakeTimer(node.nextWakeMs)
   }
 
@@ -111,19 +109,6 @@ export class Driver {
     })
   }
 
-  #startProtocolTimers({ settings: { heartbeatIntervalMs, roundIntervalMs }, roundJitterMs }: Config): void {
-    const { scheduler, clock, random } = this.environment
-    const timers$ = merge(
-      phiEvaluations(this.#nextEvaluationMs, () => clock().monotonicMs, scheduler),
-      heartbeatTicks(heartbeatIntervalMs, scheduler),
-      gossipRounds({ roundIntervalMs, roundJitterMs }, random, scheduler),
-    )
-    this.follow(timers$, (input) => {
-      this.feed(input)
-      if (input.kind === 'evaluation') this.#unanswered.next()
-    })
-  }
-
   #step(input: Input): void {
     const { node, environment } = this
     if (node === undefined || this.#isClosed) return
@@ -131,7 +116,6 @@ export class Driver {
     environment.watch(node, input, effects)
     const { nextWakeMs } = node
     if (nextWakeMs !== this.#wakeMs) this.#setWakeTimer(nextWakeMs)
-    this.#nextEvaluationMs.next(node.nextEvaluationMs)
     for (const effect of effects) this.#perform(effect)
     this.listener.stepped(effects)
   }
@@ -140,7 +124,8 @@ export class Driver {
   #perform(effect: Effect): void {
     const { transport } = this.environment
     if (effect.kind === 'send') transport.send(effect.to, effect.message, effect.route)
-    else if (effect.kind === 'reply') effect.channel.reply(effect.message)
+    else if (effect.kind === 'reply') effect.origin.reply(effect.message)
+    else if (effect.kind === 'unanswered') this.#unanswered.next()
     else if (effect.kind === 'membership' && ['joined', 'restarted'].includes(effect.event.kind)) {
       transport.prefetch?.(effect.event.address.host)
     }
@@ -165,7 +150,7 @@ export class Driver {
 }
 
 /** A message of a peer as an input. Data that could not be decoded becomes an `undecodable` input. */
-const receivedInput = (channel: Received): Input =>
-  isLeft(channel.content)
-    ? { kind: 'undecodable', error: channel.content.left, channel }
-    : { kind: 'message', message: channel.content.right, channel }
+const receivedInput = (origin: Received): Input =>
+  isLeft(origin.content)
+    ? { kind: 'undecodable', error: origin.content.left, origin }
+    : { kind: 'message', message: origin.content.right, origin }

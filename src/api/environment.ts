@@ -1,7 +1,9 @@
 import type { SchedulerLike } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
 import type { Random } from '../core/lib/random.js'
-import type { Effect, Input, StateMachine } from '../core/step.js'
+import type { Effect } from '../core/state/journal.js'
+import type { Input } from '../core/inputs.js'
+import type { WatchedNode } from '../core/node.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Overrides } from '../lib/options.js'
 import { systemRandom } from '../lib/random.js'
@@ -22,7 +24,7 @@ export interface GossipEnvironment {
   /** Returns a random number in [0, 1). Default `Math.random`. */
   readonly random: Random
   /** Is called after each step of the state machine, before its effects are carried out. For simulations and debugging. */
-  readonly watch: (node: StateMachine, input: Input, effects: readonly Effect[]) => void
+  readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
 }
 
 const unseen = (): void => undefined

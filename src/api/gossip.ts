@@ -14,11 +14,11 @@ import {
   tap,
   type Unsubscribable,
 } from 'rxjs'
-import type { Failure } from '../core/events.js'
-import { noPressure } from '../core/flow-control/write-throttle.js'
+import type { Failure } from '../core/state/events.js'
+import { noPressure } from '../core/state/own/write-throttle.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Json } from '../core/lib/json.js'
-import type { PeerName } from '../core/protocol/message.js'
+import type { PeerName } from '../core/state/messages/message.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { LifecycleError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
@@ -66,7 +66,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   get stats(): Stats {
-    return this.node?.stats.read() ?? statsBeforeStart
+    return this.node?.stats ?? statsBeforeStart
   }
 
   delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable {

@@ -1,7 +1,7 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { auditTime, interval, merge, mergeMap, type Observable, type SchedulerLike } from 'rxjs'
-import type { Diagnostic } from '../core/events.js'
+import type { Diagnostic } from '../core/state/events.js'
 import { isLoopback, isWildcard } from '../lib/hosts.js'
 import type { Config } from './options/config.js'
 import type { Address } from '../core/lib/address.js'

@@ -1,6 +1,6 @@
 import { filter, map, type Observable } from 'rxjs'
 import type { Json } from '../core/lib/json.js'
-import type { PeerName } from '../core/protocol/message.js'
+import type { PeerName } from '../core/state/messages/message.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
 import type { AnyValues, Gossip, Namespace, Update } from './types.js'

@@ -1,7 +1,7 @@
 import type { GossipNode } from '../core/node.js'
-import type { PeerName } from '../core/protocol/message.js'
-import { isDraining, rolesOf } from '../core/state/member-entries.js'
-import type { PeerState } from '../core/state/peer-state.js'
+import type { PeerName } from '../core/state/messages/message.js'
+import { isDraining, rolesOf } from '../core/state/maps/member-entries.js'
+import type { PeerState } from '../core/state/maps/peer-state.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
 

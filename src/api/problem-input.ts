@@ -1,5 +1,5 @@
 import { hostOf } from '../core/lib/address.js'
-import type { Input } from '../core/step.js'
+import type { Input } from '../core/inputs.js'
 import type { TransportProblem } from '../network/transport/transport.js'
 
 type ProblemInput = Extract<Input, { kind: 'unreachable' | 'disconnected' | 'unsent' | 'dropped' }>

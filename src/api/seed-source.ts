@@ -14,7 +14,7 @@ import {
   timeout,
   timer,
 } from 'rxjs'
-import type { Diagnostic } from '../core/events.js'
+import type { Diagnostic } from '../core/state/events.js'
 import type { Address, SeedAddress } from '../core/lib/address.js'
 import { reasonOf } from '../lib/show.js'
 import { lookUpSrv } from '../lib/srv.js'

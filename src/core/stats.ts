@@ -1,5 +1,7 @@
-import type { Parts } from './parts.js'
-import type { PeerName } from './protocol/message.js'
+import { ignoreElements, map, merge, type Observable, pairwise, tap } from 'rxjs'
+import type { Outcome } from './rounds/exchange.js'
+import type { PeerName } from './state/messages/message.js'
+import type { State } from './state/node-state.js'
 
 /** Figures for monitoring. Counts and sums only rise while the node runs. */
 export interface Stats {
@@ -35,36 +37,42 @@ export const statsBeforeStart: Stats = {
 /** A shorter delay of a timer does not count as a pause. */
 const minPauseMs = 50
 
-/** Collects the `Stats` of a node. It measures pauses at the heartbeats, because a timer of its own would wake an idle process. */
-export class StatsCollector {
-  #heartbeatMs = Infinity
-  #pauseSumMs = 0
+/** Keeps the counters up to date. It measures pauses at the heartbeats, because a timer of its own would wake an idle process. */
+export const counting = (
+  outcomes$: Observable<Outcome>,
+  heartbeats$: Observable<unknown>,
+  { counters, now, settings }: State<'counters'>,
+): Observable<never> =>
+  merge(
+    outcomes$.pipe(
+      tap(({ kind, after, elapsedMs }) => {
+        if (kind === 'timed-out') counters.timedOut += 1
+        if ((kind === 'unreachable' || kind === 'unsent') && after !== 'timed-out') counters.unreachable += 1
+        if (kind !== 'replied') return
+        counters.answered += 1
+        counters.roundTripSumMs += elapsedMs
+      }),
+    ),
+    heartbeats$.pipe(
+      map(() => now.monotonicMs),
+      pairwise(),
+      map(([beforeMs, nowMs]) => nowMs - beforeMs - settings.heartbeatIntervalMs),
+      tap((lateMs) => (counters.pauseSumMs += lateMs >= minPauseMs ? lateMs : 0)),
+    ),
+  ).pipe(ignoreElements())
 
-  constructor(private readonly parts: Parts) {}
-
-  heartbeat(): void {
-    const { now, settings } = this.parts.context
-    const lateMs = now.monotonicMs - this.#heartbeatMs - settings.heartbeatIntervalMs
-    if (lateMs >= minPauseMs) this.#pauseSumMs += lateMs
-    this.#heartbeatMs = now.monotonicMs
-  }
-
-  /** The figures at the time of the last step. */
-  read(): Stats {
-    const { context, peers, exchange } = this.parts
-    const { now, roundTrips } = context
-    const { timedOut, unreachable } = exchange.initiator.pending
-    const oldestMs = [...peers.live].reduce((ms, peer) => Math.min(ms, peer.lastArrivalMs), now.monotonicMs)
-    const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))
-    return {
-      exchanges: { answered: roundTrips.count, timedOut, unreachable },
-      roundTripSumMs: roundTrips.sumMs,
-      pauseSumMs: this.#pauseSumMs,
-      stalenessMs: now.monotonicMs - oldestMs,
-      replicationLagMs: Math.max(0, ...lagMsByPeer.values()),
-      lagMsByPeer,
-      stateBytes: peers.bytes,
-      keys: [context.own, ...peers.all()].reduce((sum, { entries }) => sum + entries.valueCount, 0),
-    }
+/** The figures at the time of the last step. */
+export const statsOf = ({ own, peers, counters, now }: State<'own' | 'peers' | 'counters'>): Stats => {
+  const { roundTripSumMs, pauseSumMs, ...exchanges } = counters
+  const lagMsByPeer = new Map(peers.behind().map((peer) => [peer.name, peer.lagMs(now.monotonicMs)]))
+  return {
+    exchanges,
+    roundTripSumMs,
+    pauseSumMs,
+    stalenessMs: Math.max(0, ...Array.from(peers.live, ({ silentMs }) => silentMs)),
+    replicationLagMs: Math.max(0, ...lagMsByPeer.values()),
+    lagMsByPeer,
+    stateBytes: peers.bytes,
+    keys: [own, ...peers.all()].reduce((sum, { entries }) => sum + entries.valueCount, 0),
   }
 }

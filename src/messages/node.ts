@@ -1,6 +1,6 @@
 import { filter, Observable, race, Subject, Subscription, timer } from 'rxjs'
 import type { PeerName } from '../index.js'
-import { KeyedSubject } from '../lib/keyed-subject.js'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { messageOf } from '../lib/show.js'
 import { Answers } from './answers.js'
 import { box, type Content } from './envelope.js'

@@ -1,5 +1,5 @@
 import { concatMap, defer, filter, map, type Observable, Subject } from 'rxjs'
-import { KeyedSubject } from '../lib/keyed-subject.js'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { MapView, SortedMap } from '../lib/sorted-map.js'
 import { currentState, inOrder } from '../lib/in-order.js'
 import type { PresenceChange, PresenceEntry, PresenceList } from './types.js'

@@ -1,22 +1,24 @@
 /**
- * The protocol as functions of streams, for applications that draw, test or recompose it. Also the types that a custom transport or
+ * The four functions of streams at the centre of each node, for applications that draw, test or recompose it. Also the types that a custom transport or
  * environment needs.
  *
  * @see docs/reference/api.md#the-protocol-as-functions-of-streams
  * @module
  */
-export { createStateMachine, type StateMachineOptions } from './create-state-machine.js'
-export {
-  commandInputs,
-  effectsOf,
-  type Incoming,
-  incomingMessages,
-  protocol,
-  type ProtocolSources,
-} from './protocol.js'
-export { gossipRounds, heartbeatTicks, phiEvaluations, type RoundTiming, wakeUps } from '../runtime/timers.js'
-export type { Channel, Command, Effect, Input, StateMachine } from '../core/step.js'
-export type { Message } from '../core/protocol/message.js'
+export { createNodeState, type NodeStateOptions } from './create-node-state.js'
+export { type Evaluation, phiEvaluations } from '../core/detection/phi-evaluations.js'
+export { type Arrival, incomingDeltas, type Merged } from '../core/replication/incoming-deltas.js'
+export type { PeerChange } from '../core/replication/merge.js'
+export type { Exchange, Outcome, Request } from '../core/rounds/exchange.js'
+export { gossipRounds, type RoundSources } from '../core/rounds/gossip-rounds.js'
+export { heartbeatTicks } from '../core/rounds/heartbeat-ticks.js'
+export type { NodeState } from '../core/state/node-state.js'
+
+export type { Command, Input } from '../core/inputs.js'
+export type { WatchedNode } from '../core/node.js'
+export type { Effect } from '../core/state/journal.js'
+export type { Origin } from '../core/state/routing.js'
+export type { Message } from '../core/state/messages/message.js'
 
 export type { Clock, Instant } from '../core/lib/clock.js'
 export type { Random } from '../core/lib/random.js'

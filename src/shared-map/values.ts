@@ -4,7 +4,7 @@ import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-co
 import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { type Json, type Namespace, type Schema, UnknownKeyError, ValueError } from '../index.js'
-import { KeyedSubject } from '../lib/keyed-subject.js'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { messageOf, reasonOf, show } from '../lib/show.js'
 import { inOrder } from '../lib/in-order.js'
 import { type Entry, valueAt } from './entry.js'

@@ -1,8 +1,8 @@
-import type { Delta, DeltasMessage } from '../core/protocol/message.js'
+import type { Delta, DeltasMessage } from '../core/state/messages/message.js'
 import type { GossipNode } from '../core/node.js'
-import { deltaOf } from '../core/anti-entropy/scuttle-depth.js'
-import { deltaEntryOf } from '../core/state/entry.js'
-import { senderOf } from '../core/state/peer-state.js'
+import { deltaOf } from '../core/state/digests/scuttle-depth.js'
+import { deltaEntryOf } from '../core/state/maps/entry.js'
+import { senderOf } from '../core/state/maps/peer-state.js'
 import { jsonSizes } from '../network/wire/sizes.js'
 
 /** A node, and what its monotonic clock shows. */

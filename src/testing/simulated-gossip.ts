@@ -1,7 +1,7 @@
 import { type Either, right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
 import { type Address, formatAddress } from '../core/lib/address.js'
-import type { Message } from '../core/protocol/message.js'
+import type { Message } from '../core/state/messages/message.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../network/transport/transport.js'
 import type { Links } from './link.js'

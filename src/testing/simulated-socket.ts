@@ -1,6 +1,6 @@
 import type { Address } from '../core/lib/address.js'
-import type { Encoded } from '../core/protocol/codec.js'
-import type { Message } from '../core/protocol/message.js'
+import type { Encoded } from '../core/state/messages/codec.js'
+import type { Message } from '../core/state/messages/message.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import { ReliableStream } from './reliable-stream.js'

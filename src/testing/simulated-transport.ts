@@ -1,7 +1,7 @@
 import { right } from 'fp-ts/lib/Either.js'
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
-import type { Message } from '../core/protocol/message.js'
+import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
 import type { Attach, Connections } from '../network/channels/connections.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'

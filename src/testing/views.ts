@@ -1,4 +1,4 @@
-import type { PeerState } from '../core/state/peer-state.js'
+import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { SimulatedCluster } from './simulated-cluster.js'
 
 /** How far behind a cluster's replicas are (van Renesse et al. 2008, section 5). */

@@ -1,4 +1,4 @@
-import type { Diagnostic } from '../../src/core/events.js'
+import type { Diagnostic } from '../../src/core/state/events.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { closeAll, cleanUp, rawClient } from '../network/transport/sockets.js'

@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import type { Diagnostic } from '../../src/core/events.js'
+import type { Diagnostic } from '../../src/core/state/events.js'
 import { ConfigError } from '../../src/lib/errors.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { Gossip } from '../../src/api/types.js'

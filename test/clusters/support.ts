@@ -1,5 +1,5 @@
 import assert from 'node:assert'
-import type { MembershipEvent } from '../../src/core/events.js'
+import type { MembershipEvent } from '../../src/core/state/events.js'
 import { GossipNode } from '../../src/core/node.js'
 import type { Json } from '../../src/core/lib/json.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'

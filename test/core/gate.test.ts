@@ -1,5 +1,5 @@
-import { Gate } from '../../src/core/gate.js'
-import type { DigestMessage, Message, RefusalMessage } from '../../src/core/protocol/message.js'
+import { Gate } from '../../src/core/joining/gate.js'
+import type { DigestMessage, Message, RefusalMessage } from '../../src/core/state/messages/message.js'
 import { addressOf } from './support/make.js'
 import { Parts } from './support/context.js'
 import { generationAt } from './support/settings.js'

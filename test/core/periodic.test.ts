@@ -1,5 +1,5 @@
 import { formatAddress } from '../../src/core/lib/address.js'
-import { ActiveView } from '../../src/core/membership/active-view.js'
+import { ActiveView } from '../../src/core/rounds/active-view.js'
 import { seedsAt } from './support/membership.js'
 import { selectContacts } from '../../src/core/periodic.js'
 import { Parts } from './support/context.js'

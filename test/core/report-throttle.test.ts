@@ -1,5 +1,5 @@
-import type { Diagnostic } from '../../src/core/events.js'
-import { ReportThrottle } from '../../src/core/report-throttle.js'
+import type { Diagnostic } from '../../src/core/state/events.js'
+import { ReportThrottle } from '../../src/core/state/report-throttle.js'
 
 const refused = (address: string, detail: string): Diagnostic => ({
   kind: 'refused-message',

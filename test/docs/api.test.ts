@@ -58,7 +58,7 @@ describe('docs/reference/api.md lists', () => {
   const spans = new Set(codeSpans(api))
 
   it('diagnostics: every kind', () => {
-    const kinds = tagsOf(read('src/core/events.ts'), 'export interface Diagnostic')
+    const kinds = tagsOf(read('src/core/state/events.ts'), 'export interface Diagnostic')
     const documented = rowsUnder(api, /^kind$/).map(([kind = '']) => kind)
     expect(kinds.length).toBeGreaterThan(10)
     for (const kind of kinds) expect(documented).toContain(kind)

@@ -1,7 +1,7 @@
 import { chain } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
-import type { Message } from '../../src/core/protocol/message.js'
-import { protocolVersions } from '../../src/core/protocol/version.js'
+import type { Message } from '../../src/core/state/messages/message.js'
+import { protocolVersions } from '../../src/core/state/messages/version.js'
 import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
@@ -73,17 +73,17 @@ describe('the wire format in docs/reference/protocol.md', () => {
 
 describe('numbers in docs/reference/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
-    ['src/core/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
-    ['src/core/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
-    ['src/core/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
-    ['src/core/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
-    ['src/core/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
-    ['src/core/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
-    ['src/core/membership/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
-    ['src/core/membership/identity.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
-    ['src/core/tuning.ts', 'maxRequested', /At most (\d+) such names/],
-    ['src/core/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
-    ['src/core/gate.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
+    ['src/core/state/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
+    ['src/core/state/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],
+    ['src/core/state/tuning.ts', 'minHelpers', /(\d+) to 12 helpers to probe/],
+    ['src/core/state/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
+    ['src/core/state/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
+    ['src/core/state/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
+    ['src/core/joining/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
+    ['src/core/joining/identity.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
+    ['src/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
+    ['src/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
+    ['src/core/joining/gate.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
   ]
 
   it.each(constants)('%s: %s', (file, name, words) => {

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { type AssumedIntervals, HeartbeatIntervals } from '../../src/core/state/heartbeat-intervals.js'
+import { type AssumedIntervals, HeartbeatIntervals } from '../../src/core/state/evidence/heartbeat-intervals.js'
 import {
   exponentialPhi,
   maxPhi,
@@ -7,7 +7,7 @@ import {
   phi,
   type PhiSettings,
   silenceReaching,
-} from '../../src/core/evidence/phi.js'
+} from '../../src/core/state/evidence/phi.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }

@@ -1,5 +1,5 @@
-import { isLifecycleNewer, isBehind, missingDelta } from '../../src/core/anti-entropy/missing-delta.js'
-import type { Replica } from '../../src/core/state/replica.js'
+import { isStatusNewer, isBehind, missingDelta } from '../../src/core/state/digests/missing-delta.js'
+import type { Replica } from '../../src/core/state/peers/replica.js'
 import { delta, replicaOf, row, set } from '../core/support/make.js'
 import { generationAt } from '../core/support/settings.js'
 
@@ -98,11 +98,11 @@ describe('Scuttlebutt reconciliation (section 3.2): a node', () => {
 
   it('is ahead of a row if it knows a higher heartbeat or a goodbye of the same generation', () => {
     const alive = replicaOf(delta({ heartbeat: 5 }))
-    expect(isLifecycleNewer(alive, row({ heartbeat: 4 }))).toBe(true)
-    expect(isLifecycleNewer(alive, row({ heartbeat: 5 }))).toBe(false)
-    expect(isLifecycleNewer(alive, row({ heartbeat: 4, generation: generationAt(1) }))).toBe(false)
+    expect(isStatusNewer(alive, row({ heartbeat: 4 }))).toBe(true)
+    expect(isStatusNewer(alive, row({ heartbeat: 5 }))).toBe(false)
+    expect(isStatusNewer(alive, row({ heartbeat: 4, generation: generationAt(1) }))).toBe(false)
     alive.setStatus('left', 0, 0)
-    expect(isLifecycleNewer(alive, row({ heartbeat: 5 }))).toBe(true)
-    expect(isLifecycleNewer(alive, row({ heartbeat: 5, status: 'left' }))).toBe(false)
+    expect(isStatusNewer(alive, row({ heartbeat: 5 }))).toBe(true)
+    expect(isStatusNewer(alive, row({ heartbeat: 5, status: 'left' }))).toBe(false)
   })
 })

@@ -1,5 +1,5 @@
-import { Congestion } from '../../src/core/flow-control/congestion.js'
-import { Window } from '../../src/core/flow-control/window.js'
+import { Congestion } from '../../src/core/state/peers/congestion.js'
+import { Window } from '../../src/core/replication/window.js'
 
 describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {
   const makeWindow = (): Window => new Window(250, 65_536)

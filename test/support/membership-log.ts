@@ -1,4 +1,4 @@
-import type { MembershipEvent } from '../../src/core/events.js'
+import type { MembershipEvent } from '../../src/core/state/events.js'
 import type { GossipEnvironment } from '../../src/api/environment.js'
 
 /** Records the membership events of all nodes of a simulated cluster, in order. */

@@ -1,6 +1,6 @@
 import { left, right } from 'fp-ts/lib/Either.js'
 import type { Address } from '../../src/core/lib/address.js'
-import type { WireError } from '../../src/core/protocol/codec.js'
+import type { WireError } from '../../src/core/state/messages/codec.js'
 import type { Json } from '../../src/core/lib/json.js'
 import type {
   Delta,
@@ -11,7 +11,7 @@ import type {
   RefusalMessage,
   ReplyMessage,
   DigestRow,
-} from '../../src/core/protocol/message.js'
+} from '../../src/core/state/messages/message.js'
 import type { Incoming } from '../../src/protocol/protocol.js'
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ConfigError, LifecycleError } from '../../src/lib/errors.js'
-import type { MembershipEvent } from '../../src/core/events.js'
+import type { MembershipEvent } from '../../src/core/state/events.js'
 import type { Json } from '../../src/core/lib/json.js'
 import type { Gossip } from '../../src/api/types.js'
 import { simulationEpochMs } from '../../src/testing/node-time.js'

@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { Message } from '../../src/core/protocol/message.js'
+import type { Message } from '../../src/core/state/messages/message.js'
 import { seededRandom } from '../../src/lib/random.js'
 import type { LinkRule } from '../../src/testing/link.js'
 import { NodeTime } from '../../src/testing/node-time.js'

@@ -1,5 +1,5 @@
 import { isObservable, type Observable, of } from 'rxjs'
-import type { Settings } from '../../core/settings.js'
+import type { Settings } from '../../core/state/settings.js'
 import { portsOf } from '../../lib/ports.js'
 import { defaults, derivedSettings, fixedSettings } from './defaults.js'
 import type { Admit, AllOptions, Limits, Tuning } from './options.js'
@@ -13,7 +13,6 @@ export interface Config extends Addresses {
   readonly name: string | undefined
   readonly roles: readonly string[]
   readonly settings: Settings
-  readonly roundJitterMs: number
   readonly maxEntryBytes: number
   readonly maxKeyBytes: number
   readonly maxDepth: number
@@ -53,7 +52,6 @@ const arranged = ({ encryptionKeys: keys, ...all }: Completed, addresses: Addres
   ports: portsOf(all.port ?? 0) ?? [],
   name: all.name,
   roles: [...new Set(all.roles)],
-  roundJitterMs: all.roundJitterMs,
   maxEntryBytes: all.maxEntryBytes,
   maxKeyBytes: all.maxKeyBytes,
   maxDepth: all.maxDepth,

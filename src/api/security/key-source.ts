@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { map, type Observable, Subscription } from 'rxjs'
-import type { Diagnostic } from '../../core/events.js'
+import type { Diagnostic } from '../../core/state/events.js'
 import { ConfigError } from '../../lib/errors.js'
 import { type KeyList, Keyring, readKeys } from '../../network/security/keyring.js'
 

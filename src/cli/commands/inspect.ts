@@ -1,5 +1,5 @@
 import { debounceTime, filter, merge, type Observable, startWith, takeUntil } from 'rxjs'
-import { generationStartMs } from '../../core/generation.js'
+import { generationStartMs } from '../../core/state/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import type { AnyValues, Gossip, MembershipEvent, Peer, Update } from '../../index.js'

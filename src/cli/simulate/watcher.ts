@@ -1,4 +1,4 @@
-import type { MembershipEvent } from '../../core/events.js'
+import type { MembershipEvent } from '../../core/state/events.js'
 import type { GossipEnvironment } from '../../api/environment.js'
 
 /** When each node saw an event. */

@@ -10,14 +10,19 @@ export class Backoff {
     private readonly maxMs: number,
   ) {}
 
+  /** When the current wait ends. */
+  get endsMs(): number {
+    return this.#endsMs
+  }
+
   /** Whether to wait before the next attempt. */
   isActive(nowMs: number): boolean {
     return nowMs < this.#endsMs
   }
 
-  /** An attempt failed. Returns the wait before the next one, in milliseconds. */
-  failed(nowMs: number): number {
-    this.#waitMs = Math.min(this.maxMs, Math.max(this.firstMs, 2 * this.#waitMs))
+  /** An attempt failed. Returns the wait before the next one, in milliseconds. `limitMs` lowers the longest wait this time. */
+  failed(nowMs: number, limitMs = Infinity): number {
+    this.#waitMs = Math.min(this.maxMs, limitMs, Math.max(this.firstMs, 2 * this.#waitMs))
     this.#endsMs = nowMs + this.#waitMs
     return this.#waitMs
   }

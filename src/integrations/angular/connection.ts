@@ -15,7 +15,7 @@ import {
 } from '@angular/core'
 import { Subject } from 'rxjs'
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../feed/message.js'
-import type { MembershipEvent } from '../../core/events.js'
+import type { MembershipEvent } from '../../core/state/events.js'
 import { applyMessage, emptyState } from './feed-state.js'
 import { type ConnectionState, serverSentEvents } from './server-sent-events.js'
 

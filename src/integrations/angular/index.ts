@@ -9,5 +9,5 @@
 export { type GossipFeedOptions, provideGossip } from './connection.js'
 export type { ConnectionState } from './server-sent-events.js'
 export { type Cluster, injectCluster, injectPresence, injectSharedMap, type SharedValues } from './signals.js'
-export type { MembershipEvent } from '../../core/events.js'
+export type { MembershipEvent } from '../../core/state/events.js'
 export type { ClusterFeedMessage, MapChanges, MemberView } from '../feed/message.js'

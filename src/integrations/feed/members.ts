@@ -1,5 +1,5 @@
 import { merge, tap } from 'rxjs'
-import type { MembershipEvent } from '../../core/events.js'
+import type { MembershipEvent } from '../../core/state/events.js'
 import { formatAddress } from '../../core/lib/address.js'
 import type { GossipInstance } from '../../api/gossip.js'
 import type { Gossip, Peer } from '../../api/types.js'

@@ -1,5 +1,5 @@
 import type { Address } from '../../core/lib/address.js'
-import type { PeerName } from '../../core/protocol/message.js'
+import type { PeerName } from '../../core/state/messages/message.js'
 
 /**
  * A connection to a peer that carries binary frames in both directions, whole and in order.

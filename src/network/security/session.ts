@@ -1,8 +1,8 @@
 import { chain, type Either, left, match, right, tryCatch } from 'fp-ts/lib/Either.js'
 import { pipe } from 'fp-ts/lib/function.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
-import type { Codec, Encoded, WireError } from '../../core/protocol/codec.js'
-import type { Message } from '../../core/protocol/message.js'
+import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.js'
+import type { Message } from '../../core/state/messages/message.js'
 import { type Keyring, plain } from './keyring.js'
 import {
   isRecord,

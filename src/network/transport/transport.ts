@@ -1,8 +1,8 @@
 import type { Either } from 'fp-ts/lib/Either.js'
 import type { Observable, ObservableInput } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
-import type { Encoded, WireError } from '../../core/protocol/codec.js'
-import type { Message } from '../../core/protocol/message.js'
+import type { Encoded, WireError } from '../../core/state/messages/codec.js'
+import type { Message } from '../../core/state/messages/message.js'
 import type { Session, SessionConnection, Sessions } from '../security/session.js'
 
 export type { Encoded, Session, SessionConnection, Sessions, WireError }

@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import { formatAddress } from '../../core/lib/address.js'
 import type { Json } from '../../core/lib/json.js'
-import type { Delta, DeltaEntry } from '../../core/protocol/message.js'
+import type { Delta, DeltaEntry } from '../../core/state/messages/message.js'
 import { fitsBytes, fixedBytes, jsonBytes, maxDigits, wireLimits } from './bytes.js'
 import { converted, guard, Invalid, list, optional, tuple } from './combinators.js'
 import {

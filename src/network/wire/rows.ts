@@ -1,5 +1,5 @@
 import type * as t from 'io-ts'
-import type { DigestRow, Sender } from '../../core/protocol/message.js'
+import type { DigestRow, Sender } from '../../core/state/messages/message.js'
 import { comma, countBytes, fitsBytes, fixedBytes, jsonBytes, wireLimits } from './bytes.js'
 import { Invalid, optional, tuple } from './combinators.js'
 import {

@@ -1,6 +1,6 @@
 import type * as t from 'io-ts'
 import { type Address, formatAddress, parseAddress } from '../../core/lib/address.js'
-import type { Status } from '../../core/protocol/message.js'
+import type { Status } from '../../core/state/messages/message.js'
 import { fitsBytes, wireLimits } from './bytes.js'
 import { converted, guard, Invalid } from './combinators.js'
 

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { BehaviorSubject, EMPTY, NEVER, Observable, of, Subject, throwError } from 'rxjs'
 import { createGossip } from '../../../src/api/create-gossip.js'
-import type { Diagnostic } from '../../../src/core/events.js'
+import type { Diagnostic } from '../../../src/core/state/events.js'
 import { ConfigError, LifecycleError } from '../../../src/lib/errors.js'
 import type { KeyTexts } from '../../../src/api/options/options.js'
 import { generateKey, readKey } from '../../../src/network/security/key.js'

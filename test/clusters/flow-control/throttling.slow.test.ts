@@ -1,5 +1,5 @@
-import type { Pressure } from '../../../src/core/events.js'
-import { minProbingMs } from '../../../src/core/tuning.js'
+import type { Pressure } from '../../../src/core/state/events.js'
+import { minProbingMs } from '../../../src/core/state/tuning.js'
 import type { LinkRule } from '../../../src/testing/link.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'

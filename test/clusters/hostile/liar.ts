@@ -9,7 +9,7 @@ import type {
   DigestRow,
   Sender,
   SuspicionReport,
-} from '../../../src/core/protocol/message.js'
+} from '../../../src/core/state/messages/message.js'
 import { Dice } from '../../storms/storm/dice.js'
 import type { Random } from '../../../src/core/lib/random.js'
 import { deleted, expired, set } from '../../core/support/make.js'

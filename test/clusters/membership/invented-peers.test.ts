@@ -1,4 +1,4 @@
-import type { Message } from '../../../src/core/protocol/message.js'
+import type { Message } from '../../../src/core/state/messages/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { testSessions } from '../../network/transport/json-codec.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'

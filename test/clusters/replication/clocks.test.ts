@@ -1,4 +1,4 @@
-import { farFutureMs, makeGeneration } from '../../../src/core/generation.js'
+import { farFutureMs, makeGeneration } from '../../../src/core/state/generation.js'
 import { simulationEpochMs } from '../../../src/testing/index.js'
 import { row, set } from '../../core/support/make.js'
 import { RecordedCluster } from '../recorded-cluster.js'

@@ -1,5 +1,5 @@
-import { rememberedGeneration } from '../../../src/core/anti-entropy/comparison.js'
-import type { DigestMessage } from '../../../src/core/protocol/message.js'
+import { rememberedGeneration } from '../../../src/core/state/digests/comparison.js'
+import type { DigestMessage } from '../../../src/core/state/messages/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'

@@ -1,6 +1,6 @@
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-import type { DigestRow } from '../../../src/core/protocol/message.js'
-import { requestRow, fullDigest, partialDigest } from '../../../src/core/anti-entropy/digest.js'
+import type { DigestRow } from '../../../src/core/state/messages/message.js'
+import { requestRow, fullDigest, partialDigest } from '../../../src/core/state/digests/digest.js'
 import { set } from '../support/make.js'
 import { Parts } from '../support/context.js'
 

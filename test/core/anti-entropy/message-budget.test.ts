@@ -1,5 +1,5 @@
-import { longestAddress, MessageBudget, RowList } from '../../../src/core/anti-entropy/message-budget.js'
-import { senderOf } from '../../../src/core/state/peer-state.js'
+import { longestAddress, MessageBudget, RowList } from '../../../src/core/state/digests/message-budget.js'
+import { senderOf } from '../../../src/core/state/maps/peer-state.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 import { Parts } from '../support/context.js'
 import { row } from '../support/make.js'

@@ -1,8 +1,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { MessageBudget } from '../../../src/core/anti-entropy/message-budget.js'
-import { Pulls } from '../../../src/core/anti-entropy/pulls.js'
-import { senderOf } from '../../../src/core/state/peer-state.js'
+import { MessageBudget } from '../../../src/core/state/digests/message-budget.js'
+import { Pulls } from '../../../src/core/replication/pulls.js'
+import { senderOf } from '../../../src/core/state/maps/peer-state.js'
 import { Parts } from '../support/context.js'
 import { delta } from '../support/make.js'
 

@@ -1,4 +1,4 @@
-import { transmitLimit } from '../../../src/core/dissemination/dissemination.js'
+import { transmitLimit } from '../../../src/core/replication/rumors.js'
 import { Parts } from '../support/context.js'
 import { set } from '../support/make.js'
 import { membershipOf, takeRumor } from '../support/membership.js'

@@ -1,4 +1,4 @@
-import { GossipTargets } from '../../../src/core/dissemination/gossip-targets.js'
+import { GossipTargets } from '../../../src/core/replication/rumor-targets.js'
 import { Parts } from '../support/context.js'
 
 const names = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `p${from + i}`)

@@ -1,4 +1,4 @@
-import { RoundTripTimes } from '../../../src/core/evidence/round-trip-times.js'
+import { RoundTripTimes } from '../../../src/core/state/evidence/round-trip-times.js'
 
 const after = (...times: readonly number[]): RoundTripTimes => {
   const roundTrips = new RoundTripTimes(250, 2000)

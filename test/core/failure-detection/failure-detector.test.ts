@@ -1,7 +1,7 @@
-import { phiOf } from '../../../src/core/membership/phi-of-peer.js'
-import type { IndirectProbe } from '../../../src/core/protocol/message.js'
-import type { Settings } from '../../../src/core/settings.js'
-import type { Replica } from '../../../src/core/state/replica.js'
+import { phiOf } from '../../../src/core/state/peers/phi-of-peer.js'
+import type { IndirectProbe } from '../../../src/core/state/messages/message.js'
+import type { Settings } from '../../../src/core/state/settings.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { Parts } from '../support/context.js'
 import { channel, membershipOf, takeSent } from '../support/membership.js'
 

@@ -1,5 +1,5 @@
-import type { IndirectProbe } from '../../../src/core/protocol/message.js'
-import type { Replica } from '../../../src/core/state/replica.js'
+import type { IndirectProbe } from '../../../src/core/state/messages/message.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { Parts } from '../support/context.js'
 import { membershipOf, takeRumor, takeSent } from '../support/membership.js'
 

@@ -1,6 +1,6 @@
 import { PendingExchanges } from '../../../src/core/anti-entropy/pending-exchanges.js'
-import { LocalHealth, PauseDetector } from '../../../src/core/failure-detection/local-health.js'
-import type { Delta, Message } from '../../../src/core/protocol/message.js'
+import { LocalHealth, PauseDetector } from '../../../src/core/detection/local-health.js'
+import type { Delta, Message } from '../../../src/core/state/messages/message.js'
 import { makeIdentity, Parts } from '../support/context.js'
 import { addressOf, delta, row, set } from '../support/make.js'
 import { generationAt } from '../support/settings.js'

@@ -1,4 +1,4 @@
-import { SilentPeers } from '../../../src/core/failure-detection/probe-targets.js'
+import { SilentPeers } from '../../../src/core/detection/probes.js'
 import { Parts } from '../support/context.js'
 
 /** Counts the probes that a node sends to silent peers in ten heartbeats. */

@@ -1,5 +1,5 @@
 import { Reachability } from '../../../src/core/failure-detection/reachability.js'
-import type { DigestMessage, RefusalMessage } from '../../../src/core/protocol/message.js'
+import type { DigestMessage, RefusalMessage } from '../../../src/core/state/messages/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf } from '../support/make.js'
 import { channel, joiningOf, membershipOf, takeSent } from '../support/membership.js'

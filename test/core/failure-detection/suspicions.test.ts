@@ -1,5 +1,5 @@
-import { SuspicionBackoff } from '../../../src/core/failure-detection/suspicions.js'
-import type { RumorMessage, SuspicionReport } from '../../../src/core/protocol/message.js'
+import { SuspicionBackoff } from '../../../src/core/detection/suspicions.js'
+import type { RumorMessage, SuspicionReport } from '../../../src/core/state/messages/message.js'
 import { Parts } from '../support/context.js'
 import { channel, membershipOf, takeRumor } from '../support/membership.js'
 import { generationAt } from '../support/settings.js'

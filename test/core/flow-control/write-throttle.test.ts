@@ -1,4 +1,4 @@
-import { WriteThrottle } from '../../../src/core/flow-control/write-throttle.js'
+import { WriteThrottle } from '../../../src/core/state/own/write-throttle.js'
 import { Parts } from '../support/context.js'
 
 /** A write throttle that has published one write, and is throttled for 10 s. */

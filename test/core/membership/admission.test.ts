@@ -1,5 +1,5 @@
-import { Admission } from '../../../src/core/membership/admission.js'
-import type { DigestRow } from '../../../src/core/protocol/message.js'
+import { Admission } from '../../../src/core/replication/acceptance.js'
+import type { DigestRow } from '../../../src/core/state/messages/message.js'
 import { Parts } from '../support/context.js'
 import { addressOf, delta, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'

@@ -1,4 +1,4 @@
-import { BackPressure } from '../../../src/core/membership/back-pressure.js'
+import { BackPressure } from '../../../src/core/state/peers/back-pressure.js'
 
 const heldBack = (): BackPressure => new BackPressure(1000)
 

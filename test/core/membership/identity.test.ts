@@ -1,4 +1,4 @@
-import type { Delta, DigestRow } from '../../../src/core/protocol/message.js'
+import type { Delta, DigestRow } from '../../../src/core/state/messages/message.js'
 import { addressOf, delta, row } from '../support/make.js'
 import { makeIdentity, Parts } from '../support/context.js'
 import { generationAt } from '../support/settings.js'

@@ -1,6 +1,6 @@
-import { heartbeatArrived, declareFailed, evictOneGone, isStale } from '../../../src/core/membership/lifecycle.js'
-import { phiOf, silencePhi } from '../../../src/core/membership/phi-of-peer.js'
-import type { Replica } from '../../../src/core/state/replica.js'
+import { heartbeatArrived, declareFailed, evictOneGone, isStale } from '../../../src/core/state/peers/status-changes.js'
+import { phiOf, silencePhi } from '../../../src/core/state/peers/phi-of-peer.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { Parts } from '../support/context.js'
 
 describe('the silence of a peer', () => {

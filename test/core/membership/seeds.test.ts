@@ -1,4 +1,4 @@
-import type { Seeds } from '../../../src/core/membership/seeds.js'
+import type { Seeds } from '../../../src/core/state/peers/seeds.js'
 import { addressOf } from '../support/make.js'
 import { seedsAt } from '../support/membership.js'
 

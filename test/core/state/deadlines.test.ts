@@ -1,9 +1,9 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { Deadlines } from '../../../src/core/state/deadlines.js'
-import type { Entry } from '../../../src/core/state/entry.js'
-import { VersionedMap } from '../../../src/core/state/versioned-map.js'
+import { Deadlines } from '../../../src/core/state/maps/deadlines.js'
+import type { Entry } from '../../../src/core/state/maps/entry.js'
+import { VersionedMap } from '../../../src/core/state/maps/versioned-map.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
@@ -29,7 +29,7 @@ describe('deadlines', () => {
   it('ignore entries that never expire', () => {
     const deadlines = new Deadlines()
     deadlines.watch('p', new VersionedMap(), entry(1, 'a', Infinity))
-    expect(deadlines.nextMs).toBe(Infinity)
+    expect(deadlines.earliestMs).toBe(Infinity)
     expect(deadlines.takeDue(1e12)).toBeUndefined()
   })
 
@@ -40,10 +40,10 @@ describe('deadlines', () => {
       map.put(each)
       deadlines.watch('p', map, each)
     }
-    expect(deadlines.nextMs).toBe(10)
+    expect(deadlines.earliestMs).toBe(10)
     expect(dueAt(deadlines, 9)).toEqual([])
     expect(dueAt(deadlines, 20)).toEqual([2, 3])
-    expect(deadlines.nextMs).toBe(30)
+    expect(deadlines.earliestMs).toBe(30)
     expect(dueAt(deadlines, 1000)).toEqual([1])
   })
 
@@ -90,7 +90,7 @@ describe('deadlines', () => {
         })
         const due = [...map].filter((held) => held.deadlineMs <= nowMs).map(({ version }) => version)
         expect(dueAt(deadlines, nowMs).sort((a, b) => a - b)).toEqual(due)
-        expect(deadlines.nextMs).toBeGreaterThan(nowMs)
+        expect(deadlines.earliestMs).toBeGreaterThan(nowMs)
       }),
       { numRuns: 20 },
     )

@@ -1,6 +1,6 @@
-import type { DeltaEntry } from '../../../src/core/protocol/message.js'
-import type { Replica } from '../../../src/core/state/replica.js'
-import { digestRowOf } from '../../../src/core/state/peer-state.js'
+import type { DeltaEntry } from '../../../src/core/state/messages/message.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
+import { digestRowOf } from '../../../src/core/state/maps/peer-state.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../support/make.js'
 
 const shown = (replica: Replica): unknown => [replica.maxVersion, replica.gcVersion, liveMap(replica.entries)]

@@ -1,5 +1,5 @@
-import { digestRowOf } from '../../../src/core/state/peer-state.js'
-import { Resync } from '../../../src/core/state/resync.js'
+import { digestRowOf } from '../../../src/core/state/maps/peer-state.js'
+import { Resync } from '../../../src/core/state/maps/resync.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../support/make.js'
 
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>

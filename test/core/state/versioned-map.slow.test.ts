@@ -1,6 +1,6 @@
 import fc from 'fast-check'
-import { type Entry, expired } from '../../../src/core/state/entry.js'
-import { VersionedMap } from '../../../src/core/state/versioned-map.js'
+import { type Entry, expired } from '../../../src/core/state/maps/entry.js'
+import { VersionedMap } from '../../../src/core/state/maps/versioned-map.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 
 const entry = (version: number, key: string, kind: Entry['kind'] = 'set', deadlineMs = Infinity): Entry => ({

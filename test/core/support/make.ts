@@ -1,9 +1,9 @@
 import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
-import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/protocol/message.js'
-import { Replica } from '../../../src/core/state/replica.js'
+import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
+import { Replica } from '../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-import { generationAt, testSettings } from './settings.js'
+import { at, generationAt, testSettings } from './settings.js'
 
 export const addressOf = (name: string): Address => ({ host: name, port: 1 })
 
@@ -65,14 +65,7 @@ export const row = (parts: Partial<DigestRow> = {}): DigestRow => ({
 
 /** A replica that has taken those deltas, at time 0. */
 export const replicaOf = (...deltas: readonly Delta[]): Replica => {
-  const index = {
-    settings: testSettings,
-    sizes: jsonSizes,
-    doubted: new Set<Replica>(),
-    lastNewsMs: 0,
-    regroup: () => undefined,
-  }
-  const replica = new Replica(deltas[0] ?? delta(), index, 0)
+  const replica = new Replica(deltas[0] ?? delta(), { settings: testSettings, sizes: jsonSizes, now: at(0) })
   for (const each of deltas) replica.apply(each, Infinity, 0)
   return replica
 }

@@ -1,9 +1,9 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
-import type { MembershipEvent } from '../../../src/core/events.js'
-import type { Encoded } from '../../../src/core/protocol/codec.js'
-import type { Delta, Message, Sender } from '../../../src/core/protocol/message.js'
+import type { MembershipEvent } from '../../../src/core/state/events.js'
+import type { Encoded } from '../../../src/core/state/messages/codec.js'
+import type { Delta, Message, Sender } from '../../../src/core/state/messages/message.js'
 import { formatAddress } from '../../../src/core/lib/address.js'
-import type { Input } from '../../../src/core/step.js'
+import type { Input } from '../../../src/core/inputs.js'
 import type { Session, SessionConnection } from '../../../src/network/security/session.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
@@ -35,7 +35,7 @@ export class Scene {
       encode: true,
       options: { encryptionKeys: keys },
       watch: (_, input) => {
-        if (input.kind === 'message' && input.channel.from === formatAddress(attacker)) this.intrusions.push(input)
+        if (input.kind === 'message' && input.origin.from === formatAddress(attacker)) this.intrusions.push(input)
       },
     })
     this.cluster.network.intercept((frame, { host: from }, { host: to }) => {

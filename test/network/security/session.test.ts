@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { createDecipheriv } from 'node:crypto'
-import type { Encoded } from '../../../src/core/protocol/codec.js'
+import type { Encoded } from '../../../src/core/state/messages/codec.js'
 import { generateKey, readKey } from '../../../src/network/security/key.js'
 import { type KeyList, Keyring } from '../../../src/network/security/keyring.js'
 import { refusalRecord } from '../../../src/network/security/records.js'

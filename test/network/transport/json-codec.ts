@@ -1,6 +1,6 @@
 import { left, right } from 'fp-ts/lib/Either.js'
-import type { Codec } from '../../../src/core/protocol/codec.js'
-import type { Message } from '../../../src/core/protocol/message.js'
+import type { Codec } from '../../../src/core/state/messages/codec.js'
+import type { Message } from '../../../src/core/state/messages/message.js'
 import { generateKey, readKey } from '../../../src/network/security/key.js'
 import { Keyring } from '../../../src/network/security/keyring.js'
 import { type Sessions, sessionsOf } from '../../../src/network/security/session.js'

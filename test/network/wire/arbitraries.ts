@@ -10,7 +10,7 @@ import type {
   Sender,
   Status,
   SuspicionReport,
-} from '../../../src/core/protocol/message.js'
+} from '../../../src/core/state/messages/message.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 
 const awkward = ['__proto__', 'constructor', 'toString', '"\\', 'é', '漢字', '👩‍🚀', '-0', ' ']

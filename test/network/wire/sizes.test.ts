@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import type { Message, DigestRow, SuspicionReport } from '../../../src/core/protocol/message.js'
+import type { Message, DigestRow, SuspicionReport } from '../../../src/core/state/messages/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { jsonBytes } from '../../../src/network/wire/bytes.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'

@@ -1,8 +1,8 @@
 import * as E from 'fp-ts/lib/Either.js'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { WireError } from '../../../src/core/protocol/codec.js'
-import type { Message } from '../../../src/core/protocol/message.js'
+import type { WireError } from '../../../src/core/state/messages/codec.js'
+import type { Message } from '../../../src/core/state/messages/message.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
 

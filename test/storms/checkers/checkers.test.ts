@@ -1,5 +1,5 @@
-import type { Update } from '../../../src/core/events.js'
-import type { Effect } from '../../../src/core/step.js'
+import type { Update } from '../../../src/core/state/events.js'
+import type { Effect } from '../../../src/core/state/journal.js'
 import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
 import { noFalseFailures } from './false-failures.js'

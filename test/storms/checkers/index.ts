@@ -1,6 +1,6 @@
-import type { Codec } from '../../../src/core/protocol/codec.js'
+import type { Codec } from '../../../src/core/state/messages/codec.js'
 import type { GossipNode } from '../../../src/core/node.js'
-import type { Settings } from '../../../src/core/settings.js'
+import type { Settings } from '../../../src/core/state/settings.js'
 import { indexesMatch } from './indexes.js'
 import { memoryIsBounded } from './bounds.js'
 import { theForgottenStayAway } from './forgotten-peers.js'

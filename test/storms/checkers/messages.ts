@@ -1,5 +1,5 @@
-import type { Codec } from '../../../src/core/protocol/codec.js'
-import type { Message } from '../../../src/core/protocol/message.js'
+import type { Codec } from '../../../src/core/state/messages/codec.js'
+import type { Message } from '../../../src/core/state/messages/message.js'
 import type { Checker } from './step.js'
 
 /**

@@ -1,9 +1,10 @@
-import type { Settings } from '../../../src/core/settings.js'
+import type { Settings } from '../../../src/core/state/settings.js'
 import { parseOptions } from '../../../src/api/options/parse.js'
-import { makeGeneration } from '../../../src/core/generation.js'
+import { makeGeneration } from '../../../src/core/state/generation.js'
 import { GossipNode } from '../../../src/core/node.js'
-import type { DeltaEntry, Delta, Message } from '../../../src/core/protocol/message.js'
-import type { Effect, Input } from '../../../src/core/step.js'
+import type { DeltaEntry, Delta, Message } from '../../../src/core/state/messages/message.js'
+import type { Effect } from '../../../src/core/state/journal.js'
+import type { Input } from '../../../src/core/inputs.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { Step } from './index.js'
@@ -60,7 +61,7 @@ export const delta = (entries: readonly DeltaEntry[], more: Partial<Delta> = {})
 export const news = (...deltas: Delta[]): Input => ({
   kind: 'message',
   message: rumorMessage(...deltas),
-  channel: { from: 'b', reply: () => undefined },
+  origin: { from: 'b', reply: () => undefined },
 })
 
 export const rumorMessage = (...deltas: Delta[]): Message => ({

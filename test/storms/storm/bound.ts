@@ -1,4 +1,4 @@
-import type { Settings } from '../../../src/core/settings.js'
+import type { Settings } from '../../../src/core/state/settings.js'
 
 /** The promise of docs/guides/guarantees.md: with default options, a cluster converges within this time after its last fault. */
 export const defaultBoundMs = 60_000

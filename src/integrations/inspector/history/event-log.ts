@@ -1,4 +1,4 @@
-import { explainFailure } from '../../../core/events.js'
+import { explainFailure } from '../../../core/state/events.js'
 import { BoundedMap } from '../../../core/lib/bounded-map.js'
 import type { Diagnostic, MembershipEvent, NodeStatus } from '../../../index.js'
 import { show } from '../../../lib/show.js'

@@ -1,6 +1,6 @@
 // The messages of `GET /history`. Browsers get this file, too.
 import type { Diagnostic } from '../../../api/diagnostic.js'
-import type { MembershipEvent } from '../../../core/events.js'
+import type { MembershipEvent } from '../../../core/state/events.js'
 import type { ByPeer, Sample, Series } from './series.js'
 
 /** A stream begins with the whole history. Then it has one message each second, with the changes. All times are Unix ms. */

@@ -1,6 +1,6 @@
 import { left } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress, isDialable } from '../../../core/lib/address.js'
-import type { Message } from '../../../core/protocol/message.js'
+import type { Message } from '../../../core/state/messages/message.js'
 import type { Received, Route, Sessions, TransportProblem } from '../transport.js'
 import { tooManyUnknown, UnknownAddresses } from '../unknown-addresses.js'
 import type { Connection } from './connection.js'

@@ -1,6 +1,6 @@
 import { type Observable, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress } from '../../../core/lib/address.js'
-import type { Message } from '../../../core/protocol/message.js'
+import type { Message } from '../../../core/state/messages/message.js'
 import { BindError } from '../../../lib/errors.js'
 import type { Overrides } from '../../../lib/options.js'
 import type { Received, Route, Sessions, Transport, TransportProblem } from '../transport.js'

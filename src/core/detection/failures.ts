@@ -1,0 +1,84 @@
+import { EMPTY, filter, map, merge, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
+import { switchMapBy } from '../lib/operators.js'
+import type { Suspicion } from '../state/evidence/suspicion.js'
+import type { State } from '../state/node-state.js'
+import type { PeerGroup } from '../state/peers/peer-table.js'
+import { isSilent, phiOf } from '../state/peers/phi-of-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { declareFailed } from '../state/peers/status-changes.js'
+import {
+  maxReporters,
+  minProbingMs,
+  recentRefutationRounds,
+  timeToRefute,
+  unconfirmedFactor,
+  unreachableQuorum,
+} from '../state/tuning.js'
+import type { Evaluation } from './phi-evaluations.js'
+
+/**
+ * Declares a suspect failed when its time to refute the suspicion is over, and emits it. Each report and each evaluation sets the timer
+ * again, because the time depends on the confirmations, the size of the cluster and the round-trip times.
+ */
+export const failures = (
+  suspects$: Observable<Replica>,
+  evaluations$: Observable<Evaluation>,
+  state: State<'own' | 'peers' | 'lossRate' | 'roundTrips'>,
+  scheduler: SchedulerLike,
+): Observable<Replica> => {
+  const { peers } = state
+  const expiry$ = (peer: Replica): Observable<Replica> => {
+    const { suspicion } = peer
+    if (suspicion === undefined) return EMPTY
+    return timer(expiresMs(state, suspicion) - scheduler.now(), scheduler).pipe(
+      map(() => peer),
+      filter(() => peers.isLive(peer) && peer.suspicion === suspicion),
+      // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
+      filter(() => isShared(peers.live, suspicion) || isSilent(state, peer)),
+    )
+  }
+  return merge(suspects$, evaluations$.pipe(map(({ peer }) => peer))).pipe(
+    switchMapBy(({ name }) => name, expiry$),
+    tap((peer) => declareFailed(state, peer, phiOf(state, peer))),
+  )
+}
+
+// `live` contains the suspect and not this node. So its size is the number of nodes that could report the suspect.
+
+/** Whether enough nodes cannot connect to the suspect to rule out a pause. */
+const isCrash = (live: PeerGroup, { unreachableFrom }: Suspicion): boolean =>
+  unreachableFrom.length >= Math.min(unreachableQuorum, live.size)
+
+const expectedReporters = (live: PeerGroup): number => Math.min(maxReporters, live.size)
+
+/** Whether the suspicion needs no further confirmations. */
+export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
+  isCrash(live, suspicion) || suspicion.reporters >= expectedReporters(live)
+
+/** Whether a second node reports the suspicion. True if there is no second node. */
+const isShared = (live: PeerGroup, { reporters }: Suspicion): boolean => reporters >= Math.min(2, live.size)
+
+/**
+ * When a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
+ *
+ * The short timeout for crashes does not apply soon after a refutation. A refutation suggests that the network causes false
+ * suspicions. When there are many, refutations spread more slowly.
+ */
+const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): number => {
+  const { live, refutedMs } = state.peers
+  const { roundIntervalMs, pauseToleranceMs } = state.settings
+  if (isCrash(live, suspicion)) {
+    const isRecent = suspicion.sinceMs - refutedMs < recentRefutationRounds * roundIntervalMs
+    const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
+    return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time))
+  }
+  const confirmed = isConfirmed(live, suspicion) ? 1 : Math.log(suspicion.reporters) / Math.log(expectedReporters(live))
+  const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
+  return suspicion.sinceMs + factor * Math.max(pauseToleranceMs - minProbingMs, travelMs(state, timeToRefute.pause))
+}
+
+/** The time that a suspicion and its refutation may need on this network. */
+const travelMs = (
+  { settings, roundTrips }: State<'roundTrips'>,
+  time: { readonly roundTrips: number; readonly pushes: number },
+): number => Math.max(time.roundTrips * roundTrips.medianMs, time.pushes * settings.rumorDelayMs)

@@ -1,0 +1,176 @@
+import {
+  endWith,
+  filter,
+  of,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  share,
+  take,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+  identity,
+} from 'rxjs'
+import { exhaustMapBy, filterMap } from '../lib/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import type { Exchange } from '../rounds/exchange.js'
+import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { envelopeOf, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
+import { indirectFailureRate, indirectTimeouts, maxHelpers, minHelpers } from '../state/tuning.js'
+import { resultOf } from './evidence.js'
+import type { Evaluation } from './phi-evaluations.js'
+import { probeOf } from './probes.js'
+
+/** Neither this node nor a helper has reached a peer. */
+export interface Unreached {
+  readonly kind: 'unreached'
+  readonly peer: Replica
+  /** The helpers that could not connect to the peer. */
+  readonly unreachableFrom: readonly PeerName[]
+}
+
+/** Another node asks this one to probe a peer, or tells the result. */
+export interface ProbeMessage {
+  readonly peer: Replica
+  readonly result: IndirectProbe['result']
+  readonly sender: PeerName
+  readonly origin: Origin
+}
+
+type ProbeState = State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>
+
+/** The requests and results of indirect probes that concern a known peer. */
+export const probeMessages = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<ProbeMessage> =>
+  merged$.pipe(
+    filterMap(({ message, origin }) =>
+      (message as RumorMessage).probes?.flatMap(({ name, generation, result }) => {
+        const peer = peers.get(name)
+        return peer?.generation === generation ? { peer, result, sender: message.sender.name, origin } : []
+      }),
+    ),
+    mergeMap(identity),
+  )
+
+/**
+ * Indirect probes (SWIM's ping-req, section 3.1). When a peer has failed a probe and its phi reaches `suspectPhi`, the node asks a few
+ * helpers to probe it, because only its own link may be broken. Emits these requests, and `Unreached` unless any node gets an ack.
+ */
+export const indirectProbes = (
+  evaluations$: Observable<Evaluation>,
+  messages$: Observable<ProbeMessage>,
+  ask: Exchange,
+  state: ProbeState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing | Unreached> => {
+  const isDue = ({ peer: { suspicion, failedProbes, helpingUntilMs }, phi }: Evaluation): boolean =>
+    phi >= state.settings.suspectPhi &&
+    suspicion === undefined &&
+    failedProbes !== undefined &&
+    failedProbes.count > 0 &&
+    // A helper starts no indirect probes itself, or they would multiply.
+    scheduler.now() >= helpingUntilMs
+
+  const probeIndirectly$ = ({ peer }: Evaluation): Observable<Outgoing | Unreached> => {
+    const failedProbes = peer.failedProbes as NonNullable<Replica['failedProbes']>
+    failedProbes.areHelpersAsked = true
+    const helpers = chooseHelpers(state, peer)
+    const unreachableFrom = new Set<PeerName>()
+    const results$ = messages$.pipe(
+      filter((message) => message.peer === peer && helpers.some(({ name }) => name === message.sender)),
+      tap(({ result, sender }) => {
+        if (result === 'unreachable') unreachableFrom.add(sender)
+        if (result !== 'ack' || peer.failedProbes !== failedProbes) return
+        peer.acknowledged()
+        recordFalseAlarm(state, peer)
+      }),
+    )
+    const ownAttempt$ = failedProbes.unreachable === 0 ? ask(probeOf(state, peer, 'new')) : of(undefined)
+    // An ack or a fresh heartbeat drops the record of the failed probes.
+    const isInDoubt = (): boolean => peer.failedProbes === failedProbes && state.peers.isLive(peer)
+    const isUnreachable = (): boolean =>
+      failedProbes.unreachable > 0 && unreachableFrom.size >= Math.min(minHelpers, helpers.length)
+    const unreached$ = merge(results$, ownAttempt$).pipe(
+      takeWhile(() => isInDoubt() && !isUnreachable()),
+      takeUntil(timer(indirectTimeouts * state.roundTrips.timeoutMs, scheduler)),
+      ignoreElements(),
+      endWith(peer),
+      filter(isInDoubt),
+      map((): Unreached => ({ kind: 'unreached', peer, unreachableFrom: [...unreachableFrom] })),
+    )
+    const requests = helpers.flatMap((helper) =>
+      probeMessage(state, peer, undefined).map((message) => sendTo(helper, message)),
+    )
+    return merge(requests, unreached$)
+  }
+
+  return evaluations$.pipe(
+    filter(isDue),
+    exhaustMapBy(({ peer }) => peer.failedProbes, probeIndirectly$),
+  )
+}
+
+/**
+ * Probes peers for other nodes, and tells them of an ack or of a failure to connect. Unlike Lifeguard's nack, a helper says nothing if the
+ * peer is merely silent. Requests for one peer share a probe.
+ */
+export const help = (
+  messages$: Observable<ProbeMessage>,
+  ask: Exchange,
+  state: ProbeState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> => {
+  const timeoutMs = (): number => indirectTimeouts * state.roundTrips.timeoutMs
+  const requests$ = messages$.pipe(filter(({ peer, result }) => result === undefined && peer.status !== 'left'))
+  const results$ = requests$.pipe(
+    tap(({ peer }) => (peer.helpingUntilMs = scheduler.now() + 2 * timeoutMs())),
+    exhaustMapBy(
+      ({ peer }) => peer,
+      ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(takeUntil(timer(timeoutMs(), scheduler))),
+    ),
+    share(),
+  )
+  const answer$ = ({ peer, origin }: ProbeMessage): Observable<Outgoing> =>
+    results$.pipe(
+      filter(({ request }) => request.peer === peer),
+      map(resultOf),
+      filter((result) => result === 'ack' || result === 'unreachable'),
+      take(1),
+      takeUntil(timer(timeoutMs(), scheduler)),
+      mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
+    )
+  return merge(
+    results$.pipe(ignoreElements()),
+    requests$.pipe(exhaustMapBy(({ peer, sender }) => `${sender}\n${peer.name}`, answer$)),
+  )
+}
+
+/** Each helper needs two exchanges without loss: one with this node and one with the peer. So a lossy network needs more helpers. */
+const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>, peer: Replica): Replica[] => {
+  const needed = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - lossRate.estimate.rate) ** 2))
+  const count = Math.max(minHelpers, Math.min(maxHelpers, needed))
+  return peers.live
+    .pick(random, count + 1)
+    .filter((other) => other !== peer)
+    .slice(0, count)
+}
+
+/** There is no message if long names would make it too large. */
+const probeMessage = (
+  state: State<'own'>,
+  { name, generation }: Replica,
+  result: IndirectProbe['result'],
+): RumorMessage[] => {
+  const { settings, sizes } = state
+  const { cluster, sender } = envelopeOf(state)
+  const probe = { name, generation, result }
+  const fits = sizes.envelope(cluster, sender, '') + sizes.indirectProbe(probe) <= settings.maxMessageBytes
+  return fits ? [{ type: 'rumor', cluster, sender, deltas: [], probes: [probe] }] : []
+}

@@ -1,0 +1,151 @@
+import {
+  buffer,
+  filter,
+  finalize,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  startWith,
+  switchMap,
+  takeUntil,
+  tap,
+} from 'rxjs'
+import type { Arrival, Merged } from '../replication/incoming-deltas.js'
+import type { Request } from '../rounds/exchange.js'
+import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
+import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import type { Delta } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Settings } from '../state/settings.js'
+
+/**
+ * What a node does about its own pauses: garbage collection, a blocked event loop, a suspended machine. Its timeouts need nothing,
+ * because they run on the awake time of `NodeScheduler`.
+ */
+
+/** An input has found the node behind its timers, or its machine was suspended. */
+export interface Delay {
+  /** By how much the awake time fell behind. */
+  readonly lostMs: number
+  /** The time since the last input, on the monotonic clock. */
+  readonly idleMs: number
+  /** For how long the machine was suspended, which the monotonic clock does not show. */
+  readonly suspendedMs: number
+}
+
+/** How late a timer may be before the awake time stops. */
+export const timerToleranceMs = ({ evaluationIntervalMs }: Settings): number => evaluationIntervalMs / 2
+
+/** A running node has an input at least with each heartbeat. */
+const longestIdleMs = (settings: Settings): number => settings.heartbeatIntervalMs + settings.evaluationIntervalMs
+
+/** Whether the peers may have declared this node failed after it handled no input for that time. */
+export const exceedsTolerance = ({ settings, peers }: State<'peers'>, pausedMs: number): boolean =>
+  pausedMs > Math.max(settings.pauseToleranceMs, longestIdleMs(settings)) && peers.live.size > 0
+
+/** Marks the backlog of messages after a pause, and reports pauses and overload. */
+export const ownPauses = (
+  delays$: Observable<Delay>,
+  heartbeats$: Observable<unknown>,
+  state: State<'health' | 'requests'>,
+): Observable<never> => {
+  const { settings, health, requests, now, journal } = state
+  const toleranceMs = timerToleranceMs(settings)
+  const report = (reason: string, advice: string) => (lostMs: number) => {
+    const delayMs = Math.round(lostMs + toleranceMs)
+    const message = `${reason} ${delayMs} ms: no peer is blamed for that time; if it happens often, ${advice}`
+    if (delayMs >= settings.heartbeatIntervalMs) journal.report({ kind: 'own-pause', message })
+  }
+  // An overloaded process still handles inputs while its timers wait.
+  const isPause = ({ lostMs, idleMs }: Delay): boolean => lostMs > 0 && idleMs > toleranceMs
+  const pauses$ = delays$.pipe(
+    filter(isPause),
+    tap(({ idleMs }) => {
+      if (idleMs < longestIdleMs(settings)) return
+      health.backlogUntilMs = now.awakeMs + settings.evaluationIntervalMs
+      health.lastRequest = requests.last
+    }),
+    map(({ lostMs }) => lostMs),
+    tap(report('this node was paused for', 'look for what blocks the event loop')),
+  )
+  const overload$ = delays$.pipe(
+    filter((delay) => !isPause(delay)),
+    buffer(heartbeats$),
+    map((delays) => delays.reduce((sum, { lostMs }) => sum + lostMs, 0)),
+    filter((lostMs) => lostMs > 0),
+    tap(report('this process is overloaded and its timers are late by', 'give it more CPU')),
+  )
+  return merge(pauses$, overload$).pipe(ignoreElements())
+}
+
+/**
+ * Cuts the deltas of a message that may have been queued during a pause of this node. The remaining time of an expiring entry is then
+ * out of date, so each delta ends before its first such entry. The node pulls the rest. The answer to an exchange or a pull that began
+ * after the pause stays whole.
+ */
+export const withoutStaleLeases = ({ health, now }: State<'health'>, arrival: Arrival): Arrival => {
+  const { message } = arrival
+  if (now.awakeMs >= health.backlogUntilMs || !('deltas' in message)) return arrival
+  const request = message.type === 'reply' ? message.exchange : message.type === 'deltas' ? message.pull : undefined
+  if (request !== undefined && request > health.lastRequest) return arrival
+  return { ...arrival, message: { ...message, deltas: message.deltas.map(untilOneExpires) } }
+}
+
+/** The delta up to its first entry that expires. The peer's status stays, because a goodbye may not be repeated. */
+const untilOneExpires = (delta: Delta): Delta => {
+  const index = delta.entries.findIndex(({ kind, remainingMs }) => kind === 'set' && remainingMs !== Infinity)
+  const first = delta.entries[index]
+  return first === undefined
+    ? delta
+    : { ...delta, toVersion: first.version - 1, entries: delta.entries.slice(0, index) }
+}
+
+/** How many peers a woken node asks with each heartbeat. Some of those that it knows may be gone by now. */
+const askedPeers = 3
+
+/**
+ * Keeps a node from owning keys after a pause that its peers do not tolerate. They may have declared it failed and taken its keys.
+ *
+ * The view is stale until the node completes an exchange that began after the pause. That exchange shows the responder that the node is
+ * alive, and brings the members that joined meanwhile. Emits the requests for such exchanges.
+ */
+export const viewRefreshes = (
+  delays$: Observable<Delay>,
+  heartbeats$: Observable<unknown>,
+  merged$: Observable<Merged>,
+  state: DigestState & State<'health' | 'requests'>,
+): Observable<Request> => {
+  const { peers, health, requests, random, journal } = state
+  const setStale = (isStale: boolean): void => {
+    health.isViewStale = isStale
+    journal.emit({ kind: 'peers' })
+  }
+  const refresh$ = (): Observable<Request> => {
+    const lastBefore = requests.last
+    setStale(true)
+    raiseHeartbeat(state)
+    const refreshed$ = merge(
+      merged$.pipe(
+        filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
+      ),
+      heartbeats$.pipe(filter(() => peers.live.size === 0)),
+    )
+    return heartbeats$.pipe(
+      startWith(undefined),
+      takeUntil(refreshed$),
+      mergeMap(() => {
+        const digest = largestDigest(state)
+        return peers.live
+          .pick(random, askedPeers)
+          .map((peer): Request => ({ purpose: 'peer', to: peer.address, peer, digest }))
+      }),
+      finalize(() => setStale(false)),
+    )
+  }
+  return delays$.pipe(
+    filter(({ idleMs, suspendedMs }) => exceedsTolerance(state, Math.max(idleMs, suspendedMs))),
+    switchMap(refresh$),
+  )
+}

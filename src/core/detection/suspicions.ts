@@ -1,0 +1,183 @@
+import {
+  defer,
+  filter,
+  identity,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  takeWhile,
+  timer,
+} from 'rxjs'
+import { BoundedMap } from '../lib/bounded-map.js'
+import { exhaustMapBy, filterMap } from '../lib/operators.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import type { Rumor } from '../replication/rumors.js'
+import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
+import { announcementOf } from '../state/digests/scuttle-depth.js'
+import { Suspicion } from '../state/evidence/suspicion.js'
+import type { PeerState } from '../state/maps/peer-state.js'
+import type { PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
+import type { Replica } from '../state/peers/replica.js'
+import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo } from '../state/routing.js'
+import { confirmPhi, maxHeartbeatsAhead, maxOrigins, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
+import type { Unreached } from './indirect-probes.js'
+import type { Evaluation } from './phi-evaluations.js'
+
+/**
+ * Suspicions and refutations (SWIM, section 4.2).
+ *
+ * A node that cannot reach a peer pushes a suspicion to all nodes. Nodes that cannot reach the peer either confirm it. The peer refutes it
+ * with a higher heartbeat, which has the role of SWIM's incarnation number.
+ */
+
+/** Another node suspects a live peer, or this node. */
+export interface HeardSuspicion {
+  readonly suspect: PeerState
+  readonly report: SuspicionReport
+  readonly origin: Origin
+}
+
+/** The plausible suspicions in the messages of other nodes. */
+export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<HeardSuspicion> =>
+  merged$.pipe(
+    filterMap(({ message, origin }) =>
+      (message as RumorMessage).suspicions?.flatMap((report) => {
+        const suspect = peers.stateOf(report.name)
+        if (suspect?.status !== 'alive' || suspect.generation !== report.generation) return []
+        const isPlausible =
+          report.heartbeat < Number.MAX_SAFE_INTEGER && report.heartbeat - suspect.heartbeat <= maxHeartbeatsAhead
+        return isPlausible ? { suspect, report, origin } : []
+      }),
+    ),
+    mergeMap(identity),
+  )
+
+/** Records the suspicions of other nodes. Emits a suspect if the report says anything new. */
+export const suspectedByOthers = (heard$: Observable<HeardSuspicion>, state: State<'peers'>): Observable<Replica> =>
+  heard$.pipe(
+    filterMap(({ report }) => {
+      const peer = state.peers.get(report.name)
+      return peer !== undefined && report.heartbeat >= peer.heartbeat ? suspect(state, peer, report) : undefined
+    }),
+  )
+
+/** Suspects the peers that no helper has reached, and confirms the suspicion of a peer that fails this node's probes, too. */
+export const suspectedHere = (
+  unreached$: Observable<Unreached>,
+  evaluations$: Observable<Evaluation>,
+  state: State<'own' | 'lossRate'>,
+): Observable<Replica> => {
+  const confirmations$ = evaluations$.pipe(
+    filter(({ peer }) => peer.suspicion !== undefined && probesPhi(state, peer) >= confirmPhi),
+    map(({ peer }) => ({ peer, unreachableFrom: [] })),
+  )
+  return merge(unreached$, confirmations$).pipe(
+    filterMap(({ peer, unreachableFrom }) => {
+      const isUnreachable = (peer.failedProbes?.unreachable ?? 0) > 0
+      return suspect(state, peer, {
+        heartbeat: peer.suspicion?.heartbeat ?? unreachedHeartbeat(state, peer),
+        unansweredBy: isUnreachable ? [] : [state.own.name],
+        unreachableFrom: isUnreachable ? [state.own.name, ...unreachableFrom] : unreachableFrom,
+      })
+    }),
+  )
+}
+
+const suspect = (
+  { now }: State,
+  peer: Replica,
+  report: Omit<SuspicionReport, 'name' | 'generation'>,
+): Replica | undefined => ((peer.suspicion ??= new Suspicion()).merge(report, now.awakeMs) ? peer : undefined)
+
+/** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
+export const suspicionRumors = (
+  suspects$: Observable<Replica>,
+  { peers, roundTrips, settings }: State<'peers' | 'roundTrips'>,
+  scheduler: SchedulerLike,
+): Observable<Rumor> => {
+  const repetitions$ = (peer: Replica): Observable<Rumor> => {
+    const intervalMs = Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
+    return timer(intervalMs, intervalMs, scheduler).pipe(
+      takeWhile(() => peers.isLive(peer) && peer.suspicion !== undefined),
+      map(() => ({ kind: 'rumor', topic: 'status', peer, pushes: 1 })),
+    )
+  }
+  return merge(
+    suspects$.pipe(map((peer): Rumor => ({ kind: 'rumor', topic: 'status', peer }))),
+    suspects$.pipe(exhaustMapBy(identity, repetitions$)),
+  )
+}
+
+/** Refutes suspicions of this node. The sender of any refuted suspicion gets the refutation, because it may have missed the rumor. */
+export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'own'>): Observable<Outgoing | Rumor> =>
+  defer(() => {
+    const { own, now, settings, sizes } = state
+    let spreadMs = -Infinity
+    return heard$.pipe(
+      mergeMap(({ suspect, report, origin }) => {
+        const isNew = suspect === own && own.heartbeat <= report.heartbeat
+        if (isNew) raiseHeartbeat(state, report.heartbeat)
+        // During a resync the replica is outdated and must not be sent.
+        if (suspect.heartbeat <= report.heartbeat || suspect.resync !== undefined) return []
+        const reply = rumorTo(
+          state,
+          origin,
+          { deltas: [announcementOf(suspect, now.monotonicMs)] },
+          sizes.deltaHeader(suspect),
+        )
+        const isBeingSpread = !isNew && now.awakeMs - spreadMs < refutationPushes * settings.rumorDelayMs
+        if (suspect !== own || isBeingSpread) return reply
+        spreadMs = now.awakeMs
+        return [...reply, { kind: 'rumor', topic: 'urgent', peer: own } as const]
+      }),
+    )
+  })
+
+/**
+ * Sends a suspected or failed peer the suspicion that it has to refute (Lifeguard's buddy system): in each exchange with it, and at once
+ * over the last connection that it opened. Behind a firewall or a dead proxy, that is the only way to reach it.
+ */
+export const suspectNotices = (
+  suspects$: Observable<Replica>,
+  merged$: Observable<Merged>,
+  state: State<'own' | 'peers'>,
+): Observable<Outgoing> =>
+  defer(() => {
+    const { peers, sizes } = state
+    const origins = new BoundedMap<PeerName, Origin>(maxOrigins)
+    const notified = new WeakSet<Suspicion>()
+    const notice = ({ suspicionReport: report }: Replica, origin: Origin | undefined): Outgoing[] =>
+      report && origin
+        ? rumorTo(state, origin, { deltas: [], suspicions: [report] }, sizes.suspicions + sizes.suspicion(report))
+        : []
+    const inExchanges$ = merged$.pipe(
+      filterMap(({ message: { type, sender }, origin }) => {
+        if (type === 'digest') origins.set(sender.name, keptOrigin(origin))
+        const peer = type === 'digest' || type === 'reply' ? peers.get(sender.name) : undefined
+        return peer?.generation === sender.generation ? notice(peer, origin)[0] : undefined
+      }),
+    )
+    const atOnce$ = suspects$.pipe(
+      filter(
+        ({ suspicion }) => suspicion !== undefined && !notified.has(suspicion) && Boolean(notified.add(suspicion)),
+      ),
+      mergeMap((peer) => notice(peer, origins.get(peer.name))),
+    )
+    return merge(inExchanges$, atOnce$)
+  })
+
+/** There is no message if long names would make it too large. */
+const rumorTo = (
+  state: State<'own'>,
+  origin: Origin,
+  content: Pick<RumorMessage, 'deltas' | 'suspicions'>,
+  bytes: number,
+): Outgoing[] => {
+  const { cluster, sender } = envelopeOf(state)
+  const fits = state.sizes.envelope(cluster, sender, '') + bytes <= state.settings.maxMessageBytes
+  return fits ? [replyTo(origin, { type: 'rumor', cluster, sender, ...content })] : []
+}

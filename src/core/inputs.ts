@@ -1,0 +1,79 @@
+import type { Observable } from 'rxjs'
+import type { Address, SeedAddress } from './lib/address.js'
+import type { Json } from './lib/json.js'
+import type { Diagnostic } from './state/events.js'
+import { drainingKey } from './state/maps/member-entries.js'
+import type { WireError } from './state/messages/codec.js'
+import type { Message, PeerName } from './state/messages/message.js'
+import type { State } from './state/node-state.js'
+import type { Origin } from './state/routing.js'
+
+/** A checked command of the application. */
+export type Command =
+  | {
+      readonly kind: 'set'
+      readonly key: string
+      readonly value: Json
+      readonly expiresInMs: number
+      /** The size of the entry, if the caller has measured it. */
+      readonly bytes?: number
+    }
+  | { readonly kind: 'delete'; readonly key: string }
+  | { readonly kind: 'drain' }
+  | { readonly kind: 'leave' }
+
+/** Everything that can happen to a node. */
+export type Input =
+  /** The time in `nextWakeMs` has come. */
+  | { readonly kind: 'wake' }
+  /** Asks for the current phi of all peers. */
+  | { readonly kind: 'sample' }
+  /** This node is reached at another address now. */
+  | { readonly kind: 'moved'; readonly address: Address }
+  /** Replaces the seeds. */
+  | { readonly kind: 'seeds'; readonly seeds: readonly SeedAddress[] }
+  /** The application could not reach a peer. */
+  | { readonly kind: 'suspected'; readonly peer: PeerName }
+  | { readonly kind: 'command'; readonly command: Command }
+  | { readonly kind: 'message'; readonly message: Message; readonly origin: Origin }
+  | { readonly kind: 'undecodable'; readonly error: WireError; readonly origin: Origin }
+  /** No connection to an address could be made: it was refused, or timed out. */
+  | { readonly kind: 'unreachable'; readonly address: string; readonly detail: string }
+  /** The other side closed a connection that this node had opened. Its process may have ended. */
+  | { readonly kind: 'disconnected'; readonly address: string }
+  /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */
+  | { readonly kind: 'unsent'; readonly address: string; readonly detail: string }
+  /** The transport dropped a connection. `about`: the peer, if its address differs each time. */
+  | { readonly kind: 'dropped'; readonly address: string; readonly detail: string; readonly about?: string }
+  /** A diagnostic of the layers around the core, reported in order with all others. */
+  | { readonly kind: 'reported'; readonly diagnostic: Diagnostic }
+
+/** Returns the stream of the inputs of one kind. */
+export type Inputs = <Kind extends Input['kind']>(kind: Kind) => Observable<Extract<Input, { kind: Kind }>>
+
+/** Carries out a write of the application. `goodbyes` handles `leave`. */
+export const write = ({ writes, now, sizes, journal }: State<'writes'>, command: Command): void => {
+  if (command.kind === 'set') {
+    const { key, value, expiresInMs, bytes = sizes.entry(key, value) } = command
+    writes.write({ key, value, deadlineMs: now.monotonicMs + expiresInMs, bytes })
+  } else if (command.kind === 'delete') {
+    const { key } = command
+    writes.write({ key, value: undefined, deadlineMs: Infinity, bytes: sizes.entry(key, null) })
+  } else if (command.kind === 'drain') {
+    journal.emit({ kind: 'draining' })
+    writes.writeAtOnce({ key: drainingKey, value: true, deadlineMs: Infinity, bytes: sizes.entry(drainingKey, true) })
+  }
+}
+
+/** Reports a problem that the transport or the layers around the core have found. */
+export const reportProblem = (
+  { journal }: State,
+  input: Extract<Input, { kind: 'reported' | 'dropped' | 'unsent' }>,
+): void => {
+  if (input.kind === 'reported') return journal.report(input.diagnostic)
+  const { address, detail } = input
+  if (input.kind === 'dropped')
+    return journal.report({ kind: 'transport', message: `${address}: ${detail}`, address }, input.about)
+  const message = `nothing could be sent to ${address}: ${detail}; raise the limit of the system or of the transport`
+  journal.report({ kind: 'transport', message, address })
+}

@@ -1,0 +1,103 @@
+import { defer, EMPTY, expand, filter, map, mergeMap, type Observable, Subject, takeUntil, tap } from 'rxjs'
+import type { Address } from '../lib/address.js'
+import { ofKind } from '../lib/operators.js'
+import { pickSome } from '../lib/random.js'
+import { mergeDelta, type MergeState } from '../replication/merge.js'
+import type { Exchange, Reply, Request } from '../rounds/exchange.js'
+import { digestOfRows } from '../state/digests/digest.js'
+import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
+import type { Delta, PeerName, ReplyMessage } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { adoptFailure, forget, recover } from '../state/peers/status-changes.js'
+import { peersFrom } from './observer-answer.js'
+
+/** After this many rounds without a reply, the observer looks for another member. */
+const maxSilentRounds = 2
+/** Service discovery may list hundreds of seeds. */
+const maxSeedsPerRound = 30
+
+type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining'>
+
+/**
+ * Copies the view of one member, the source, without joining the cluster. Emits `joined` when it has read a whole view for the first time.
+ *
+ * In each round the observer reads the view in pages, ordered by name. Most clusters fit into one page. The observer probes nobody: a
+ * peer has the status that it has at the source. So one reachable member is enough, through a tunnel for example.
+ */
+export const observe = (
+  rounds$: Observable<unknown>,
+  exchange: Exchange,
+  state: ObserverState,
+): Observable<{ readonly kind: 'joined' }> =>
+  defer(() => {
+    const { peers, seeds, random, joining } = state
+    const merges = new Subject<void>()
+    let source: Address | undefined
+    let silentRounds = 0
+    /** The name at which the next page begins. */
+    let from = ''
+
+    const candidates = (): Pick<Request, 'to' | 'route'>[] => {
+      if (source !== undefined && ++silentRounds <= maxSilentRounds) return [{ to: source }]
+      return [
+        ...pickSome(random, seeds.others, maxSeedsPerRound).map(({ address }) => ({
+          to: address,
+          route: 'new' as const,
+        })),
+        ...peers.live.pick(random, 1).map(({ address }) => ({ to: address })),
+      ]
+    }
+    // Of all requests for a page, the first reply counts.
+    const page$ = (candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> =>
+      exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
+        ofKind('replied'),
+        takeUntil(merges),
+      )
+    const mergeAndContinue$ = ({ message, request }: Reply): Observable<Reply> => {
+      merges.next()
+      source = request.to
+      silentRounds = 0
+      const hasAdvanced = mergePage(state, message, from)
+      from = message.next ?? ''
+      return message.next !== undefined && hasAdvanced ? page$({ to: source }) : EMPTY
+    }
+
+    return rounds$.pipe(
+      mergeMap(candidates),
+      mergeMap(page$),
+      expand(mergeAndContinue$),
+      filter(({ message }) => message.next === undefined && !joining.hasJoined),
+      tap(() => (joining.hasJoined = true)),
+      map(() => ({ kind: 'joined' as const })),
+    )
+  })
+
+const pageDigest = (state: State<'peers' | 'budget'>, from: string): Request['digest'] => {
+  const known = peersFrom(from, state.peers.all()).map((peer) => digestRowOf(peer, state.now.monotonicMs))
+  const { rows } = digestOfRows(state, known)
+  return { from, rows, complete: rows.length === known.length }
+}
+
+/** Returns whether the next page differs from this one. A state that exceeds the observer's limits must not cause a busy loop. */
+const mergePage = (state: MergeState, { sender, rows, deltas, next = '' }: ReplyMessage, from: string): boolean => {
+  const { own, peers } = state
+  const versionOfNext = (): number | undefined => {
+    const replica = peers.get(next)
+    return replica && digestMaxVersion(replica)
+  }
+  const versionBefore = versionOfNext()
+  for (const replica of rows.flatMap(({ name }) => peers.get(name) ?? [])) forget(state, replica)
+  for (const delta of deltas) if (delta.name !== own.name) copyPeer(state, delta, sender.name)
+  return next > from || versionOfNext() !== versionBefore
+}
+
+const copyPeer = (state: MergeState, delta: Delta, source: PeerName): void => {
+  const { name, generation, status, ageMs } = delta
+  state.peers.forgotten.readmit(name) // an earlier source may have started too late to know the peer
+  mergeDelta(state, delta, source)
+  const replica = state.peers.get(name)
+  if (replica?.generation !== generation) return
+  if (status === 'failed' && replica.status === 'alive') adoptFailure(state, replica, ageMs, source)
+  if (status === 'alive' && replica.status === 'failed') recover(state, replica)
+  replica.announced = true // unlike a member, an observer shows peers that were gone before it started
+}

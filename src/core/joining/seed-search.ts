@@ -1,0 +1,150 @@
+import {
+  defer,
+  exhaustMap,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  NEVER,
+  type Observable,
+  repeat,
+  type SchedulerLike,
+  startWith,
+  switchMap,
+  take,
+  takeUntil,
+  takeWhile,
+  tap,
+  throttleTime,
+  timer,
+} from 'rxjs'
+import { type Address, formatAddress } from '../lib/address.js'
+import { filterMap, ofKind } from '../lib/operators.js'
+import { pickOne } from '../lib/random.js'
+import type { Exchange, Outcome, Request } from '../rounds/exchange.js'
+import { seedRequest } from '../rounds/gossip-rounds.js'
+import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import type { Diagnostic } from '../state/events.js'
+import { isSearching } from '../state/join-progress.js'
+import type { State } from '../state/node-state.js'
+
+type SeedState = DigestState & State<'seeds' | 'joining'>
+
+/** A node that knows no member asks another seed after this time, without waiting for an answer from the last one. */
+const nextSeedMs = 100
+
+/** The first seeds are asked without that delay while each fails at once, as closed ports do. The transport limits new addresses. */
+const maxQuickAttempts = 32
+
+/** For this many rounds after its move, a node assumes that peers which do not answer have moved as well. */
+const searchRounds = 5
+
+/**
+ * A node that knows no member does not wait for its rounds: it asks one seed after another, each as often as its backoff allows.
+ *
+ * @param occasions$ Emits when the node may have lost its last member.
+ * @param newSeeds$ Emits when the list of seeds has changed.
+ */
+export const seedSearch = (
+  occasions$: Observable<unknown>,
+  newSeeds$: Observable<unknown>,
+  ask: Exchange,
+  state: SeedState,
+  scheduler: SchedulerLike,
+): Observable<never> =>
+  defer(() => {
+    const { seeds, random } = state
+    let attempts = 0
+    /** Emits when the next attempt is due. */
+    const attempt$ = defer(() => {
+      const seed = seeds.pick(random, scheduler.now())
+      if (seed === undefined) {
+        const waitMs = seeds.backoffEndsMs - scheduler.now()
+        return merge(waitMs < Infinity ? timer(waitMs, scheduler) : NEVER, newSeeds$, occasions$)
+      }
+      const isQuick = ++attempts < maxQuickAttempts
+      const closedPort$ = ask(seedRequest(state, seed, largestDigest(state))).pipe(
+        filter(({ kind }) => isQuick && kind === 'unreachable'),
+      )
+      return merge(timer(nextSeedMs, scheduler), closedPort$)
+    }).pipe(take(1))
+    return merge(occasions$, newSeeds$).pipe(
+      filter(() => isSearching(state)),
+      exhaustMap(() =>
+        attempt$.pipe(
+          repeat(),
+          takeWhile(() => isSearching(state)),
+        ),
+      ),
+      ignoreElements(),
+    )
+  })
+
+/** Records what the node has found at the address of each seed, and emits the problems. */
+export const seedResults = (
+  outcomes$: Observable<Outcome>,
+  state: State<'seeds' | 'joining' | 'peers'>,
+): Observable<Diagnostic> =>
+  outcomes$.pipe(
+    filter(() => state.seeds.others.length > 0),
+    filterMap((outcome): Diagnostic | undefined => {
+      const { seeds, joining, now } = state
+      const address = formatAddress(outcome.request.to)
+      const failed = (result: 'unreachable' | 'silent', detail: string): Diagnostic | undefined => {
+        if (!seeds.failed(address, result, joining.hasJoined) || !isSearching(state)) return undefined
+        const message = `the seed ${address} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
+        return { kind: 'unreachable', message, address }
+      }
+      switch (outcome.kind) {
+        case 'replied':
+          return void seeds.answered(address, outcome.message.sender, outcome.message.isJoining)
+        case 'refused': {
+          const { reason } = outcome.message
+          return reason === 'name' ? undefined : void seeds.refused(address, reason === 'cluster', now.awakeMs)
+        }
+        case 'unreachable':
+          return outcome.after === 'timed-out' ? undefined : failed('unreachable', outcome.detail)
+        case 'timed-out':
+          return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)
+        case 'echoed': {
+          const message = `the seed ${address} was this node itself: it is asked again, as it may stand for several; if not, leave it out`
+          return seeds.recordSelf(address) ? { kind: 'self-as-seed', message, address } : undefined
+        }
+        default:
+          return undefined
+      }
+    }),
+  )
+
+/**
+ * Handles new addresses of this node. A move is neither a restart nor a failure. It takes a version, as a write does, so gossip brings
+ * every node a delta with the address.
+ *
+ * If all nodes have moved at once, only a seed's host name leads to the others. So this emits requests for seeds while exchanges fail.
+ */
+export const moves = (
+  addresses$: Observable<Address>,
+  outcomes$: Observable<Outcome>,
+  state: SeedState,
+  scheduler: SchedulerLike,
+): Observable<Request> => {
+  const { own, seeds, now, random, settings, journal } = state
+  const moveTo = (address: Address): void => {
+    const [former, current] = [formatAddress(own.address), formatAddress(address)]
+    own.moveTo(address, now.monotonicMs)
+    const message = `the address of this machine changed from ${former} to ${current}: the node tells its peers`
+    journal.report({ kind: 'address-changed', message, address: current })
+  }
+  const search$ = outcomes$.pipe(
+    ofKind('late', 'unreachable'),
+    startWith(undefined),
+    throttleTime(settings.evaluationIntervalMs, scheduler, { leading: true, trailing: true }),
+    takeUntil(timer(searchRounds * settings.roundIntervalMs, scheduler)),
+  )
+  return addresses$.pipe(
+    tap(moveTo),
+    switchMap(() => search$),
+    filterMap(() => pickOne(random, seeds.others)),
+    map(({ address }) => seedRequest(state, address, largestDigest(state))),
+  )
+}

@@ -1,0 +1,91 @@
+import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import type { Instant, NodeTime } from './clock.js'
+import { LazyDeletionHeap } from './heap.js'
+
+type Work<T> = (this: SchedulerAction<T>, state?: T) => void
+
+interface Timer {
+  readonly dueMs: number
+  /** Timers that are due together run in the order in which they were set. */
+  readonly order: number
+  readonly action: Subscription
+  readonly run: () => void
+}
+
+/**
+ * The time and the timers of one node. It has no timer of its own: the node moves it with each input, so a run can be repeated exactly.
+ *
+ * Its time is the awake time, which never runs more than `toleranceMs` past a timer that has not fired. So it stops while the process
+ * is paused or overloaded, and no timeout blames a peer for that (the local health of Lifeguard, Dadgar et al. 2017).
+ */
+export class NodeScheduler implements SchedulerLike, NodeTime {
+  monotonicMs: number
+  wallMs: number
+  awakeMs: number
+  /** How far the awake time is behind the monotonic clock. */
+  #lostMs = 0
+  #order = 0
+  readonly #timers = new LazyDeletionHeap<Timer>(
+    (a, b) => (a.dueMs - b.dueMs || a.order - b.order) < 0,
+    ({ action }) => !action.closed,
+  )
+
+  constructor(
+    { monotonicMs, wallMs }: Instant,
+    private readonly toleranceMs: number,
+  ) {
+    this.monotonicMs = this.awakeMs = monotonicMs
+    this.wallMs = wallMs
+  }
+
+  now(): number {
+    return this.awakeMs
+  }
+
+  /** When the next timer is due, on the monotonic clock; `Infinity` if there is none. */
+  get dueMs(): number {
+    while (this.#timers.peek()?.action.closed === true) this.#timers.pop()
+    return (this.#timers.peek()?.dueMs ?? Infinity) + this.#lostMs
+  }
+
+  /** Moves the time, and runs no timer. Returns by how many milliseconds the awake time fell behind. */
+  moveTo({ monotonicMs, wallMs }: Instant): number {
+    const lostMs = Math.max(0, monotonicMs - this.dueMs - this.toleranceMs)
+    this.#lostMs += lostMs
+    this.monotonicMs = monotonicMs
+    this.wallMs = wallMs
+    this.awakeMs = monotonicMs - this.#lostMs
+    return lostMs
+  }
+
+  /** Runs the timers that are due, including those that they set without a delay. */
+  runDue(): void {
+    while (this.dueMs <= this.monotonicMs + roundingMs) this.#timers.pop()?.run()
+  }
+
+  schedule<T>(work: Work<T>, delayMs = 0, state?: T): Subscription {
+    const add = (action: Action<T>, state: T | undefined, delayMs: number): void =>
+      this.#timers.push({
+        dueMs: this.awakeMs + Math.max(0, delayMs),
+        order: this.#order++,
+        action,
+        run: () => work.call(action, state),
+      })
+    return new Action(add).schedule(state, delayMs)
+  }
+}
+
+/** Converting between the two clocks may round a time up, and must not postpone a timer that is due. */
+const roundingMs = 1e-3
+
+/** Scheduled work. RxJS schedules it again only while it runs, so it has at most one timer. */
+class Action<T> extends Subscription implements SchedulerAction<T> {
+  constructor(private readonly addTimer: (action: Action<T>, state: T | undefined, delayMs: number) => void) {
+    super()
+  }
+
+  schedule(state?: T, delayMs = 0): Subscription {
+    this.addTimer(this, state, delayMs)
+    return this
+  }
+}

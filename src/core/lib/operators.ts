@@ -1,0 +1,86 @@
+import {
+  defer,
+  exhaustMap,
+  filter,
+  finalize,
+  map,
+  mergeMap,
+  type Observable,
+  type OperatorFunction,
+  type SchedulerLike,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+  expand,
+} from 'rxjs'
+import { KeyedSubject } from './keyed-subject.js'
+
+/** Keeps the values of one kind. */
+export const ofKind = <T extends { readonly kind: string }, const K extends T['kind']>(
+  ...kinds: readonly K[]
+): OperatorFunction<T, T & { readonly kind: K }> =>
+  filter((value): value is T & { readonly kind: K } => kinds.includes(value.kind as K))
+
+/** Maps each value, and drops the results that are `undefined`. */
+export const filterMap =
+  <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
+  (source$) =>
+    source$.pipe(
+      map(project),
+      filter((result) => result !== undefined),
+    )
+
+/** `exhaustMap` for each key: ignores a value while the inner stream of an earlier value with its key still runs. */
+export const exhaustMapBy =
+  <T, R>(keyOf: (value: T) => unknown, project: (value: T) => Observable<R>): OperatorFunction<T, R> =>
+  (source$) =>
+    defer(() => {
+      const busy = new Set<unknown>()
+      return source$.pipe(
+        filter((value) => !busy.has(keyOf(value))),
+        mergeMap((value) => {
+          const key = keyOf(value)
+          busy.add(key)
+          return project(value).pipe(finalize(() => busy.delete(key)))
+        }),
+      )
+    })
+
+/** `switchMap` for each key: a value ends the inner stream of the earlier value with its key. */
+export const switchMapBy =
+  <T, R>(keyOf: (value: T) => string, project: (value: T) => Observable<R>): OperatorFunction<T, R> =>
+  (source$) =>
+    defer(() => {
+      const switches = new KeyedSubject<undefined>()
+      return source$.pipe(
+        tap((value) => switches.next(keyOf(value), undefined)),
+        mergeMap((value) => project(value).pipe(takeUntil(switches.of$(keyOf(value))))),
+      )
+    })
+
+/** When `paced` emits. */
+export interface Pace {
+  /** The wait before the first emission. Even 0 waits until the current input has been handled. */
+  readonly delayMs: number
+  /** The wait after an emission. */
+  readonly pauseMs: () => number
+  /** Whether work is left. The subscriber does that work. */
+  readonly hasWork: () => boolean
+}
+
+/**
+ * Turns any number of triggers into evenly paced turns: one after the delay, and another after each pause for as long as work is left.
+ *
+ * ```
+ * triggers  a-b-c-------------d----
+ * turns     -x-----x-----------x---      delayMs 1, pauseMs 6
+ * ```
+ */
+export const paced = ({ delayMs, pauseMs, hasWork }: Pace, scheduler: SchedulerLike): OperatorFunction<unknown, 0> =>
+  exhaustMap(() =>
+    timer(delayMs, scheduler).pipe(
+      expand(() => timer(pauseMs(), scheduler)),
+      takeWhile(hasWork),
+    ),
+  )

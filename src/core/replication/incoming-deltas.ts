@@ -1,0 +1,83 @@
+import { map, type Observable } from 'rxjs'
+import type { Request } from '../rounds/exchange.js'
+import type { Delta, DigestRow, InnerMessage, PeerName } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Incoming } from '../state/routing.js'
+import { manyNewPeers } from '../state/tuning.js'
+import { mergeAddress, mergeDelta, mergeRevival, mergeRow, type MergeState, type PeerChange } from './merge.js'
+
+/** A message of this cluster. */
+export interface Arrival extends Incoming<InnerMessage> {
+  /** For a reply: the request that it answers. */
+  readonly request?: Request | undefined
+}
+
+/** A message, and what merging it has changed. */
+export interface Merged extends Arrival {
+  readonly changes: readonly PeerChange[]
+  /** The changes that other nodes may not have heard of, so this node passes them on. */
+  readonly news: readonly PeerChange[]
+  /** The rows and deltas about this node's own name. They are not merged. */
+  readonly aboutOwnName: readonly (DigestRow | Delta)[]
+  /**
+   * The deltas about unknown third peers, in a message that this node did not ask for. They are not merged, because anybody can send
+   * them under any name.
+   */
+  readonly hearsay: readonly Delta[]
+  /** Whether the message is a reply of anti-entropy after which this node knows all peers of the sender. */
+  readonly hasAllPeers: boolean
+}
+
+/**
+ * Merges the rows and deltas of each message into the replicas, and emits what has changed: once for each message, however many entries
+ * it has.
+ *
+ * Each subscription merges again, so share the result. Completes with its source.
+ */
+export const incomingDeltas = (
+  arrivals$: Observable<Arrival>,
+  state: MergeState & State<'offers'>,
+): Observable<Merged> => arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
+
+const mergeMessage = (state: MergeState & State<'offers'>, { message, origin, request }: Arrival): Merged => {
+  const { own, peers, offers } = state
+  const sender = message.sender.name
+  const changes: PeerChange[] = []
+  const news: PeerChange[] = []
+  const aboutOwnName: (DigestRow | Delta)[] = []
+  const hearsay: Delta[] = []
+  const record = (found: readonly PeerChange[], isNews: boolean): void => {
+    for (const change of found) {
+      changes.push(change)
+      if (isNews || change.kind === 'refuted') news.push(change)
+    }
+  }
+  // A certificate already proves who the sender is.
+  const isHearsay = (name: PeerName): boolean =>
+    request === undefined && name !== sender && origin.names === undefined && peers.get(name) === undefined
+  // A cut delta that no rumor has announced is old state, which the other nodes have.
+  const isNews = ({ name, toVersion, senderMaxVersion }: Delta): boolean =>
+    message.type === 'rumor' ||
+    request?.isForRumor === true ||
+    offers.get(name)?.isRumor === true ||
+    (name === sender && (toVersion === senderMaxVersion || peers.get(name)?.generation !== message.sender.generation))
+
+  const peersBefore = peers.size
+  mergeAddress(state, message.sender)
+  for (const row of message.type === 'digest' || message.type === 'reply' ? message.rows : []) {
+    if (row.name !== own.name) record(mergeRow(state, row, sender), false)
+    else if (row.generation !== 0) aboutOwnName.push(row)
+  }
+  const deltas = 'deltas' in message ? message.deltas : []
+  if (peers.failed.size > 0) for (const delta of deltas) record(mergeRevival(state, delta), false)
+  for (const delta of deltas) {
+    if (delta.name === own.name) aboutOwnName.push(delta)
+    else if (isHearsay(delta.name)) hearsay.push(delta)
+    else {
+      const wasNews = isNews(delta)
+      record(mergeDelta(state, delta, sender), wasNews)
+    }
+  }
+  const hasAllPeers = request !== undefined && request.purpose !== 'probe' && peers.size - peersBefore < manyNewPeers
+  return { message, origin, request, changes, news, aboutOwnName, hearsay, hasAllPeers }
+}

@@ -1,0 +1,208 @@
+import {
+  defer,
+  expand,
+  filter,
+  map,
+  mergeMap,
+  type Observable,
+  type SchedulerLike,
+  take,
+  timeout,
+  of,
+  merge,
+  timer,
+  takeUntil,
+} from 'rxjs'
+import { BoundedMap } from '../lib/bounded-map.js'
+import { RowList } from '../state/digests/message-budget.js'
+import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
+import type { Delta, DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
+import type { Offer, State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
+import { maxSources, maxUnansweredPulls } from '../state/tuning.js'
+import type { Merged } from './incoming-deltas.js'
+import { Window } from './window.js'
+
+type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
+
+/** A node from which this node pulls. */
+interface Source {
+  sender: Sender
+  /** The connection that the node has opened. It needs no new one, and works behind a firewall. */
+  origin: Origin | undefined
+  readonly window: Window
+  /** The pull that it has not answered yet. */
+  pull: Pull | undefined
+  /** How many pulls in a row have timed out. */
+  unanswered: number
+}
+
+interface Pull {
+  readonly source: Source
+  readonly message: PullMessage
+  /** Set once the answer is overdue. Other sources may then be asked for the same writes. */
+  isLate: boolean
+}
+
+type Sources = Map<PeerName, Source>
+
+/**
+ * Pulls the writes that this node has heard of and lacks: the lazy push of Plumtree (Leitão, Pereira and Rodrigues 2007).
+ *
+ * Each delta tells the max version of its sender. If the replica is still behind after the delta, the node asks that sender for the rest.
+ * This one rule covers announcements, bursts and the state of a new node.
+ *
+ * - The writes of one peer are pulled from one node at a time, so that they arrive once.
+ * - Each node gets one pull at a time, for at most one window of bytes. So a receiver gets only what it and its link can take.
+ * - The peers of a pull take turns, so that a busy writer does not delay a quiet one.
+ */
+export const pulls = (merged$: Observable<Merged>, state: PullState, scheduler: SchedulerLike): Observable<Outgoing> =>
+  defer(() => {
+    const sources: Sources = new BoundedMap(maxSources)
+    const duePulls = (): Pull[] => takeDuePulls(state, sources)
+    return merged$.pipe(
+      filter((merged) => noteOffers(state, sources, merged)),
+      mergeMap(duePulls),
+      expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(mergeMap(duePulls))),
+      map(({ source: { origin, sender }, message }) => (origin ? replyTo(origin, message) : sendTo(sender, message))),
+    )
+  })
+
+/** Emits when the answer to a pull is overdue, and when the pull has been answered or has timed out. */
+const progressOf = (
+  pull: Pull,
+  merged$: Observable<Merged>,
+  state: PullState,
+  scheduler: SchedulerLike,
+): Observable<unknown> => {
+  const { source, message } = pull
+  const { roundTrips, settings } = state
+  const sentMs = scheduler.now()
+  const answer$ = merged$.pipe(
+    map((merged) => merged.message),
+    filter((answer) => answer.type === 'deltas'),
+    filter((answer) => answer.pull === message.pull && answer.sender.name === source.sender.name),
+    take(1),
+  )
+  // A full window takes about one ack timeout to arrive.
+  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(
+    takeUntil(answer$),
+    map(() => (pull.isLate = true)),
+  )
+  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 4 * roundTrips.timeoutMs)
+  const end$ = answer$.pipe(
+    timeout({ first: timeoutMs, with: () => of(undefined), scheduler }),
+    map((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
+  )
+  return merge(late$, end$)
+}
+
+/** Records the versions that the sender of a message has and this node lacks. Returns whether any offer is open. */
+const noteOffers = (state: PullState, sources: Sources, { message, origin }: Merged): boolean => {
+  const { offers } = state
+  const isRumor = message.type === 'rumor'
+  for (const { name, generation, senderMaxVersion: version } of 'deltas' in message ? message.deltas : []) {
+    if (lacking(state, name, { generation, version }) === undefined) continue
+    const source = sourceOf(state, sources, message.sender)
+    if (message.type !== 'deltas' || message.pull === undefined)
+      source.origin = isRumor ? keptOrigin(origin) : undefined
+    const known = offers.get(name)
+    // A source that answers comes first, and then the higher version.
+    const doubts = known && doubtsAbout(source) - doubtsAbout(sources.get(known.source))
+    const isKept = known?.generation === generation && (doubts === 0 ? known.version > version : (doubts ?? 0) > 0)
+    const offer = isKept && lacking(state, name, known) ? known : { generation, version, source: source.sender.name }
+    offers.set(name, { ...offer, isRumor: isRumor || known?.isRumor === true })
+  }
+  return offers.size > 0
+}
+
+const doubtsAbout = (source: Source | undefined): number =>
+  source === undefined ? Infinity : source.unanswered + Number(source.pull?.isLate === true)
+
+/** The replica that lacks the writes of an offer, if this node has the capacity for them. */
+const lacking = (
+  { peers, now }: State<'peers'>,
+  name: PeerName,
+  { generation, version }: Pick<Offer, 'generation' | 'version'>,
+): Replica | undefined => {
+  const replica = peers.get(name)
+  if (replica?.generation !== generation || digestMaxVersion(replica) >= version) return undefined
+  return peers.backPressure.isDeclined(name, now.monotonicMs) ? undefined : replica
+}
+
+const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender: Sender): Source => {
+  const known = sources.get(sender.name)
+  if (known?.sender.generation === sender.generation) return Object.assign(known, { sender })
+  // A source keeps its last connection in memory, with the buffers.
+  for (const [name, { pull }] of sources) if (peers.get(name)?.status !== 'alive' && !pull) sources.delete(name)
+  const window = new Window(settings.probeTimeoutMs, settings.maxMessageBytes)
+  const source = { sender, origin: undefined, window, pull: undefined, unanswered: 0 }
+  sources.set(sender.name, source)
+  return source
+}
+
+/** Drops the offers that are settled, and begins a pull from each idle source that has others. */
+const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
+  const asked = new Set<PeerName>()
+  for (const { pull } of sources.values())
+    if (pull?.isLate === false) for (const { name } of pull.message.rows) asked.add(name)
+  const due = new Map<Source, Replica[]>()
+  for (const [name, offer] of state.offers) {
+    const [replica, source] = [lacking(state, name, offer), sources.get(offer.source)]
+    if (replica === undefined || source === undefined) state.offers.delete(name)
+    else if (source.pull === undefined && !asked.has(name)) due.set(source, [...(due.get(source) ?? []), replica])
+  }
+  return Array.from(due, ([source, replicas]) => beginPull(state, source, replicas))
+}
+
+const beginPull = (state: PullState, source: Source, replicas: readonly Replica[]): Pull => {
+  const { sizes, budget, now, requests } = state
+  const list = new RowList(sizes)
+  for (const replica of replicas) {
+    // The first row goes out in any case: `digestBytes` may be smaller than a long name.
+    if (!list.add(digestRowOf(replica, now.monotonicMs), list.rows.length === 0 ? budget.bytes : budget.digestBytes))
+      break
+  }
+  const windowBytes = source.window.bytes
+  const message: PullMessage = {
+    type: 'pull',
+    ...envelopeOf(state),
+    pull: ++requests.last,
+    windowBytes,
+    rows: list.rows,
+  }
+  return (source.pull = { source, message, isLate: false })
+}
+
+/** Ends a pull. Anti-entropy takes over from a source that stays silent, or whose answer brings nothing. */
+const settle = (
+  state: PullState,
+  { source, message }: Pull,
+  answer: DeltasMessage | undefined,
+  elapsedMs: number,
+): void => {
+  const { offers, peers } = state
+  source.pull = undefined
+  source.unanswered = answer === undefined ? source.unanswered + 1 : 0
+  if (answer === undefined) source.origin = undefined
+  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs)
+  const served = message.rows.filter(({ name, maxVersion }) => {
+    const replica = peers.get(name)
+    return replica !== undefined && digestMaxVersion(replica) !== maxVersion
+  })
+  const isGivenUp = answer === undefined ? source.unanswered >= maxUnansweredPulls : served.length === 0
+  for (const { name } of isGivenUp ? message.rows : served) {
+    const offer = offers.get(name)
+    if (offer?.source !== source.sender.name) continue
+    offers.delete(name)
+    // The peers that were served go to the end of the turns.
+    if (!isGivenUp) offers.set(name, offer)
+  }
+}
+
+/** A cut answer has used the whole window. */
+const usedBytes = (window: Window, deltas: readonly Delta[]): number =>
+  deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)
+    ? window.bytes
+    : deltas.flatMap(({ entries }) => entries).reduce((sum, { bytes }) => sum + bytes, 0)

@@ -1,0 +1,117 @@
+import { defer, filter, mergeMap, type Observable, type SchedulerLike } from 'rxjs'
+import { paced } from '../lib/operators.js'
+import { Backoff } from '../lib/pacing.js'
+import { packDelta } from '../state/digests/scuttle-depth.js'
+import { mayAnnounce } from '../state/join-progress.js'
+import type { RumorMessage } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { Congestion } from '../state/peers/congestion.js'
+import type { Pushed, Replica } from '../state/peers/replica.js'
+import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
+import { initialWindowBytes, maxLastPushes } from '../state/tuning.js'
+import { directTargets, reachesAllPeers } from './targets.js'
+import type { Rumor } from './rumors.js'
+
+/** A message with one delta of this node, and the end and the size of that delta. */
+interface Push {
+  readonly message: RumorMessage
+  readonly toVersion: number
+  readonly bytes: number
+}
+
+/**
+ * Pushes this node's own writes, each once to each target: the eager push of Plumtree (Leitão, Pereira and Rodrigues 2007). In a large
+ * cluster it also emits a rumor, from which the other nodes learn of the writes.
+ *
+ * - The first write goes out as soon as the application returns to the event loop. Further ones are collected for `rumorDelayMs`.
+ * - A target gets writes up to the window of its last pull. Beyond that it gets an announcement, and its pull confirms what has
+ *   arrived. So little waits in the network, and a target that does not read costs no memory.
+ *
+ * @param changes$ Emits when this node's map may have changed.
+ */
+export const pushes = (
+  changes$: Observable<unknown>,
+  state: State<'own' | 'peers' | 'joining' | 'claim' | 'pushTargets'>,
+  scheduler: SchedulerLike,
+): Observable<Outgoing | Rumor> =>
+  defer(() => {
+    const { own, settings } = state
+    let isAnnouncementOwed = false
+    const hasWork = (): boolean => own.status === 'alive' && (own.maxVersion > own.pushedVersion || isAnnouncementOwed)
+    return changes$.pipe(
+      filter(() => settings.rumorFanout > 0 && hasWork()),
+      paced({ delayMs: 0, pauseMs: () => settings.rumorDelayMs, hasWork }, scheduler),
+      filter(() => mayAnnounce(state)),
+      mergeMap(() => {
+        const targets = directTargets(state)
+        const needsRumor = own.maxVersion > own.pushedVersion && !reachesAllPeers(state)
+        const messages = pushTo(state, targets)
+        isAnnouncementOwed = targets.some((peer) => pushedTo(state, peer).toldVersion < own.maxVersion)
+        return needsRumor ? [...messages, { kind: 'rumor', topic: 'urgent', peer: own } as const] : messages
+      }),
+    )
+  })
+
+/** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
+export const lastPushes = (state: State<'own' | 'peers' | 'pushTargets'>): Outgoing[] =>
+  directTargets(state).flatMap((peer) => {
+    const messages: Outgoing[] = []
+    let { sentVersion } = pushedTo(state, peer)
+    while (messages.length < maxLastPushes && sentVersion < state.own.maxVersion) {
+      const push = pack(state, sentVersion)
+      if (push === undefined) break
+      messages.push(sendTo(peer, push.message))
+      sentVersion = push.toVersion
+    }
+    return messages
+  })
+
+/** A new target is assumed to have the writes of the last push, and pulls them otherwise. */
+const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): Pushed => {
+  if (peer.pushed?.generation === own.generation) return peer.pushed
+  return (peer.pushed = {
+    generation: own.generation,
+    sentVersion: own.pushedVersion,
+    toldVersion: own.pushedVersion,
+    creditBytes: initialWindowBytes,
+    announcements: new Backoff(settings.rumorDelayMs, settings.roundIntervalMs),
+    congestion: new Congestion(settings),
+  })
+}
+
+const pushTo = (state: State<'own'>, targets: readonly Replica[]): Outgoing[] => {
+  const { own, now } = state
+  const { maxVersion } = own
+  // Most targets lack the same writes. They get the same message, so that it is packed and encoded once.
+  const packed = new Map<number, Push | undefined>()
+  const since = (version: number): Push | undefined => {
+    if (!packed.has(version)) packed.set(version, pack(state, version))
+    return packed.get(version)
+  }
+  const messages: Outgoing[] = []
+  for (const peer of targets) {
+    const pushed = pushedTo(state, peer)
+    if (pushed.toldVersion === maxVersion || pushed.announcements.isActive(now.awakeMs)) continue
+    pushed.toldVersion = maxVersion
+    const writes = since(pushed.sentVersion)
+    const fits = writes?.toVersion === maxVersion && writes.bytes <= pushed.creditBytes
+    if (fits) {
+      pushed.sentVersion = maxVersion
+      pushed.creditBytes -= writes.bytes
+    } else pushed.announcements.failed(now.awakeMs)
+    messages.push(sendTo(peer, (fits ? writes : (since(maxVersion) as Push)).message))
+  }
+  own.pushedVersion = maxVersion
+  return messages
+}
+
+/** Packs the writes after a version, as far as they fit into a message. Without writes it is an announcement. */
+const pack = (state: State<'own'>, fromVersion: number): Push | undefined => {
+  const { own, settings, sizes, now } = state
+  const { cluster, sender } = envelopeOf(state)
+  const budget = settings.maxMessageBytes - sizes.envelope(cluster, sender, '')
+  const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget, sizes, now.monotonicMs)
+  if (packed === undefined) return undefined
+  const { delta, bytes } = packed
+  return { message: { type: 'rumor', cluster, sender, deltas: [delta] }, toVersion: delta.toVersion, bytes }
+}

@@ -1,0 +1,160 @@
+import { defer, filter, merge, mergeMap, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { paced } from '../lib/operators.js'
+import { announcementOf, packDelta } from '../state/digests/scuttle-depth.js'
+import { mayAnnounce } from '../state/join-progress.js'
+import type { PeerState } from '../state/maps/peer-state.js'
+import type { Delta, PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
+import {
+  maxStatusPauses,
+  ordinaryNodes,
+  pausesPerRumor,
+  repeatedLastWrites,
+  smallClusterPauses,
+} from '../state/tuning.js'
+import type { Merged } from './incoming-deltas.js'
+import type { PeerChange } from './merge.js'
+import { fanoutOf, reachesAllPeers, RumorTargets } from './targets.js'
+
+/** A peer, or this node, about which other nodes should hear. */
+export interface Rumor {
+  readonly kind: 'rumor'
+  /**
+   * - `urgent`: a join, a departure, a refutation of this node, or writes in a large cluster.
+   * - `spare`: writes in a small cluster. Their owner reaches all nodes itself, so the rumor only bridges a broken link.
+   * - `status`: a suspicion, a refutation or a recovery. If these concern many peers, they are collected for longer.
+   */
+  readonly topic: 'urgent' | 'spare' | 'status'
+  readonly peer: PeerState
+  /** How many times to push the rumor; `transmitLimit` by default. */
+  readonly pushes?: number
+}
+
+/** The rumors with which this node passes on the news that it has merged. */
+export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
+  merged$.pipe(
+    filter(({ news }) => news.length > 0),
+    mergeMap(({ news }) => news.flatMap((change) => rumorOf(state, change) ?? [])),
+  )
+
+const rumorOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor | undefined => {
+  if (kind === 'refuted' || kind === 'recovered') return { kind: 'rumor', topic: 'status', peer }
+  // Each node decides itself whether a peer has failed.
+  if (state.settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
+  const isSpare = kind === 'written' && reachesAllPeers(state)
+  return isSpare ? { kind: 'rumor', topic: 'spare', peer, pushes: 1 } : { kind: 'rumor', topic: 'urgent', peer }
+}
+
+/** How many pushes are left for each peer, in the order of their turns. */
+type Queue = Map<PeerName, number>
+
+/**
+ * Spreads rumors: rumor mongering with a counter (Demers et al. 1987, section 1.4). A node pushes each rumor a few times, to
+ * `rumorFanout` peers each time. Anti-entropy reaches the nodes that were missed.
+ *
+ * A rumor tells the current state of its peer without the values. A node that lacks the announced version pulls it, so writes travel
+ * once and only small announcements are redundant.
+ */
+export const rumorPushes = (
+  rumors$: Observable<Rumor>,
+  state: State<'own' | 'peers' | 'joining' | 'claim'>,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> =>
+  defer(() => {
+    const { rumorDelayMs } = state.settings
+    const targets = new RumorTargets(state)
+    const spread$ = (topic: Rumor['topic'], delayMs: number, pauses: (waiting: number) => number) => {
+      const queue: Queue = new Map()
+      const pace = { delayMs, pauseMs: () => pauses(queue.size) * rumorDelayMs, hasWork: () => queue.size > 0 }
+      return rumors$.pipe(
+        filter((rumor) => rumor.topic === topic),
+        tap(({ peer: { name }, pushes = transmitLimit(state) }) =>
+          queue.set(name, Math.max(pushes, queue.get(name) ?? 0)),
+        ),
+        paced(pace, scheduler),
+        filter(() => mayAnnounce(state)),
+        mergeMap(() => pushQueue(state, queue, topic, targets)),
+      )
+    }
+    return merge(
+      spread$('urgent', 0, () => 1),
+      spread$('spare', rumorDelayMs, () => smallClusterPauses),
+      spread$('status', rumorDelayMs, (waiting) => Math.max(1, Math.min(maxStatusPauses, pausesPerRumor * waiting))),
+    )
+  })
+
+/**
+ * How many times a node pushes a rumor (the transmit limit of SWIM's and memberlist's dissemination).
+ *
+ * If p pushes arrive at an average node, about n * e^(-p) of n nodes get none, and have to wait for a round. To keep this number as
+ * low as among 100 nodes, p grows with the logarithm of n.
+ */
+const transmitLimit = ({ settings, peers }: State<'peers'>): number =>
+  Math.round(settings.rumorRepeats + Math.max(0, Math.log((peers.live.size + 1) / ordinaryNodes)) / fanoutOf(settings))
+
+/** Pushes the rumors that fit into one message. The others stay first in the queue. */
+const pushQueue = (
+  state: State<'own' | 'peers'>,
+  queue: Queue,
+  topic: Rumor['topic'],
+  targets: RumorTargets,
+): Outgoing[] => {
+  const { peers, sizes } = state
+  const roomBytes = rumorBytes(state) - sizes.suspicions
+  const deltas: Delta[] = []
+  const suspicions: SuspicionReport[] = []
+  let usedBytes = 0
+  for (const [name, pushes] of [...queue]) {
+    const peer = peers.stateOf(name)
+    const suspicion = topic === 'status' && peer?.status === 'alive' ? peers.get(name)?.suspicionReport : undefined
+    const packed = peer === undefined || suspicion !== undefined ? undefined : packRumor(state, peer, roomBytes)
+    const bytes = suspicion === undefined ? (packed?.bytes ?? 0) : sizes.suspicion(suspicion)
+    const fits = usedBytes + bytes <= roomBytes
+    if (!fits && usedBytes > 0) continue
+    queue.delete(name)
+    if (!fits) continue
+    if (pushes > 1) queue.set(name, pushes - 1)
+    if (suspicion !== undefined) suspicions.push(suspicion)
+    if (packed !== undefined) deltas.push(packed.delta)
+    usedBytes += bytes
+  }
+  if (usedBytes === 0) return []
+  const message: RumorMessage = {
+    type: 'rumor',
+    ...envelopeOf(state),
+    deltas,
+    suspicions: suspicions.length > 0 ? suspicions : undefined,
+  }
+  // A writer knows its own writes.
+  const isNewsTo = ({ name }: PeerState): boolean => topic !== 'spare' || deltas.some((delta) => delta.name !== name)
+  return targets
+    .next()
+    .filter(isNewsTo)
+    .map((peer) => sendTo(peer, message))
+}
+
+/** The bytes that the rumors of one message may take: half of a message, without the envelope. */
+export const rumorBytes = (state: State<'own'>): number => {
+  const { cluster, sender } = envelopeOf(state)
+  return state.settings.maxMessageBytes / 2 - state.sizes.envelope(cluster, sender, '')
+}
+
+/**
+ * The delta of a rumor; `undefined` if the replica is not to be sent. The last writes of a peer that left go with it if they fit into
+ * `maxBytes`, so that subscribers see them first.
+ */
+export const packRumor = (
+  { own, peers, sizes, now }: State<'own' | 'peers'>,
+  peer: PeerState,
+  maxBytes: number,
+): { delta: Delta; bytes: number } | undefined => {
+  if (peer.resync !== undefined || !peers.isGossiped(peer)) return undefined
+  const lastWrites = Math.max(0, peer.maxVersion - repeatedLastWrites)
+  // Nobody can pull from a node that left, so its own last push carries its whole map.
+  for (const fromVersion of peer.status !== 'left' ? [] : peer === own ? [0, lastWrites] : [lastWrites]) {
+    const packed = packDelta({ peer, fromVersion, isWholeMap: true }, maxBytes, sizes, now.monotonicMs)
+    if (packed?.delta.toVersion === peer.maxVersion) return packed
+  }
+  return { delta: announcementOf(peer, now.monotonicMs), bytes: sizes.deltaHeader(peer) }
+}

@@ -1,0 +1,137 @@
+import {
+  concat,
+  defer,
+  filter,
+  map,
+  merge,
+  type Observable,
+  type Observer,
+  type SchedulerLike,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import { type Address, formatAddress } from '../lib/address.js'
+import type { Digest } from '../state/digests/digest.js'
+import type { DigestMessage, RefusalMessage, ReplyMessage } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { envelopeOf, type Incoming } from '../state/routing.js'
+
+/** An exchange that this node starts. */
+export interface Request {
+  /** A `probe` only asks for an ack, or for single peers. The others are anti-entropy: with a `peer`, or with a `seed`. */
+  readonly purpose: 'peer' | 'seed' | 'probe'
+  readonly to: Address
+  /** The peer at that address. A missing reply is evidence against it. */
+  readonly peer?: Replica | undefined
+  readonly digest: Digest
+  /** Set if the digest needs a new connection. */
+  readonly route?: 'new' | undefined
+  /** Set if the request checks a rumor. This node then passes the reply on as a rumor. */
+  readonly isForRumor?: boolean
+}
+
+/** What ends an exchange. */
+export type Answer =
+  | ({ readonly kind: 'replied' } & Incoming<ReplyMessage>)
+  | ({ readonly kind: 'refused' } & Incoming<RefusalMessage>)
+  /** The address led to this node itself. */
+  | { readonly kind: 'echoed' }
+  /** No connection could be made. */
+  | { readonly kind: 'unreachable'; readonly detail: string }
+  /** This process lacks a resource to send the digest, which says nothing about the peer. */
+  | { readonly kind: 'unsent' }
+
+/**
+ * What the lack of an answer means as time passes:
+ *
+ * - `late`: the ack is overdue, which counts as a failed probe.
+ * - `timed-out`: nothing waits for the reply any more. If it arrives, it is merged all the same.
+ * - `abandoned`: the node forgets the exchange.
+ */
+export interface Silence {
+  readonly kind: 'late' | 'timed-out' | 'abandoned'
+}
+
+/** The result of an exchange so far. */
+export type Outcome = (Answer | Silence) & {
+  readonly request: Request
+  /** The awake time since the digest was sent. */
+  readonly elapsedMs: number
+  /** The last silence before this outcome, if there was one. */
+  readonly after: Silence['kind'] | undefined
+}
+
+/** The reply to an exchange. */
+export type Reply = Outcome & { readonly kind: 'replied' }
+
+/** Starts an exchange for each subscriber. Emits the silences, if any, and then the answer or `abandoned`. Completes after that. */
+export type Exchange = (request: Request) => Observable<Outcome>
+
+/** Sends a digest when it is subscribed to, and emits the answer. */
+export type SendDigest = (digest: DigestMessage, request: Request) => Observable<Answer>
+
+/**
+ * Scuttlebutt's push-pull exchange (van Renesse et al. 2008, section 3.2) as its initiator sees it. Each exchange is also a probe, and
+ * its reply is the ack. The timeouts follow the measured round-trip times.
+ *
+ * ```
+ * initiator                        responder
+ *     | ── digest: what I have ──────> |
+ *     | <─ reply: rows, deltas ─────── |   what you lack, and what I lack
+ *     | ── deltas ───────────────────> |   only if the responder lacks something
+ * ```
+ */
+export const exchangeOver =
+  (send: SendDigest, state: State<'own' | 'peers' | 'requests' | 'roundTrips'>, scheduler: SchedulerLike): Exchange =>
+  (request) =>
+    defer(() => {
+      const { roundTrips, settings } = state
+      const sentMs = scheduler.now()
+      const silence$ = (kind: Silence['kind'], afterMs: number): Observable<Silence> =>
+        defer(() => timer(sentMs + afterMs - scheduler.now(), scheduler)).pipe(map(() => ({ kind })))
+      const silences$ = concat(
+        silence$('late', roundTrips.timeoutMs),
+        silence$('timed-out', Math.max(settings.exchangeTimeoutMs, roundTrips.timeoutMs)),
+        silence$('abandoned', roundTrips.maxMs),
+      )
+      let lastSilence: Silence['kind'] | undefined
+      return merge(send(digestMessage(state, request), request), silences$).pipe(
+        map((result): Outcome => ({ ...result, request, elapsedMs: scheduler.now() - sentMs, after: lastSilence })),
+        tap(({ kind, elapsedMs }) => {
+          if (kind === 'replied') roundTrips.measured(elapsedMs)
+          else if (kind === 'late' || kind === 'timed-out') lastSilence = kind
+        }),
+        takeWhile(isOpen, true),
+      )
+    })
+
+/**
+ * Starts exchanges through the loop of the node: `requests` starts them, and `outcomes$` has the outcomes of all. Such an exchange goes on
+ * when its subscriber has lost interest, so that a late reply still counts.
+ */
+export const askThrough =
+  (requests: Observer<Request>, outcomes$: Observable<Outcome>): Exchange =>
+  (request) =>
+    outcomes$.pipe(
+      filter((outcome) => outcome.request === request),
+      takeWhile(isOpen, true),
+      tap({ subscribe: () => requests.next(request) }),
+    )
+
+/** Whether the exchange still waits for an answer after this outcome. */
+export const isOpen = ({ kind }: Outcome): boolean => kind === 'late' || kind === 'timed-out'
+
+const digestMessage = (state: State<'own' | 'peers' | 'requests'>, { to, peer, digest }: Request): DigestMessage => {
+  const { peers, requests, settings } = state
+  const asksForUnknownPeers = settings.isObserver || (!peers.isTaken && peers.discovery.asks(peer?.name))
+  return {
+    type: 'digest',
+    ...envelopeOf(state),
+    exchange: ++requests.last,
+    to: formatAddress(to),
+    ...digest,
+    complete: digest.complete && asksForUnknownPeers,
+  }
+}

@@ -1,0 +1,111 @@
+import {
+  concat,
+  defer,
+  ignoreElements,
+  merge,
+  mergeMap,
+  type Observable,
+  repeat,
+  type SchedulerLike,
+  tap,
+  timer,
+} from 'rxjs'
+import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
+import { pickSome, randomBelow } from '../lib/random.js'
+import { type Digest, type DigestState, roundDigest } from '../state/digests/digest.js'
+import type { Contact } from '../state/events.js'
+import { mayFound } from '../state/join-progress.js'
+import type { PeerName } from '../state/messages/message.js'
+import type { State } from '../state/node-state.js'
+import type { Replica } from '../state/peers/replica.js'
+import { longFailedContacts } from '../state/tuning.js'
+import { ActiveView } from './active-view.js'
+import type { Exchange, Outcome, Request } from './exchange.js'
+
+/** What influences the rounds of a node. */
+export interface RoundSources {
+  /** Each emission causes an additional round at once. */
+  readonly prompts$: Observable<unknown>
+  /** The peers that start an exchange with this node. */
+  readonly initiators$: Observable<PeerName>
+}
+
+/**
+ * The rounds of anti-entropy. Each round starts an exchange with a few contacts, and the stream emits the outcomes of these exchanges.
+ *
+ * Cold; never completes.
+ */
+export const gossipRounds = (
+  { prompts$, initiators$ }: RoundSources,
+  exchange: Exchange,
+  state: DigestState & State<'seeds' | 'joining' | 'roundTrips'>,
+  scheduler: SchedulerLike,
+): Observable<Outcome> =>
+  defer(() => {
+    const view = new ActiveView(state)
+    const outcomes$ = merge(roundTimes(state, scheduler), prompts$).pipe(
+      mergeMap(() => beginRound(state, view)),
+      mergeMap(exchange),
+      tap(({ kind, request: { peer } }) => {
+        if (kind !== 'replied' && peer !== undefined) view.remove(peer.name)
+      }),
+    )
+    const contacts$ = initiators$.pipe(tap((name) => view.contactedBy(name)))
+    return merge(outcomes$, contacts$.pipe(ignoreElements()))
+  })
+
+/**
+ * The times of the rounds: the first within `roundJitterMs`, then one every `roundIntervalMs`, plus or minus the jitter. The jitter keeps
+ * nodes that start together from sending at the same time.
+ */
+export const roundTimes = ({ settings, random }: State, scheduler: SchedulerLike): Observable<unknown> => {
+  const { roundIntervalMs, roundJitterMs } = settings
+  const randomTimer$ = (minMs: number, maxMs: number): Observable<unknown> =>
+    defer(() => timer(minMs + randomBelow(random, maxMs - minMs + 1), scheduler))
+  const later$ = randomTimer$(roundIntervalMs - roundJitterMs, roundIntervalMs + roundJitterMs).pipe(repeat())
+  return concat(randomTimer$(0, roundJitterMs), later$)
+}
+
+/** An exchange with a seed, which starts the seed's backoff. The address may stand for several nodes, so it takes a new connection. */
+export const seedRequest = (state: State<'seeds' | 'joining'>, to: Address, digest: Digest): Request => {
+  state.seeds.asked(formatAddress(to), state.now.awakeMs, mayFound(state))
+  return { purpose: 'seed', to, digest, route: 'new' }
+}
+
+/** All contacts of a round get the same digest. */
+const beginRound = (state: DigestState & State<'seeds' | 'joining' | 'roundTrips'>, view: ActiveView): Request[] => {
+  state.roundTrips.round()
+  const contacts = selectContacts(state, view)
+  const digest = contacts.length === 0 ? noDigest : roundDigest(state)
+  state.journal.emit({ kind: 'round', round: { contacts, digestPeers: digest.rows.length } })
+  return contacts.map(({ address: to, peer }) =>
+    peer === undefined ? seedRequest(state, to, digest) : { purpose: 'peer', to, peer: state.peers.get(peer), digest },
+  )
+}
+
+const noDigest: Digest = { complete: false, rows: [] }
+
+/**
+ * Most gossip goes to live peers. A peer that has just failed gets about one contact a round from the whole cluster, and so do the seeds:
+ * so partitions heal. The peers that failed long ago share fewer contacts, because most of them have crashed.
+ */
+const selectContacts = ({ peers, seeds, random, now }: State<'peers' | 'seeds'>, view: ActiveView): Contact[] => {
+  const { live, failed, longFailed } = peers
+  const justFailed = failed.filter((replica) => peers.isGossiped(replica))
+  const oneOf = (replicas: readonly Replica[], contactsPerRound: number): Replica[] =>
+    replicas.length > 0 && random() < contactsPerRound / (live.size + 1) ? pickSome(random, replicas, 1) : []
+  const chosen = [
+    ...view.nextContacts(),
+    ...oneOf(justFailed, justFailed.length),
+    ...oneOf(longFailed, longFailedContacts),
+  ]
+  const contacts = chosen.map(({ address, name, status }): Contact => ({
+    address,
+    peer: name,
+    reason: status === 'alive' ? 'live' : 'failed',
+  }))
+  const seed = random() < 1 / Math.max(1, live.size + justFailed.length) ? seeds.pick(random, now.awakeMs) : undefined
+  if (seed !== undefined) contacts.push({ address: seed, peer: undefined, reason: 'seed' })
+  const isAt = (one: Contact, other: Contact): boolean => isSameAddress(one.address, other.address)
+  return contacts.filter((contact, i) => contacts.findIndex((other) => isAt(contact, other)) === i)
+}

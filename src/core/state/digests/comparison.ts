@@ -1,0 +1,89 @@
+import { isSameAddress } from '../../lib/address.js'
+import type { PeerTable } from '../peers/peer-table.js'
+import type { Delta, DigestMessage, DigestRow, Sender, Status } from '../messages/message.js'
+import { ageMs, digestRowOf } from '../maps/peer-state.js'
+import type { Replica } from '../peers/replica.js'
+import type { State } from '../node-state.js'
+import { type Digest, requestRow } from './digest.js'
+import { isBehind, isStatusNewer, type MissingDelta, missingDelta } from './missing-delta.js'
+
+/** The differences between another node's digest and the state of this node. */
+export interface Comparison {
+  /** Rows that request what this node lacks. */
+  readonly requests: readonly DigestRow[]
+  /** Rows of peers of which this node knows a newer heartbeat or status. */
+  readonly newer: readonly DigestRow[]
+  /** What the other node lacks. */
+  readonly missing: readonly MissingDelta[]
+}
+
+/** Compares the rows of another node with the state of this one. A complete digest lacks all peers that it does not list. */
+export const compare = (
+  { own, peers, now }: State<'own' | 'peers'>,
+  { rows, declined = [], complete = false }: Pick<Digest, 'rows' | 'declined'> & { readonly complete?: boolean },
+): Comparison => {
+  const [requests, newer, missing] = [[] as DigestRow[], [] as DigestRow[], [] as MissingDelta[]]
+  for (const row of rows) {
+    const peer = peers.stateOf(row.name)
+    if (peer === undefined || !peers.isGossiped(peer)) {
+      if (row.generation !== 0 && peers.isRequested(row.name)) requests.push(requestRow(row.name))
+      continue
+    }
+    const delta = missingDelta(peer, row)
+    // A later generation may have a smaller state, for which the other node has the capacity.
+    if (delta !== undefined && !(row.generation === peer.generation && declined.includes(row.name))) missing.push(delta)
+    if (isBehind(peer, row)) requests.push(digestRowOf(peer, now.monotonicMs))
+    else if (isStatusNewer(peer, row)) newer.push(digestRowOf(peer, now.monotonicMs))
+  }
+  if (complete) {
+    const listed = new Set(rows.map(({ name }) => name))
+    const absent = [own, ...peers.gossiped].filter(({ name }) => !listed.has(name))
+    missing.push(...absent.flatMap((peer) => missingDelta(peer, undefined) ?? []))
+  }
+  return { requests, newer, missing }
+}
+
+/**
+ * An empty delta that tells the initiator of an exchange about a generation under its name that outranks its current
+ * one.
+ *
+ * This happens after its clock went back, or after its machine was restored from a snapshot. This node no longer
+ * gossips the old generation, but remembers it and would ignore the current one. The delta makes the initiator raise
+ * its generation.
+ *
+ * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it
+ * (`nameContests`).
+ */
+export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: PeerTable): Delta | undefined => {
+  const { name, generation } = sender
+  const known = peers.get(name)
+  if (known !== undefined && isNamesake(known, sender)) return withoutEntries(known, 'alive')
+  const heartbeat = rows.find((row) => row.name === name)?.heartbeat ?? 0
+  const remembered = peers.ended(name)
+  if (remembered === undefined || remembered.generation < generation) return undefined
+  if (remembered.generation === generation && remembered.heartbeat <= heartbeat) return undefined
+  return withoutEntries(remembered, 'failed')
+}
+
+/**
+ * The goodbyes that the sender of these rows or deltas has missed, and that no node gossips any more. Without them, a node that was paused
+ * during a deploy would report the old processes as failed.
+ */
+export const missedGoodbyes = (heard: readonly (DigestRow | Delta)[], peers: PeerTable, nowMs: number): Delta[] =>
+  heard.flatMap(({ name, generation, status }) => {
+    const ended = status === 'left' ? undefined : peers.ended(name)
+    if (ended?.status !== 'left' || ended.generation !== generation) return []
+    return { ...withoutEntries(ended, 'left'), ageMs: ageMs(ended, nowMs) }
+  })
+
+/** Whether a live peer at another address has the sender's name, and seems to have started before the sender. */
+const isNamesake = ({ status, generation, address }: Replica, sender: Sender): boolean =>
+  status === 'alive' && generation < sender.generation && !isSameAddress(address, sender.address)
+
+const withoutEntries = (
+  { name, address, generation, heartbeat }: Pick<Delta, 'name' | 'address' | 'generation' | 'heartbeat'>,
+  status: Status,
+): Delta => {
+  const nothing = { fromVersion: 0, gcVersion: 0, toVersion: 0, senderMaxVersion: 0, entries: [] }
+  return { name, address, generation, heartbeat, status, ageMs: 0, ...nothing }
+}

@@ -1,0 +1,100 @@
+import { pickSome, Shuffle } from '../../lib/random.js'
+import { digestRowOf, type PeerState } from '../maps/peer-state.js'
+import type { DigestMessage, DigestRow, PeerName } from '../messages/message.js'
+import type { State } from '../node-state.js'
+import type { Replica } from '../peers/replica.js'
+import { recentRounds, restingDigestBytes } from '../tuning.js'
+import { RowList } from './message-budget.js'
+
+/** What a node tells another about its state, so that both find the differences (Scuttlebutt, van Renesse et al. 2008, section 3.2). */
+export type Digest = Pick<DigestMessage, 'complete' | 'rows' | 'declined' | 'from'>
+
+/** The parts of the state that a digest describes. */
+export type DigestState = State<'own' | 'peers' | 'offers' | 'budget'>
+
+/** The digest of a round. It is large only while peers come and go, so the traffic at rest does not grow with the cluster. */
+export const roundDigest = (state: DigestState): Digest => {
+  const { peers, now, settings } = state
+  const isAtRest = now.monotonicMs - peers.regroupedMs > recentRounds * settings.roundIntervalMs
+  return largestDigest(state, isAtRest ? restingDigestBytes : Infinity)
+}
+
+/**
+ * A digest with a row for each peer, or for as many as fit:
+ *
+ * 1. this node,
+ * 2. requests for peers that this node knows by name only, and the peers that changed lately, in half of the bytes,
+ * 3. a random subset of the others, so that each peer is listed before long.
+ */
+export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest => {
+  const { own, peers, now, sizes, random, settings } = state
+  const declined = declinedNames(state)
+  const bytes = Math.min(maxBytes, state.budget.digestBytes - declined.bytes)
+  const list = new RowList(sizes)
+  const add = (peer: PeerState, upToBytes: number): boolean => list.add(digestRowOf(peer, now.monotonicMs), upToBytes)
+  const { gossiped } = peers
+  const recentMs = now.monotonicMs - recentRounds * settings.roundIntervalMs
+  const changed = gossiped.filter(({ changedMs }) => changedMs > recentMs).sort((a, b) => b.changedMs - a.changedMs)
+
+  add(own, Infinity)
+  list.addAll(peers.takeRequested().map(requestRow), bytes / 2)
+  const listed = new Set<Replica>()
+  for (const peer of changed) {
+    if (!add(peer, bytes / 2)) break
+    listed.add(peer)
+  }
+  const shuffle = new Shuffle(random, gossiped.length)
+  for (let i = shuffle.next(); i !== undefined; i = shuffle.next()) {
+    const peer = gossiped[i] as Replica
+    if (!listed.has(peer) && !add(peer, bytes)) return { complete: false, rows: list.rows, declined: declined.names }
+  }
+  return { complete: true, rows: list.rows, declined: declined.names }
+}
+
+/** A digest with these rows, as far as they fit. It asks for no other peers. */
+export const digestOfRows = ({ sizes, budget }: State<'budget'>, rows: readonly DigestRow[]): Digest => {
+  const list = new RowList(sizes)
+  list.addAll(rows, budget.digestBytes)
+  return { complete: false, rows: list.rows }
+}
+
+/** A digest of this node and these peers. */
+export const digestOf = (state: State<'own' | 'budget'>, peers: readonly Replica[]): Digest =>
+  digestOfRows(
+    state,
+    [state.own, ...peers].map((peer) => digestRowOf(peer, state.now.monotonicMs)),
+  )
+
+/** A digest that only asks for an ack. It declines the peer's writes, so the ack is small and passes where large messages are stuck. */
+export const probeDigest = (state: State<'own' | 'budget'>, peer: Replica): Digest => {
+  const { sizes, budget } = state
+  const fits = sizes.names + sizes.name(peer.name) <= budget.declinedBytes
+  return { ...digestOf(state, [peer]), declined: fits ? [peer.name] : undefined }
+}
+
+/** A row that requests the state of a peer that this node knows by name only. */
+export const requestRow = (name: PeerName): DigestRow => ({
+  name,
+  generation: 0,
+  heartbeat: 0,
+  maxVersion: 0,
+  gcVersion: 0,
+  status: 'alive',
+  ageMs: 0,
+})
+
+/**
+ * The peers whose writes other nodes are not to send, and an upper bound of the bytes of their names. This node has no capacity for
+ * them, or is pulling them. If not all names fit, the choice is random.
+ */
+export const declinedNames = ({ peers, offers, budget, sizes, random, now }: State<'peers' | 'offers' | 'budget'>) => {
+  const declined = [...new Set([...peers.backPressure.declinedPeers(now.monotonicMs), ...offers.keys()])]
+  const names: PeerName[] = []
+  let bytes = sizes.names
+  for (const name of pickSome(random, declined, declined.length)) {
+    if (bytes + sizes.name(name) > budget.declinedBytes) break
+    names.push(name)
+    bytes += sizes.name(name)
+  }
+  return names.length === 0 ? { names: undefined, bytes: 0 } : { names, bytes }
+}

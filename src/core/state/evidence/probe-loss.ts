@@ -1,0 +1,85 @@
+import type { PeerName } from '../messages/message.js'
+import { unreachablePhi } from '../tuning.js'
+
+/** Once this many exchanges are counted, the oldest fade out exponentially. */
+const memory = 64
+/** The rate that is assumed at first, and how many exchanges this counts as. */
+const [priorRate, priorWeight] = [0.1, 4] as const
+/** The estimate is clamped to this range. */
+const [minRate, maxRate] = [0.02, 0.95] as const
+
+/** An estimate of how many exchanges with live peers fail. */
+export interface LossEstimate {
+  /** A share, above 0 and below 1. */
+  readonly rate: number
+  /** How many exchanges the estimate rests on. */
+  readonly weight: number
+}
+
+/**
+ * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the
+ * failure detector needs no option for loss.
+ *
+ * It starts as a plain mean, which recognises a bad network after a few exchanges, and continues as an exponential moving
+ * average.
+ */
+export class LossRate {
+  #rate: number = priorRate
+  #weight: number = priorWeight
+
+  get estimate(): LossEstimate {
+    return { rate: Math.min(maxRate, Math.max(minRate, this.#rate)), weight: this.#weight }
+  }
+
+  answered(): void {
+    this.#count(0)
+  }
+
+  unanswered(): void {
+    this.#count(1)
+  }
+
+  #count(failed: 0 | 1): void {
+    this.#weight = Math.min(memory, this.#weight + 1)
+    this.#rate += (failed - this.#rate) / this.#weight
+  }
+}
+
+/**
+ * -log10 of the probability that a live peer leaves so many probes in a row unanswered.
+ *
+ * The rate is an estimate. Each unanswered probe also suggests that it was too low, so the next one counts less (Pólya's urn). With a
+ * known rate the result would be `count` times -log10 of it.
+ */
+export const unansweredPhi = (count: number, { rate, weight }: LossEstimate): number => {
+  let phi = 0
+  for (let i = 0; i < count; i++) phi -= Math.log10((rate * weight + i) / (weight + i))
+  return phi
+}
+
+/** This node's failed probes of one peer since the peer's last ack or fresh heartbeat. */
+export class FailedProbes {
+  /** Probes without an ack in time. */
+  unanswered = 0
+  /** Probes whose connection was refused or timed out. */
+  unreachable = 0
+  /** Set once other nodes were asked to probe the peer. */
+  areHelpersAsked = false
+  /** Nodes that say in their digests that the peer has failed. */
+  readonly reportedFailedBy = new Set<PeerName>()
+
+  /**
+   * @param staleHeartbeat Heartbeats up to this one may be older than the first failed probe: other nodes still pass them on, and they
+   * do not prove that the peer is alive.
+   */
+  constructor(readonly staleHeartbeat: number) {}
+
+  get count(): number {
+    return this.unanswered + this.unreachable
+  }
+
+  /** -log10 of the probability that a live peer fails these probes. `lossRate`: how many exchanges with live peers fail. */
+  phi(lossRate: LossEstimate): number {
+    return unansweredPhi(this.unanswered, lossRate) + this.unreachable * unreachablePhi
+  }
+}

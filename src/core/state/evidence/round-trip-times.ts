@@ -1,0 +1,70 @@
+/** Round-trip times that are remembered: those of the last half minute, at one exchange per round. */
+const remembered = 24
+/** A time is dropped after this many rounds. Otherwise a node whose last peer crashed on a slow network would stay slow. */
+const maxAgeRounds = 30
+/** An ack is overdue after twice the longest remembered time. The three longest times are ignored as outliers. */
+const [timeoutFactor, outliers] = [2, 3] as const
+/** The ack timeout is at most this multiple of `exchangeTimeoutMs`. */
+const maxTimeouts = 8
+
+/**
+ * The round-trip times of this node's exchanges. They determine the ack timeout and the suspicion timeout.
+ *
+ * A fixed timeout would be too short on a slow network or for overloaded processes. Each exchange would count as unanswered then, and
+ * lead to more probes.
+ */
+export class RoundTripTimes {
+  /** The newest times, in the order in which they were measured. */
+  readonly #times: { readonly ms: number; readonly round: number }[] = []
+  #round = 0
+  #timeoutMs: number
+  #medianMs = 0
+
+  /** The longest ack timeout. Later acks are not sampled. */
+  readonly maxMs: number
+
+  /**
+   * @param minMs The shortest timeout, however fast the network is.
+   * @param usualMs How long an exchange may take before it is given up.
+   */
+  constructor(
+    private readonly minMs: number,
+    usualMs: number,
+  ) {
+    this.maxMs = Math.max(minMs, maxTimeouts * usualMs)
+    this.#timeoutMs = minMs
+  }
+
+  /** Records the round-trip time of one exchange. */
+  measured(ms: number): void {
+    this.#times.push({ ms, round: this.#round })
+    if (this.#times.length > remembered) this.#times.shift()
+    this.#update()
+  }
+
+  /** Drops old times. Call it with each round, so that a pause of this node ages none of them. */
+  round(): void {
+    this.#round += 1
+    while (this.#round - (this.#times[0]?.round ?? Infinity) > maxAgeRounds) {
+      this.#times.shift()
+      this.#update()
+    }
+  }
+
+  #update(): void {
+    const sorted = this.#times.map(({ ms }) => ms).sort((a, b) => a - b)
+    this.#medianMs = sorted[Math.floor(sorted.length / 2)] ?? 0
+    const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] ?? 0
+    this.#timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
+  }
+
+  /** An ack that takes longer is overdue. */
+  get timeoutMs(): number {
+    return this.#timeoutMs
+  }
+
+  /** A typical round trip; 0 without a recent one. */
+  get medianMs(): number {
+    return this.#medianMs
+  }
+}

@@ -1,0 +1,33 @@
+import type { PeerName } from './messages/message.js'
+import type { State } from './node-state.js'
+
+/** Whether this node has had a reply from a member that is still alive. A full reply may introduce other peers before its sender. */
+export const knowsMember = ({ joining: { member }, peers }: State<'joining' | 'peers'>): boolean =>
+  member !== undefined && peers.live.size > 0 && (peers.get(member)?.status ?? 'alive') === 'alive'
+
+/** Whether this node should ask one seed after another, without waiting for rounds. */
+export const isSearching = (state: State<'joining' | 'peers'>): boolean =>
+  state.peers.live.size === 0 || (!state.joining.hasJoined && !knowsMember(state))
+
+/** Whether this node has not joined, but may found a cluster. It then retries its seeds more often. */
+export const mayFound = ({ joining, seeds, settings }: State<'joining' | 'seeds'>): boolean =>
+  !joining.hasJoined && (seeds.ownSinceMs < Infinity || settings.aloneAfterMs !== undefined)
+
+/** The live peers whose values a joining node still awaits. Values for which it has no capacity would never arrive. */
+export const awaitedPeers = ({ joining, peers }: State<'joining' | 'peers'>): PeerName[] =>
+  [...joining.awaited].flatMap(([name, { generation, version }]) => {
+    const replica = peers.get(name)
+    const isLacking = replica?.generation === generation && replica.status === 'alive' && replica.maxVersion < version
+    return isLacking && !peers.backPressure.has(name) ? [name] : []
+  })
+
+/**
+ * Whether this node still fetches the values of the cluster. It does not introduce itself meanwhile, because its peers would give it
+ * keys that it does not take yet.
+ */
+export const isFetching = (state: State<'joining' | 'peers'>): boolean =>
+  !state.joining.hasJoined && knowsMember(state) && awaitedPeers(state).length > 0
+
+/** Whether this node may tell the cluster about itself. */
+export const mayAnnounce = (state: State<'joining' | 'peers' | 'claim'>): boolean =>
+  state.claim.holder === undefined && !isFetching(state)

@@ -1,0 +1,94 @@
+import { type Address, hostOf } from '../lib/address.js'
+import type { NodeTime } from '../lib/clock.js'
+import { RateLimiter } from '../lib/pacing.js'
+import type { Diagnostic, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
+import { isMemberKey } from './maps/member-entries.js'
+import type { Outgoing } from './routing.js'
+import type { PeerName } from './messages/message.js'
+
+/** What a node wants to send or to tell. The layers around the core carry it out. */
+export type Effect =
+  | Outgoing
+  | { readonly kind: 'update'; readonly update: Update }
+  /** A published value of this node was set, was deleted or expired. */
+  | { readonly kind: 'own-update'; readonly key: string }
+  | { readonly kind: 'membership'; readonly event: MembershipEvent }
+  | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic }
+  | { readonly kind: 'round'; readonly round: Round }
+  | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
+  /** The peers changed, or the candidates for ownership did. A step has at most one, after its other effects. */
+  | { readonly kind: 'peers' }
+  | { readonly kind: 'pressure'; readonly pressure: Pressure }
+  /** The phi of each live peer, after a `sample`. */
+  | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
+  /** An exchange got no reply in time. The address of this machine may have changed. */
+  | { readonly kind: 'unanswered' }
+  /** The node has found the cluster and holds its state, or has founded one. Emitted once at most. */
+  | { readonly kind: 'joined' }
+  /** The node has handled a `drain` command. */
+  | { readonly kind: 'draining' }
+  /** Another process keeps the name of this node, so this node has to stop. `rival`: where that process is, if known. */
+  | { readonly kind: 'yielded'; readonly message: string; readonly rival: Address | undefined }
+
+/** Collects the effects of one step. The application sees them after the step, when the state is consistent again. */
+export class Journal {
+  #effects: Effect[] = []
+  #havePeersChanged = false
+  readonly #reports = new RateLimiter({ intervalMs: 60_000 })
+
+  constructor(private readonly now: NodeTime) {}
+
+  emit(effect: Effect): void {
+    if (changesPeers(effect)) this.#havePeersChanged = true
+    if (effect.kind !== 'peers') this.#effects.push(effect)
+  }
+
+  /**
+   * Emits a diagnostic. One that describes a lasting state is emitted once a minute, and not for each message that the state affects.
+   *
+   * @param about The peer, for diagnostics whose address differs each time.
+   */
+  report(diagnostic: Diagnostic, about?: string): void {
+    const keyOf = lastingStates[diagnostic.kind]
+    const key = keyOf && `${diagnostic.kind} ${keyOf(diagnostic, about) ?? ''}`
+    if (key === undefined || this.#reports.tryAcquire(key, this.now.monotonicMs)) {
+      this.emit({ kind: 'diagnostic', diagnostic })
+    }
+  }
+
+  /** Removes and returns the effects. */
+  take(): readonly Effect[] {
+    const effects = this.#effects
+    if (this.#havePeersChanged) effects.push({ kind: 'peers' })
+    this.#effects = []
+    this.#havePeersChanged = false
+    return effects
+  }
+}
+
+const changesPeers = (effect: Effect): boolean =>
+  effect.kind === 'peers' ||
+  effect.kind === 'membership' ||
+  (effect.kind === 'update' && isMemberKey(effect.update.key))
+
+/** The text without the address and without numbers, which differ each time. */
+const patternOf = ({ message, address = '' }: Diagnostic): string => message.replace(address, '').replace(/\d+/g, '')
+
+/** The diagnostics that describe a lasting state. Two of them are the same report if this text is the same. */
+const lastingStates: {
+  readonly [K in Diagnostic['kind']]?: (diagnostic: Diagnostic, about?: string) => string | undefined
+} = {
+  'too-many-peers': () => '', // the names may be invented
+  'too-many-keys': ({ peer }) => peer,
+  'large-entry': ({ peer }) => peer,
+  'state-full': ({ peer }) => peer,
+  'replication-lag': ({ peer }) => peer,
+  'write-pressure': () => '',
+  seeds: ({ message }) => message.replace(/:.*/s, ''), // without the cause, which may contain the ID of a request
+  'other-key': ({ address = '' }) => hostOf(address),
+  'not-admitted': ({ address = '' }) => hostOf(address),
+  'refused-message': (diagnostic) => `${hostOf(diagnostic.address ?? '')} ${patternOf(diagnostic)}`,
+  transport: (diagnostic, about = diagnostic.address ?? '') => `${about} ${patternOf(diagnostic)}`,
+  'address-unreachable': () => '',
+  'far-future-generation': ({ peer }) => peer,
+}

@@ -1,0 +1,138 @@
+import { type Address, isSameAddress, type SeedAddress } from '../lib/address.js'
+import { type MessageBudget, messageBudget } from './digests/message-budget.js'
+import type { Environment } from './environment.js'
+import { LossRate } from './evidence/probe-loss.js'
+import { RoundTripTimes } from './evidence/round-trip-times.js'
+import type { Generation } from './generation.js'
+import { Journal } from './journal.js'
+import { Deadlines } from './maps/deadlines.js'
+import type { PeerName, Sender } from './messages/message.js'
+import { OwnPeer } from './own/own-peer.js'
+import { WriteThrottle } from './own/write-throttle.js'
+import { PeerSample } from './peers/peer-sample.js'
+import { PeerTable } from './peers/peer-table.js'
+import { Seeds } from './peers/seeds.js'
+
+/** All that a node knows. It is data only: nothing in it waits, subscribes or sends. */
+export interface NodeState extends Environment {
+  /** This node's own map. */
+  readonly own: OwnPeer
+  /** The application's writes, published or waiting. */
+  readonly writes: WriteThrottle
+  /** The replicas of all peers. */
+  readonly peers: PeerTable
+  /** The entries of all maps that will expire. */
+  readonly deadlines: Deadlines
+  /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
+  readonly offers: Map<PeerName, Offer>
+  /** In a large cluster, the few peers to which this node pushes its own writes. */
+  readonly pushTargets: PeerSample
+  readonly seeds: Seeds
+  readonly joining: JoinProgress
+  readonly claim: NameClaim
+  readonly health: LocalHealth
+  /** The share of exchanges with live peers that fail. */
+  readonly lossRate: LossRate
+  readonly roundTrips: RoundTripTimes
+  readonly budget: MessageBudget
+  /** The number of the last exchange or pull. Both share their numbers, which tell whether an answer is older than a pause. */
+  readonly requests: { last: number }
+  /** The figures of `Stats` that only rise. */
+  readonly counters: Record<'answered' | 'timedOut' | 'unreachable' | 'roundTripSumMs' | 'pauseSumMs', number>
+}
+
+/** The environment, and the named parts of the state. A signature shows with it what the function reads and changes. */
+export type State<Parts extends keyof NodeState = never> = Environment & Pick<NodeState, Parts>
+
+/** A version of a peer that another node has, and this node lacks. */
+export interface Offer {
+  readonly generation: Generation
+  readonly version: number
+  /** The node that has it. */
+  readonly source: PeerName
+  /** Whether a rumor announced the writes. This node then announces them, too. */
+  readonly isRumor: boolean
+}
+
+/** How far this node is with joining. */
+export interface JoinProgress {
+  hasJoined: boolean
+  /** Whether any node has replied to an exchange. */
+  hasReply: boolean
+  /** The last node that replied, and had joined itself. */
+  member: PeerName | undefined
+  /** The version that each peer had when this node first heard of it. A steady writer is always a little ahead of its replicas. */
+  readonly awaited: Map<PeerName, Pick<Offer, 'generation' | 'version'>>
+}
+
+/** This node's claim to its name. */
+export interface NameClaim {
+  /** Whether other nodes know this process. */
+  isEstablished: boolean
+  /** An earlier process that may still have the name. Until that is settled, this node sends nobody its values. */
+  holder: Sender | undefined
+  /** When this node lately raised its generation, on the monotonic clock. */
+  raisesMs: readonly number[]
+  /** Whether another process keeps the name. This node then handles no further input. */
+  hasYielded: boolean
+}
+
+/** What the last long pause of this process has left behind. */
+export interface LocalHealth {
+  /** A message that arrives before this awake time may have been queued during the pause. */
+  backlogUntilMs: number
+  /** The number of the last exchange or pull before the pause. */
+  lastRequest: number
+  /** Whether the peers may have declared this node failed, and it has not refreshed its view since. */
+  isViewStale: boolean
+}
+
+/** The identity of a node, and its seeds. */
+export interface NodeIdentity extends Sender {
+  /** `undefined` for seeds from service discovery. The node then founds no cluster before its first `seeds` input. */
+  readonly seeds: readonly SeedAddress[] | undefined
+}
+
+/** The state of a node that has just started. */
+export const initialState = (
+  { settings, sizes, random, now }: Omit<Environment, 'journal'>,
+  identity: NodeIdentity,
+): NodeState => {
+  const journal = new Journal(now)
+  const environment = { settings, sizes, random, now, journal }
+  const deadlines = new Deadlines()
+  const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
+  own.statusSinceMs = now.monotonicMs
+  const peers = new PeerTable(environment, own)
+  const isAliveAt = (peer: PeerName, address: Address): boolean => {
+    const replica = peers.get(peer)
+    return replica?.status === 'alive' && isSameAddress(replica.address, address)
+  }
+  const seeds = new Seeds(settings.probeTimeoutMs, settings.seedBackoffCapMs, isAliveAt)
+  if (identity.seeds === undefined) seeds.isDiscovered = true
+  else seeds.replace(identity.seeds, now.awakeMs)
+  // No spread here: V8 would create a hidden class for each node, which slows down simulations.
+  return {
+    settings,
+    sizes,
+    random,
+    now,
+    journal,
+    own,
+    writes: new WriteThrottle(environment, own),
+    peers,
+    deadlines,
+    offers: new Map(),
+    pushTargets: new PeerSample(random, peers),
+    seeds,
+    joining: { hasJoined: false, hasReply: false, member: undefined, awaited: new Map() },
+    claim: { isEstablished: false, holder: undefined, raisesMs: [], hasYielded: false },
+    health: { backlogUntilMs: -Infinity, lastRequest: 0, isViewStale: false },
+    lossRate: new LossRate(),
+    roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
+    budget: messageBudget(environment, own),
+    // A late reply to an earlier generation must not match an exchange of this one.
+    requests: { last: identity.generation % 2 ** 16 },
+    counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },
+  }
+}

@@ -1,0 +1,112 @@
+import { LazyDeletionHeap } from '../../lib/heap.js'
+import type { PendingWrite } from './own-peer.js'
+
+/** One in this many published writes is the oldest waiting one. Otherwise constantly renewed keys would starve the others. */
+const oldestOneIn = 4
+
+/** The waiting write of one key. */
+interface Slot {
+  write: PendingWrite
+  /** When the published value of the key expires. */
+  readonly publishedUntilMs: number
+  /** Whether the key has a published value. */
+  isPublished: boolean
+}
+
+/** How the number of keys with a value changes when the write is published: by 1, 0 or -1. */
+const addedBy = ({ write, isPublished }: Slot): number => Number(write.value !== undefined) - Number(isPublished)
+
+/**
+ * The writes that wait during congestion: at most one for each key, because a later write replaces an earlier one.
+ *
+ * First come the keys whose published value expires soonest, so that no value expires on other nodes although the application renewed
+ * it. Then the others follow in the order of their writes.
+ */
+export class WriteQueue {
+  readonly #slots = new Map<string, Slot>()
+  readonly #expiring = new LazyDeletionHeap<Slot>(
+    (a, b) => a.publishedUntilMs < b.publishedUntilMs,
+    (slot) => this.#isWaiting(slot),
+  )
+  /** Stays before the oldest slot. A new iterator would first have to skip all deleted ones. */
+  readonly #byAge = this.#slots.values()
+  #addedKeys = 0
+  #taken = 0
+
+  get size(): number {
+    return this.#slots.size
+  }
+
+  /** How the waiting writes will change the number of keys with a value. */
+  get addedKeys(): number {
+    return this.#addedKeys
+  }
+
+  get(key: string): PendingWrite | undefined {
+    return this.#slots.get(key)?.write
+  }
+
+  /** The published value of a key has expired. */
+  expired(key: string): void {
+    const slot = this.#slots.get(key)
+    if (slot?.isPublished !== true) return
+    slot.isPublished = false
+    this.#addedKeys += 1
+  }
+
+  /**
+   * Adds a write, or replaces the waiting one of the same key.
+   *
+   * @param publishedUntilMs When the published value expires; undefined if there is none.
+   */
+  put(write: PendingWrite, publishedUntilMs: number | undefined): void {
+    const waiting = this.#slots.get(write.key)
+    if (waiting !== undefined) {
+      this.#addedKeys -= addedBy(waiting)
+      waiting.write = write
+      this.#addedKeys += addedBy(waiting)
+      return
+    }
+    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity, isPublished: publishedUntilMs !== undefined }
+    this.#slots.set(write.key, slot)
+    this.#addedKeys += addedBy(slot)
+    if (slot.publishedUntilMs !== Infinity) this.#expiring.push(slot)
+  }
+
+  /** Lets the values that wait expire `byMs` sooner. */
+  shortenLeases(byMs: number): void {
+    for (const slot of this.#slots.values()) slot.write = { ...slot.write, deadlineMs: slot.write.deadlineMs - byMs }
+  }
+
+  /** Removes and returns the next write. */
+  take(): PendingWrite | undefined {
+    this.#taken += 1
+    const slot = (this.#taken % oldestOneIn === 0 ? undefined : this.#soonest()) ?? this.#oldest()
+    if (slot !== undefined) this.drop(slot.write.key)
+    return slot?.write
+  }
+
+  /** Removes the waiting write of a key. */
+  drop(key: string): void {
+    const slot = this.#slots.get(key)
+    if (slot === undefined) return
+    this.#slots.delete(key)
+    this.#addedKeys -= addedBy(slot)
+  }
+
+  #soonest(): Slot | undefined {
+    for (let slot = this.#expiring.pop(); slot !== undefined; slot = this.#expiring.pop()) {
+      if (this.#isWaiting(slot)) return slot
+    }
+    return undefined
+  }
+
+  #oldest(): Slot | undefined {
+    // An iterator that has reached the end would not see later slots.
+    return this.#slots.size === 0 ? undefined : this.#byAge.next().value
+  }
+
+  #isWaiting(slot: Slot): boolean {
+    return this.#slots.get(slot.write.key) === slot
+  }
+}

@@ -1,0 +1,180 @@
+import type { Pressure } from '../events.js'
+import type { Json } from '../../lib/json.js'
+import type { Entry } from '../maps/entry.js'
+import type { OwnPeer, PendingWrite } from './own-peer.js'
+import type { Environment } from '../environment.js'
+import { WriteQueue } from './write-queue.js'
+import { averageRounds } from '../tuning.js'
+
+/**
+ * Publishes the application's writes: at once, unless the network is congested (Scuttlebutt's flow control, van Renesse et al. 2008,
+ * section 4).
+ *
+ * Under congestion, writes wait on the node that makes them, and are published as fast as a peer pulls them. A later write of the same
+ * key replaces the waiting one and keeps its place. Without the queue it would move to the end of the backlog, so peers would never
+ * get a key that changes often.
+ */
+export class WriteThrottle {
+  readonly #queue = new WriteQueue()
+  readonly #wanted: AverageRate
+  #limitPerSecond = Infinity
+  /** The last pressure that was emitted. */
+  #emitted = noPressure
+
+  constructor(
+    private readonly environment: Environment,
+    private readonly own: OwnPeer,
+  ) {
+    const { settings, now } = environment
+    this.#wanted = new AverageRate(averageRounds * settings.roundIntervalMs, now.monotonicMs)
+  }
+
+  get pressure(): Pressure {
+    return {
+      limitPerSecond: this.#limitPerSecond,
+      wantedPerSecond: this.#wanted.perSecond(this.environment.now.monotonicMs),
+      waitingKeys: this.#queue.size,
+    }
+  }
+
+  /** How many keys have a value once the waiting writes are published. */
+  get keyCount(): number {
+    return this.own.entries.valueCount + this.#queue.addedKeys
+  }
+
+  /** Whether `keyCount` includes a key. */
+  has(key: string): boolean {
+    const write = this.#queue.get(key)
+    return write === undefined ? this.own.entries.get(key)?.kind === 'set' : write.value !== undefined
+  }
+
+  /** The latest value of a key, published or waiting. */
+  value(key: string, nowMs: number): Json | undefined {
+    const write = this.#queue.get(key)
+    if (write === undefined) return this.own.entries.live(key, nowMs)?.value
+    return write.deadlineMs > nowMs ? write.value : undefined
+  }
+
+  /** Publishes a write of the application, or adds it to the queue. */
+  write(write: PendingWrite): void {
+    const { own } = this
+    const { now, journal } = this.environment
+    const nowMs = now.monotonicMs
+    const isChange = own.wouldChange(write, nowMs)
+    if (isChange) this.#wanted.add(nowMs)
+    if (this.#limitPerSecond === Infinity) return isChange ? this.#publish(write) : undefined
+    const wasWaiting = this.#queue.size > 0
+    if (isChange) this.#queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
+    else this.#queue.drop(write.key)
+    this.#emitIfQueueStartsOrEnds()
+    if (wasWaiting || !isChange) return
+    const message =
+      `this node writes more than any peer takes (about ${Math.round(this.#limitPerSecond)} writes a second): ` +
+      'the latest write of each key waits; write less, or give the peers more bandwidth or CPU'
+    journal.report({ kind: 'write-pressure', message })
+  }
+
+  /** Lets writes wait, because the fastest peer takes only so many a second. `Infinity` ends that, and publishes the waiting writes. */
+  limitTo(limitPerSecond: number): void {
+    this.#limitPerSecond = limitPerSecond
+    if (limitPerSecond < Infinity) return
+    while (this.#queue.size > 0) this.#publishNext()
+    this.#emitIfQueueStartsOrEnds()
+  }
+
+  /** A peer pulls the writes after `version`. Publishes waiting writes until there are more than its window takes. */
+  fillWindow(version: number, windowBytes: number): void {
+    if (this.#queue.size === 0) return
+    let bytes = 0
+    this.own.entries.eachSince(version, (entry) => (bytes += entry.bytes) <= windowBytes)
+    while (bytes <= windowBytes && this.#queue.size > 0) bytes += this.#publishNext()
+    this.#emitIfQueueStartsOrEnds()
+  }
+
+  /** Publishes a write of the node itself, ahead of the writes that wait. */
+  writeAtOnce(write: PendingWrite): void {
+    this.#publish(write)
+  }
+
+  /**
+   * Makes this node's values expire `byMs` sooner. The monotonic clock stops while a machine is suspended, so a lease
+   * would otherwise last longer on its owner than on the other nodes.
+   */
+  shortenLeases(byMs: number): void {
+    this.#queue.shortenLeases(byMs)
+    this.own.shortenLeases(byMs)
+  }
+
+  /** Replaces a published value that has expired by its tombstone. */
+  expire(entry: Entry): void {
+    const { own } = this
+    const { now, journal } = this.environment
+    own.expire(entry, now.monotonicMs)
+    this.#queue.expired(entry.key)
+    journal.emit({ kind: 'own-update', key: entry.key })
+  }
+
+  /** Emits the pressure, if it changed. */
+  emitPressure(): void {
+    const { pressure } = this
+    const keys = ['limitPerSecond', 'wantedPerSecond', 'waitingKeys'] as const
+    if (keys.every((key) => pressure[key] === this.#emitted[key])) return
+    this.#emitted = pressure
+    this.environment.journal.emit({ kind: 'pressure', pressure })
+  }
+
+  #emitIfQueueStartsOrEnds(): void {
+    if (this.#queue.size > 0 !== this.#emitted.waitingKeys > 0) this.emitPressure()
+  }
+
+  /** Returns the bytes that the write has added to the map. */
+  #publishNext(): number {
+    const { own } = this
+    const { maxVersion } = own
+    const write = this.#queue.take() as PendingWrite
+    this.#publish(write)
+    return own.maxVersion > maxVersion ? (own.entries.get(write.key)?.bytes ?? 0) : 0
+  }
+
+  #publish(write: PendingWrite): void {
+    const { own } = this
+    const { now, journal } = this.environment
+    const { maxVersion } = own
+    own.write(write, now.monotonicMs)
+    if (own.maxVersion > maxVersion) journal.emit({ kind: 'own-update', key: write.key })
+  }
+}
+
+/** The pressure of a node that has not written anything. */
+export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
+
+/** An average never quite reaches 0, so a lower rate counts as 0. */
+const minPerSecond = 0.0005
+
+/** How many events happen in a second: an exponentially weighted average. */
+class AverageRate {
+  #count = 0
+  #countedMs: number
+
+  /** @param memoryMs After this time an event counts for a third (1/e). */
+  constructor(
+    private readonly memoryMs: number,
+    nowMs: number,
+  ) {
+    this.#countedMs = nowMs
+  }
+
+  add(nowMs: number): void {
+    this.#count = this.#decayed(nowMs) + 1
+    this.#countedMs = nowMs
+  }
+
+  perSecond(nowMs: number): number {
+    const perSecond = (this.#decayed(nowMs) / this.memoryMs) * 1000
+    return perSecond < minPerSecond ? 0 : perSecond
+  }
+
+  #decayed(nowMs: number): number {
+    return this.#count * Math.exp((this.#countedMs - nowMs) / this.memoryMs)
+  }
+}

@@ -1,0 +1,62 @@
+import type { PeerName } from '../messages/message.js'
+import type { PeerState } from '../maps/peer-state.js'
+import type { Settings } from '../settings.js'
+import { goneGossipRounds, minForgottenPeers } from '../tuning.js'
+
+/**
+ * For how long nodes gossip a peer that failed or left. It is short, so that digests do not grow with each deploy. It is at most half of
+ * the grace time, so that no node gossips a peer that others have forgotten.
+ */
+export const goneGossipMs = ({ failedGraceMs, roundIntervalMs, heartbeatIntervalMs }: Settings): number =>
+  Math.min(failedGraceMs / 2, goneGossipRounds * Math.max(roundIntervalMs, heartbeatIntervalMs))
+
+/** For how long a node keeps a peer that failed or left. Only a failed peer can return, and then needs no new copy of its state. */
+export const graceMs = (settings: Settings, status: PeerState['status']): number =>
+  status === 'left' ? 2 * goneGossipMs(settings) : settings.failedGraceMs
+
+/** The record of a forgotten peer. */
+export type EndedGeneration = Pick<
+  PeerState,
+  'name' | 'address' | 'generation' | 'heartbeat' | 'status' | 'statusSinceMs'
+>
+
+/** The peers that this node has forgotten. Only a higher heartbeat or generation brings one back, and old gossip does not. */
+export class ForgottenPeers {
+  /** In the order in which the peers were forgotten. */
+  readonly #records = new Map<PeerName, EndedGeneration>()
+
+  constructor(private readonly settings: Pick<Settings, 'maxPeers' | 'failedGraceMs'>) {}
+
+  get(name: PeerName): EndedGeneration | undefined {
+    return this.#records.get(name)
+  }
+
+  /** Records a peer that the node removes, and drops the records that are both old and surplus. */
+  remember({ name, address, generation, heartbeat, status, statusSinceMs }: EndedGeneration, nowMs: number): void {
+    const { maxPeers, failedGraceMs } = this.settings
+    const records = this.#records
+    records.set(name, { name, address, generation, heartbeat, status, statusSinceMs })
+    for (const oldest of records.values()) {
+      const isOld = nowMs - oldest.statusSinceMs >= 2 * failedGraceMs
+      if (records.size <= (isOld ? Math.min(maxPeers, minForgottenPeers) : maxPeers)) break
+      records.delete(oldest.name)
+    }
+  }
+
+  /** Drops the record of a peer that has returned. */
+  readmit(name: PeerName): void {
+    this.#records.delete(name)
+  }
+
+  /** Returns the record of a peer, unless the given generation and heartbeat are newer. */
+  lastKnown({
+    name,
+    generation,
+    heartbeat,
+  }: Pick<PeerState, 'name' | 'generation' | 'heartbeat'>): EndedGeneration | undefined {
+    const record = this.#records.get(name)
+    if (record === undefined) return undefined
+    const isNewer = generation === record.generation ? heartbeat > record.heartbeat : generation > record.generation
+    return isNewer ? undefined : record
+  }
+}

@@ -1,0 +1,224 @@
+import { formatAddress } from '../../lib/address.js'
+import { pickIndexes, type Random } from '../../lib/random.js'
+import type { Delta, PeerName, Status } from '../messages/message.js'
+import type { PeerState } from '../maps/peer-state.js'
+import { Replica } from './replica.js'
+import type { Environment } from '../environment.js'
+import { maxRequested } from '../tuning.js'
+import { BackPressure } from './back-pressure.js'
+import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
+import { DiscoveryPolicy } from './discovery-policy.js'
+
+/** The peers with one status. */
+export class PeerGroup {
+  readonly #members: Replica[] = []
+  #firstNew = 0
+
+  get size(): number {
+    return this.#members.length
+  }
+
+  /** The peer at a place below `size`. Valid until the next change. */
+  at(place: number): Replica {
+    return this.#members[place] as Replica
+  }
+
+  add(replica: Replica): void {
+    this.#members.push(replica)
+  }
+
+  delete(replica: Replica): void {
+    const place = this.#members.indexOf(replica)
+    this.#members.splice(place, 1)
+    if (place < this.#firstNew) this.#firstNew -= 1
+  }
+
+  [Symbol.iterator](): IterableIterator<Replica> {
+    return this.#members.values()
+  }
+
+  filter(isWanted: (replica: Replica) => boolean): Replica[] {
+    return this.#members.filter(isWanted)
+  }
+
+  /** Up to `count` different random peers. */
+  pick(random: Random, count: number): Replica[] {
+    return pickIndexes(random, this.size, count).map((place) => this.at(place))
+  }
+
+  /** Returns the index at which the peers added since the last call begin. A call resets it, so there must be only one caller. */
+  acceptNew(): number {
+    const first = this.#firstNew
+    this.#firstNew = this.size
+    return first
+  }
+}
+
+/** All peers that this node knows, has forgotten, or knows by name only. */
+export class PeerTable {
+  readonly live = new PeerGroup()
+  readonly failed = new PeerGroup()
+  readonly left = new PeerGroup()
+  readonly forgotten: ForgottenPeers
+  readonly backPressure: BackPressure
+  readonly discovery: DiscoveryPolicy
+  /** When a peer was last added or changed its status, on the monotonic clock. */
+  regroupedMs = -Infinity
+  /** When a peer last refuted a suspicion, in awake time. */
+  refutedMs = -Infinity
+  readonly #replicas = new Map<PeerName, Replica>()
+  readonly #requested = new Set<PeerName>()
+  #bytes = 0
+
+  constructor(
+    private readonly environment: Environment,
+    private readonly own: PeerState,
+  ) {
+    this.forgotten = new ForgottenPeers(environment.settings)
+    this.backPressure = new BackPressure(environment.settings.roundIntervalMs)
+    this.discovery = new DiscoveryPolicy(environment)
+  }
+
+  get size(): number {
+    return this.#replicas.size
+  }
+
+  /** An upper bound of the encoded bytes of all peers. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Whether there are `maxPeers` live peers. */
+  get isFull(): boolean {
+    return this.live.size >= this.environment.settings.maxPeers
+  }
+
+  /** Whether there are `maxPeers` peers, including those that failed or left. */
+  get isTaken(): boolean {
+    return this.size >= this.environment.settings.maxPeers
+  }
+
+  get(name: PeerName): Replica | undefined {
+    return this.#replicas.get(name)
+  }
+
+  /** The peer that is reached at that address. By default the address is its name. */
+  at(address: string): Replica | undefined {
+    const named = this.get(address)
+    if (named !== undefined && formatAddress(named.address) === address) return named
+    for (const replica of this.live) if (formatAddress(replica.address) === address) return replica
+    return undefined
+  }
+
+  all(): IterableIterator<Replica> {
+    return this.#replicas.values()
+  }
+
+  /** Whether this generation of a peer is alive, and has not been replaced. */
+  isLive(replica: Replica): boolean {
+    return replica.status === 'alive' && this.get(replica.name) === replica
+  }
+
+  /** @param sinceMs Since when the peer has the status, on the monotonic clock. */
+  setStatus(replica: Replica, status: Status, sinceMs = this.environment.now.monotonicMs): void {
+    this.#groupOf(replica.status).delete(replica)
+    this.#groupOf(status).add(replica)
+    replica.status = status
+    replica.statusSinceMs = sinceMs
+    replica.changedMs = this.regroupedMs = this.environment.now.monotonicMs
+  }
+
+  #groupOf(status: Status): PeerGroup {
+    return status === 'alive' ? this.live : this[status]
+  }
+
+  /** Adds a peer without entries, as a delta introduces it. It replaces an earlier generation. */
+  add(delta: Delta): Replica {
+    this.forgotten.readmit(delta.name)
+    const replica = new Replica(delta, this.environment)
+    replica.lastFailure = this.get(delta.name)?.lastFailure
+    this.#remove(delta.name)
+    this.regroupedMs = replica.changedMs
+    this.#replicas.set(replica.name, replica)
+    this.live.add(replica)
+    this.#requested.delete(replica.name)
+    return replica
+  }
+
+  /** Removes a peer, and remembers its generation and heartbeat. */
+  forget(replica: Replica): void {
+    this.discovery.evicted(replica.statusSinceMs)
+    this.forgotten.remember(replica, this.environment.now.monotonicMs)
+    this.#remove(replica.name)
+  }
+
+  #remove(name: PeerName): void {
+    const replica = this.get(name)
+    if (replica === undefined) return
+    this.#bytes -= replica.bytes
+    this.#replicas.delete(name)
+    this.#groupOf(replica.status).delete(replica)
+    replica.entries.clear()
+    this.backPressure.accept(name)
+    this.discovery.forget(name)
+  }
+
+  /** Runs a change of a replica, and updates `bytes`. */
+  trackBytes<T>(replica: Replica, change: () => T): T {
+    const before = replica.bytes
+    const result = change()
+    this.#bytes += replica.bytes - before
+    return result
+  }
+
+  /** The live peers of which another node has writes that this node lacks. The last writes of a peer that is gone may be lost. */
+  behind(): Replica[] {
+    return this.live.filter(({ lag }) => lag !== undefined)
+  }
+
+  /** The failed peers that are no longer gossiped. */
+  get longFailed(): Replica[] {
+    return this.failed.filter((replica) => !this.isGossiped(replica))
+  }
+
+  /** The peers that digests and deltas contain: the live ones, and those that failed or left a short while ago. */
+  get gossiped(): Replica[] {
+    return [...this.all()].filter((replica) => this.isGossiped(replica))
+  }
+
+  /** Notes a name from a digest, to request the state of the peer. */
+  request(name: PeerName): void {
+    if (this.#requested.size < maxRequested) this.#requested.add(name)
+  }
+
+  /** Whether the state of a peer is to be requested. */
+  isRequested(name: PeerName): boolean {
+    return this.#requested.has(name)
+  }
+
+  /** Removes and returns the names to request. If there is no reply, another digest will contain them again. */
+  takeRequested(): PeerName[] {
+    if (this.#requested.size === 0) return []
+    const names = [...this.#requested]
+    this.#requested.clear()
+    return names
+  }
+
+  /** The state of a peer, or of this node. */
+  stateOf(name: PeerName): PeerState | undefined {
+    return name === this.own.name ? this.own : this.get(name)
+  }
+
+  /** A peer that this node knows of, but no longer gossips. */
+  ended(name: PeerName): EndedGeneration | undefined {
+    const known = this.get(name)
+    if (known === undefined) return this.forgotten.get(name)
+    return this.isGossiped(known) ? undefined : known
+  }
+
+  /** Whether digests and deltas contain a peer. */
+  isGossiped(peer: PeerState): boolean {
+    if (peer.status === 'alive') return true
+    return this.environment.now.monotonicMs - peer.statusSinceMs < goneGossipMs(this.environment.settings)
+  }
+}

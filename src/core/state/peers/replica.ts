@@ -1,0 +1,222 @@
+import type { FailedProbes } from '../evidence/probe-loss.js'
+import type { Suspicion } from '../evidence/suspicion.js'
+import type { Delta, Status, SuspicionReport } from '../messages/message.js'
+import { type Change, changeBetween, type Entry, entryOf, expired } from '../maps/entry.js'
+import type { Failure } from '../events.js'
+import { Lag } from './lag.js'
+import { Resync } from '../maps/resync.js'
+import { HeartbeatIntervals } from '../evidence/heartbeat-intervals.js'
+import type { Address } from '../../lib/address.js'
+import type { Backoff } from '../../lib/pacing.js'
+import type { Environment } from '../environment.js'
+import type { Generation } from '../generation.js'
+import type { Congestion } from './congestion.js'
+import type { PeerState } from '../maps/peer-state.js'
+import { VersionedMap } from '../maps/versioned-map.js'
+
+/** The result of applying a delta. */
+export interface Applied {
+  /** The changes that subscribers see, by ascending version. */
+  readonly changes: readonly Change[]
+  /** New entries that will expire. */
+  readonly expiring: readonly Entry[]
+  /** Whether the copy advanced. */
+  readonly advanced: boolean
+  /** Whether the limit of keys cut the delta. */
+  readonly overKeyLimit: boolean
+}
+
+/** What this node has pushed to one peer. */
+export interface Pushed {
+  /** The generation of this node. Its versions start again with the next one. */
+  readonly generation: Generation
+  /** The peer was sent the writes up to this version. */
+  sentVersion: number
+  /** The peer was told that the writes up to this version exist. */
+  toldVersion: number
+  /** What is left of the window of its last pull. */
+  creditBytes: number
+  /** Paces the announcements while the credit does not suffice. */
+  readonly announcements: Backoff
+  readonly congestion: Congestion
+}
+
+const nothing: Applied = { changes: [], expiring: [], advanced: false, overKeyLimit: false }
+
+/**
+ * The copy of one peer's state, for one generation of that peer.
+ *
+ * The pair (goal of the resync, or else max version; max version) never decreases.
+ */
+export class Replica implements PeerState {
+  readonly name: string
+  readonly generation: number
+  readonly intervals: HeartbeatIntervals
+  address: Address
+  heartbeat: number
+  status: Status = 'alive'
+  statusSinceMs: number
+  /** When the status or a value last changed, on the monotonic clock. */
+  changedMs: number
+  maxVersion = 0
+  gcVersion = 0
+  entries = new VersionedMap()
+  /** Whether the application knows the peer. A peer that was introduced as failed or left is hidden. */
+  announced = false
+  resync: Resync | undefined
+  /** The probes that the peer failed since its last heartbeat or ack. */
+  failedProbes: FailedProbes | undefined
+  /** The suspicion that the peer has not refuted. A failed peer keeps it. */
+  suspicion: Suspicion | undefined
+  /** Set after a false alarm: for a while, failed probes count only if the heartbeats of the peer stop, too. */
+  falseAlarms: Backoff | undefined
+  /** Until this awake time, this node probes the peer for other nodes. */
+  helpingUntilMs = -Infinity
+  /** The last failure of the peer. It outlasts a recovery and a restart. */
+  lastFailure: Failure | undefined
+  lag: Lag | undefined
+  pushed: Pushed | undefined
+
+  constructor(
+    first: Delta,
+    private readonly environment: Pick<Environment, 'settings' | 'sizes' | 'now'>,
+  ) {
+    const { settings, now } = environment
+    this.name = first.name
+    this.generation = first.generation
+    this.address = first.address
+    this.heartbeat = first.heartbeat
+    this.statusSinceMs = this.changedMs = now.monotonicMs
+    this.intervals = new HeartbeatIntervals(settings, now.awakeMs)
+  }
+
+  /** The awake time since the last newer heartbeat or ack. */
+  get silentMs(): number {
+    return this.environment.now.awakeMs - this.intervals.lastMs
+  }
+
+  /** An upper bound of the encoded bytes. During a resync only the larger of both copies counts, so that a full node can replace one. */
+  get bytes(): number {
+    return Math.max(this.entries.bytes, this.resync?.entries.bytes ?? 0)
+  }
+
+  /** The suspicion as a message carries it; `undefined` if there is none. */
+  get suspicionReport(): SuspicionReport | undefined {
+    if (this.suspicion === undefined) return undefined
+    const { heartbeat, unansweredBy, unreachableFrom } = this.suspicion
+    return { name: this.name, generation: this.generation, heartbeat, unansweredBy, unreachableFrom }
+  }
+
+  /** Drops the failed probes and the suspicion. */
+  clearDoubts(): void {
+    this.failedProbes = undefined
+    this.suspicion = undefined
+  }
+
+  /** Ends the silence of a peer that answered a direct or indirect probe, even if its heartbeat has not risen. */
+  acknowledged(): void {
+    this.intervals.lastMs = this.environment.now.awakeMs
+    this.clearDoubts()
+  }
+
+  /** The highest version of the peer that any node is known to have. The copy is behind while `maxVersion` is lower. */
+  get heardVersion(): number {
+    return this.lag?.heardVersion ?? this.maxVersion
+  }
+
+  /** Another node has this version of the peer. Call it after each delta, too, because the delta may end the lag. */
+  heardOf(version: number, nowMs: number): void {
+    const { lag, maxVersion } = this
+    if (lag === undefined) {
+      if (version > maxVersion) this.lag = new Lag(version, nowMs)
+      return
+    }
+    lag.update(version, maxVersion, nowMs)
+    if (lag.heardVersion <= maxVersion) this.lag = undefined
+  }
+
+  /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
+  lagMs(nowMs: number): number {
+    return Math.min(this.lag?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
+  /** Whether a delta continues the copy, or starts a resync. */
+  canApply(delta: Delta): boolean {
+    const { resync } = this
+    if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) return true
+    return resync?.isContinuedBy(delta) ?? this.#continues(delta)
+  }
+
+  /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
+  apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
+    const { resync } = this
+    if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {
+      const begun = (this.resync = new Resync(delta))
+      return this.#advance(begun, delta, maxEntries, nowMs)
+    }
+    return resync === undefined
+      ? this.#append(delta, maxEntries, nowMs)
+      : this.#advance(resync, delta, maxEntries, nowMs)
+  }
+
+  /** Replaces an expired entry by its tombstone. */
+  expire(entry: Entry): Change | undefined {
+    const tombstone = expired(entry, this.environment.sizes)
+    this.entries.replace(entry, tombstone)
+    if (entry.version <= this.gcVersion) this.entries.drop(tombstone)
+    return changeBetween(entry, tombstone)
+  }
+
+  /** Drops the tombstones that the peer has collected. This happens before the entries of the delta need capacity. */
+  collect(delta: Delta, nowMs: number): void {
+    const { resync } = this
+    if (resync !== undefined) return resync.collect(delta, nowMs)
+    if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
+    this.entries.dropTombstones(this.gcVersion, delta.gcVersion)
+    this.gcVersion = delta.gcVersion
+  }
+
+  #continues(delta: Delta): boolean {
+    return delta.fromVersion <= this.maxVersion && delta.gcVersion <= this.maxVersion
+  }
+
+  #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
+    if (!this.#continues(delta)) return nothing
+    const { gcVersion } = this
+    this.collect(delta, nowMs)
+    const changes: Change[] = []
+    const expiring: Entry[] = []
+    let reached = delta.toVersion
+    let overKeyLimit = false
+    const { entries } = this
+    for (const incoming of delta.entries) {
+      if (incoming.version <= this.maxVersion) continue
+      if (entries.size >= maxEntries && entries.get(incoming.key) === undefined) {
+        reached = incoming.version - 1
+        overKeyLimit = true
+        break
+      }
+      const entry = entryOf(incoming, nowMs)
+      const change = changeBetween(entries.put(entry), entry)
+      if (change !== undefined) changes.push(change)
+      if (entry.deadlineMs !== Infinity) expiring.push(entry)
+    }
+    const advanced = reached > this.maxVersion || this.gcVersion > gcVersion
+    if (reached > this.maxVersion) this.changedMs = nowMs
+    this.maxVersion = Math.max(this.maxVersion, reached)
+    return { ...nothing, changes, expiring, advanced, overKeyLimit }
+  }
+
+  #advance(resync: Resync, delta: Delta, maxEntries: number, nowMs: number): Applied {
+    const advanced = resync.apply(delta, maxEntries, nowMs)
+    if (advanced) this.changedMs = nowMs
+    if (!resync.isDone) return { ...nothing, advanced, overKeyLimit: resync.overKeyLimit }
+    const { map, changes } = resync.swap(this.entries, this.maxVersion, nowMs, this.environment.sizes)
+    this.entries.clear()
+    this.entries = map
+    this.resync = undefined
+    this.maxVersion = resync.maxVersion
+    this.gcVersion = resync.gcVersion
+    return { ...nothing, changes, advanced, expiring: [...map].filter((entry) => entry.deadlineMs !== Infinity) }
+  }
+}

@@ -1,0 +1,125 @@
+import { wallTimeOf } from '../../lib/clock.js'
+import type { Environment } from '../environment.js'
+import type { MembershipEvent } from '../events.js'
+import { phi } from '../evidence/phi.js'
+import { type Change, changeBetween } from '../maps/entry.js'
+import type { Delta, PeerName } from '../messages/message.js'
+import type { State } from '../node-state.js'
+import { graceMs } from './forgotten-peers.js'
+import { failedProbesOf, phiOf } from './phi-of-peer.js'
+import type { Replica } from './replica.js'
+
+/** Tells subscribers that a peer joined, recovered, left, restarted or was forgotten. */
+const emitMembership = (
+  { journal, now }: Environment,
+  kind: Exclude<MembershipEvent['kind'], 'failed'>,
+  { name: peer, address, generation }: Replica,
+): void => journal.emit({ kind: 'membership', event: { kind, peer, address, generation, at: now.wallMs } })
+
+/** Emits the changes of a peer's keys. The changes of a hidden peer are emitted when it joins. */
+export const emitUpdates = ({ now, journal }: Environment, replica: Replica, changes: readonly Change[]): void => {
+  if (!replica.announced) return
+  const peer = replica.name
+  for (const { key, kind, value: written, previous, version, deadlineMs } of changes) {
+    const value = kind === 'set' ? written : undefined
+    const expiresAt = deadlineMs === Infinity ? undefined : wallTimeOf(deadlineMs, now)
+    journal.emit({ kind: 'update', update: { peer, key, kind, value, previous, version, expiresAt } })
+  }
+}
+
+/** Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. */
+export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Delta, sender: PeerName): Replica => {
+  const { peers, random, now } = state
+  const former = peers.get(delta.name)
+  if (former === undefined && peers.isTaken) {
+    for (const gone of (peers.left.size > 0 ? peers.left : peers.failed).pick(random, 1)) forget(state, gone)
+  }
+  const replica = peers.add(delta)
+  const isRestart = former?.announced === true
+  replica.announced = isRestart || delta.status === 'alive'
+  if (replica.announced) emitMembership(state, isRestart ? 'restarted' : 'joined', replica)
+  if (delta.status === 'left') declareLeft(state, replica, now.monotonicMs - delta.ageMs)
+  if (delta.status === 'failed') adoptFailure(state, replica, delta.ageMs, sender)
+  return replica
+}
+
+/** A failed peer is alive again. */
+export const recover = (state: State<'peers'>, replica: Replica): void => {
+  state.peers.setStatus(replica, 'alive')
+  if (replica.announced) return emitMembership(state, 'recovered', replica)
+  replica.announced = true
+  emitMembership(state, 'joined', replica)
+  const values = [...replica.entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
+  emitUpdates(state, replica, values)
+}
+
+/** Marks a peer as left. This is not a failure, and it is final for the generation. */
+export const declareLeft = (state: State<'peers'>, replica: Replica, sinceMs: number): void => {
+  replica.clearDoubts()
+  state.peers.setStatus(replica, 'left', sinceMs)
+  if (replica.announced) emitMembership(state, 'left', replica)
+}
+
+/** Declares a peer failed, and emits the evidence. The peer keeps its suspicion, so that only a refutation ends the failure. */
+export const declareFailed = (
+  { now, journal, peers }: State<'peers'>,
+  replica: Replica,
+  phi: number,
+  silentMs = replica.silentMs,
+): void => {
+  const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
+  const { reporters: accusers = 0, unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const witnesses = reportedFailedBy?.size ?? 0
+  const evidence = { unanswered, refused: unreachable, witnesses, accusers, unansweredBy, unreachableFrom }
+  replica.intervals.isSkipped = true
+  replica.failedProbes = undefined
+  peers.setStatus(replica, 'failed')
+  if (!replica.announced) return
+  const { name: peer, address, generation } = replica
+  const silentForMs = Math.round(silentMs)
+  replica.lastFailure = { kind: 'failed', peer, address, generation, at: now.wallMs, phi, silentForMs, evidence }
+  journal.emit({ kind: 'membership', event: replica.lastFailure })
+}
+
+/** Declares a peer failed that this node has not watched itself. According to the sender, it failed `ageMs` ago. */
+export const adoptFailure = (
+  state: State<'own' | 'peers' | 'lossRate'>,
+  replica: Replica,
+  ageMs: number,
+  sender: PeerName,
+): void => {
+  failedProbesOf(state, replica).reportedFailedBy.add(sender)
+  const silence = phi(replica.intervals, ageMs, state.settings.phi)
+  declareFailed(state, replica, phiOf(state, replica, silence), ageMs)
+  replica.statusSinceMs = state.now.monotonicMs - ageMs
+}
+
+/** Forgets the peers that failed or left, at the end of their grace time. */
+export const forgetGone = (state: State<'peers'>): void => {
+  const { now, settings, peers } = state
+  for (const replica of [...peers.failed, ...peers.left]) {
+    if (now.monotonicMs - replica.statusSinceMs >= graceMs(settings, replica.status)) forget(state, replica)
+  }
+}
+
+/**
+ * Forgets peers that left or failed, to make room for more bytes. Forgets none if that cannot free enough, because
+ * contacts to failed peers heal partitions.
+ */
+export const evictGone = (state: State<'peers'>, bytes: number): boolean => {
+  const going: Replica[] = []
+  let missing = bytes
+  for (const replica of [...state.peers.left, ...state.peers.failed]) {
+    if (missing <= 0) break
+    if (replica.bytes > 0) going.push(replica)
+    missing -= replica.bytes
+  }
+  if (missing > 0) return false
+  for (const replica of going) forget(state, replica)
+  return true
+}
+
+export const forget = (state: State<'peers'>, replica: Replica): void => {
+  if (replica.announced) emitMembership(state, 'forgotten', replica)
+  state.peers.forget(replica)
+}

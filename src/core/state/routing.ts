@@ -1,0 +1,56 @@
+import type { Address } from '../lib/address.js'
+import { type PeerState, senderOf } from './maps/peer-state.js'
+import type { DigestMessage, InnerMessage, Message, RefusalMessage, Sender } from './messages/message.js'
+
+/** The connection over which a message arrived. */
+export interface Origin {
+  /** The sender's `host:port` as the network sees it. */
+  readonly from: string
+  /** The names in the sender's certificate, if it presented one. */
+  readonly names?: readonly string[] | undefined
+  /** Sends a message back over the same connection. The core never calls it, and returns a `reply` effect instead. */
+  readonly reply: (message: Message) => void
+}
+
+/** A message of another node. */
+export interface Incoming<M extends Message = Message> {
+  readonly message: M
+  readonly origin: Origin
+}
+
+/** A message that has passed the gate. */
+export type Admitted =
+  | ({ readonly kind: 'message' } & Incoming<InnerMessage>)
+  | ({ readonly kind: 'refusal' } & Incoming<RefusalMessage>)
+  /** This node's own digest, because a seed has led to the node itself. */
+  | ({ readonly kind: 'echo' } & Incoming<DigestMessage>)
+  /** The digest of another process with this node's name, which this node has refused. */
+  | ({ readonly kind: 'rival' } & Incoming<DigestMessage>)
+
+/** A message to send: to an address, or back over the connection of an earlier message. */
+export type Outgoing =
+  | {
+      readonly kind: 'send'
+      readonly to: Address
+      readonly message: Message
+      /** Set if the message needs a new connection: the address may stand for several nodes, or the open connection may be stuck. */
+      readonly route?: 'new' | undefined
+    }
+  | { readonly kind: 'reply'; readonly origin: Origin; readonly message: Message }
+
+export const sendTo = ({ address }: Pick<Sender, 'address'>, message: Message): Outgoing => ({
+  kind: 'send',
+  to: address,
+  message,
+})
+
+export const replyTo = (origin: Origin, message: Message): Outgoing => ({ kind: 'reply', origin, message })
+
+/** A copy of an origin that may be kept: it does not hold the message that came with it in memory. */
+export const keptOrigin = ({ from, reply }: Origin): Origin => ({ from, reply })
+
+/** The properties that each message of this node has. */
+export const envelopeOf = (state: {
+  readonly settings: { readonly cluster: string }
+  readonly own: PeerState
+}): Pick<Message, 'cluster' | 'sender'> => ({ cluster: state.settings.cluster, sender: senderOf(state.own) })

@@ -1,0 +1,201 @@
+/**
+ * The constants of the protocol that are not options. Most times count rounds or round trips, so that they suit slow networks too.
+ */
+
+// Evidence
+
+/** Phi of a refused or timed-out connection. It assumes that 1 in 1,000 attempts to connect to a live process fails. */
+export const unreachablePhi = 3
+
+/** A suspicion lists at most this many reporters of each kind. More would not shorten its timeout. */
+export const maxReporters = 3
+
+/** Two nodes that cannot connect to a peer rule out a mere pause. */
+export const unreachableQuorum = 2
+
+// Flow control
+
+/** The window for a node that has not been measured yet. It takes a third of a second on a link of 50 kB/s. */
+export const initialWindowBytes = 16_384
+
+/** The smallest window, and what a window may grow by when its answers are late. */
+export const minWindowBytes = 1024
+
+/** A peer is congested if it has not caught up after this many rounds of pulls. */
+export const congestionRounds = 1
+
+/** The wanted rate is an average over this many rounds. */
+export const averageRounds = 3
+
+// Membership
+
+/**
+ * One in this many contacts goes to a random peer, which replaces a member of the active view. A lower number opens more connections.
+ * A higher one saves little, because then most new connections are those of probes.
+ */
+export const contactsPerReplacement = 32
+
+/** For this many rounds a peer is new, and joins the active view when it starts an exchange. */
+export const newPeerRounds = 8
+
+/** How many names that are known from digests only are kept, to request their state. */
+export const maxRequested = 1024
+
+/** A peer whose state found no capacity is declined for one round, then for two, and so on up to this many. */
+export const maxDeclinedRounds = 16
+
+/** A peer that failed or left is gossiped for this many rounds. The rounds reach all nodes of the largest cluster in half of that. */
+export const goneGossipRounds = 30
+
+/** The peers that failed before those rounds get, all together, this many contacts a round from the whole cluster. */
+export const longFailedContacts = 0.25
+
+/** After a partition, a node asks this many peers at a time for the goodbyes that it has missed. New peers have not seen them. */
+export const goodbyeWitnesses = 3
+
+/** So many records of forgotten peers never expire. They take 50 kB, and refuse the old gossip of a machine that was suspended for days. */
+export const minForgottenPeers = 256
+
+/** A node that gossips peers which were forgotten here is expected to have forgotten them after this many rounds. */
+export const outdatedRounds = 16
+
+/** A cluster is at rest after this many rounds without a change. By then the rounds have repaired the losses of the last push. */
+export const roundsUntilRest = 16
+
+// Tombstones
+
+/** Surplus tombstones are kept for this many rounds. That is enough to repair lost messages, and to outlast a tolerated pause. */
+export const minTombstoneRounds = 10
+
+/** So many tombstones are never a surplus. They take little memory, and spare a peer that was away the resync. */
+export const minSurplusTombstones = 1024
+
+// Anti-entropy
+
+/** Dissemination delivers changes within this many rounds. A partial digest lists peers that changed since then first. */
+export const recentRounds = 8
+
+/** The size of a digest while no peer comes or goes. It holds about 45 peers. */
+export const restingDigestBytes = 2048
+
+/** If one message introduces this many peers, this node is new, or the cluster is. There may be more peers than fit into a message. */
+export const manyNewPeers = 4
+
+/** If not everything fits into a message, one message in this many is packed in random order. */
+export const randomOrderOneIn = 16
+
+/** The most bytes of one peer's writes in a message of an exchange, unless a single entry is larger. */
+export const maxExchangedBytes = 4096
+
+/** How many exchanges without a reply a node remembers. */
+export const maxPendingExchanges = 1024
+
+/** For how many nodes this node remembers window and round-trip time. About 12 announce writes to it. */
+export const maxSources = 64
+
+/** After so many pulls without an answer, anti-entropy takes over. The second pull avoids a connection that has ended meanwhile. */
+export const maxUnansweredPulls = 2
+
+/** A replica that waits this many rounds for a write is reported. Anti-entropy repairs a loss within a few rounds. */
+export const maxLagRounds = 20
+
+// Dissemination
+
+/** A writer with at most this many peers pushes each write to all of them. */
+export const maxDirectPeers = 32
+
+/**
+ * How many pushes in a row go to different peers. In a cluster of n nodes about n * e^(-targets) nodes are a target of nobody:
+ * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
+ */
+export const pushesWithoutRepetition = 4
+
+/**
+ * Status changes are collected for up to this multiple of `rumorDelayMs`. A suspicion and its refutation have seconds
+ * to spread.
+ */
+export const maxStatusPauses = 10
+
+/**
+ * In a small cluster, the writes of peers are announced at this multiple of `rumorDelayMs`. At the usual pace, each receiver of a
+ * steady writer would send three messages for each one that it gets.
+ */
+export const smallClusterPauses = 12
+
+/** A rumor about a peer that left repeats this many of its last writes. */
+export const repeatedLastWrites = 16
+
+/** A node that leaves sends each target at most this many messages with writes that it lacks. The TCP transport queues twice as much. */
+export const maxLastPushes = 8
+
+/** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */
+export const pausesPerRumor = 4
+
+/** `rumorRepeats` applies unchanged to clusters of up to this many nodes. */
+export const ordinaryNodes = 100
+
+// Failure detection
+
+/** A node confirms a suspicion when its own failed probes reach this phi. On a good network, one probe is enough. */
+export const confirmPhi = 1
+
+/** Nodes asked to probe a peer: at least 3, as in SWIM, and more on a network with loss. */
+export const minHelpers = 3
+export const maxHelpers = 12
+
+/** The accepted probability that all indirect probes of a live peer fail. It determines the number of helpers. */
+export const indirectFailureRate = 1 / 1000
+
+/** Indirect probes are awaited for this many ack timeouts: a request and a probe, over links that may be slower than most. */
+export const indirectTimeouts = 4
+
+/** Most probes sent at one evaluation: when half the cluster is out of reach, probing more does not help. */
+export const maxProbesAtOnce = 8
+
+/** Most silent peers probed at one heartbeat. With 8 `probers`, a node reaches this limit when four fifths of its peers are silent. */
+export const maxSilentProbes = 32
+
+/**
+ * A connection that the other side closed is dialled again after this time. A peer that leaves says goodbye first, and 40 ms are
+ * enough for two hops of gossip.
+ */
+export const redialDelayMs = 40
+
+/**
+ * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`rumorDelayMs`).
+ * A suspicion and its refutation need a few hops each, 0.2 s in all by default.
+ *
+ * - `crash`: two nodes cannot connect to the peer. 0.6 s also hide a restart that takes half a second.
+ * - `crashAfterRefutation`: the same, within `recentRefutationRounds` of any refutation.
+ * - `pause`: the peer does not answer. `pauseToleranceMs` takes the place of the rounds.
+ */
+export const timeToRefute = {
+  crash: { rounds: 0.6, roundTrips: 8, pushes: 12 },
+  crashAfterRefutation: { rounds: 3, roundTrips: 16, pushes: 12 },
+  pause: { roundTrips: 16, pushes: 12 },
+} as const
+
+/** A paused peer is suspected after the indirect probes have timed out. So this much of `pauseToleranceMs` has passed by then. */
+export const minProbingMs = 1000
+
+/** Open suspicions are repeated at most once in this many median round trips, so that an overloaded cluster gets no more load. */
+export const repeatRoundTrips = 8
+
+/** For this many rounds after any refutation, a suspected crash gets the longer timeout. */
+export const recentRefutationRounds = 5
+
+/** A suspicion without a confirmation lasts twice as long, because the reporter may be the faulty node. */
+export const unconfirmedFactor = 2
+
+/** A node does not repeat a refutation for this many push intervals, because it is still pushing the first one. */
+export const refutationPushes = 5
+
+/** A suspicion is ignored if its heartbeat is further ahead than this. No honest node lags by 18 hours of heartbeats. */
+export const maxHeartbeatsAhead = 65_536
+
+/** The first and the longest backoff after a false alarm. */
+export const minBackoffRounds = 8
+export const maxBackoffRounds = 64
+
+/** The most inbound connections that are remembered for notifying suspects. Only a few peers dial each node regularly. */
+export const maxOrigins = 16
