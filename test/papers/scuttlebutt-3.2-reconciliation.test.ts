@@ -101,7 +101,7 @@ describe('Scuttlebutt reconciliation (section 3.2): a node', () => {
     expect(isStatusNewer(alive, row({ heartbeat: 4 }))).toBe(true)
     expect(isStatusNewer(alive, row({ heartbeat: 5 }))).toBe(false)
     expect(isStatusNewer(alive, row({ heartbeat: 4, generation: generationAt(1) }))).toBe(false)
-    alive.setStatus('left', 0, 0)
+    alive.status = 'left'
     expect(isStatusNewer(alive, row({ heartbeat: 5 }))).toBe(true)
     expect(isStatusNewer(alive, row({ heartbeat: 5, status: 'left' }))).toBe(false)
   })

@@ -12,7 +12,6 @@ import type {
   ReplyMessage,
   DigestRow,
 } from '../../src/core/state/messages/message.js'
-import type { Incoming } from '../../src/protocol/protocol.js'
 import { jsonSizes } from '../../src/network/wire/sizes.js'
 
 // Messages, rows and deltas in one line each. A peer `b` listens at `b:9000`; all begin in the same millisecond.
@@ -114,21 +113,4 @@ export const refusalFrom = (name: string, rest: Partial<RefusalMessage>): Refusa
   expected: '',
   received: '',
   ...rest,
-})
-
-/** A message as it comes in from a sender with a certificate, who may introduce other peers. */
-export const heard = (
-  message: ReturnType<typeof digestFrom> | ReplyMessage | DeltasMessage | RumorMessage | RefusalMessage,
-): Incoming => ({
-  from: `${message.sender.name}:40000`,
-  names: [message.sender.name],
-  content: right(message),
-  reply: () => undefined,
-})
-
-/** Data that cannot be decoded. */
-export const junk = (error: WireError): Incoming => ({
-  from: 'somewhere:40000',
-  content: left(error),
-  reply: () => undefined,
 })
