@@ -1,0 +1,23 @@
+import type { SchedulerLike } from 'rxjs'
+import { mergeDelta } from '../../../src/core/replication/merge.js'
+import type { Diagnostic } from '../../../src/core/state/events.js'
+import type { Delta } from '../../../src/core/state/messages/message.js'
+import type { NodeState } from '../../../src/core/state/node-state.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
+import { seededRandom } from '../../../src/lib/random.js'
+import { createNodeState, type NodeStateOptions } from '../../../src/protocol/index.js'
+import { delta } from './make.js'
+
+/** The state of the node `me`, whose clocks follow the scheduler. */
+export const stateOn = (scheduler: SchedulerLike, options: Partial<NodeStateOptions> = {}, seed = 1): NodeState =>
+  createNodeState({ cluster: 'test', name: 'me', host: 'me', port: 1, ...options }, scheduler, seededRandom(seed))
+
+/** Adds a peer as if this delta of it had arrived. */
+export const meet = (state: NodeState, name: string, parts: Partial<Delta> = {}): Replica => {
+  mergeDelta(state, delta({ name, ...parts }), name)
+  return state.peers.get(name)!
+}
+
+/** Removes the effects from the journal, and returns the diagnostics among them. */
+export const takeDiagnostics = ({ journal }: NodeState): Diagnostic[] =>
+  journal.take().flatMap((effect) => (effect.kind === 'diagnostic' ? [effect.diagnostic] : []))
