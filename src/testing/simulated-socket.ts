@@ -113,20 +113,21 @@ export class SimulatedSocket {
   end(): void {
     if (this.#stage === 'connecting') return this.destroy()
     if (this.#stage !== 'open') return
-    this.#stopWriting('ending')
+    this.#stopWriting()
     this.#sendEnd('the other side closed the connection')
   }
 
   /** Like `end`, but receives nothing more. This also happens to the sockets of a process that is killed. */
   close(): void {
     this.end()
-    this.#stage = 'closed'
+    this.#markClosed()
   }
 
   /** Closes at once, and drops the frames that have not arrived. */
   destroy(): void {
     if (this.#stage === 'closed') return
-    this.#stopWriting('closed')
+    this.#stopWriting()
+    this.#markClosed()
     this.#sendReset()
   }
 
@@ -150,8 +151,14 @@ export class SimulatedSocket {
     this.links.later(() => this.#whenReading(() => this.#events?.drained?.()), latencyMs)
   }
 
-  #stopWriting(stage: 'ending' | 'closed'): void {
-    this.#stage = stage
+  /** The other end may be kept for long, and must not keep this process in memory. */
+  #markClosed(): void {
+    this.#stage = 'closed'
+    this.#events = this.#cancelDial = undefined
+  }
+
+  #stopWriting(): void {
+    this.#stage = 'ending'
     this.#outgoing.isOrphan = true
     this.#cancelDial?.()
     this.owner.sockets.delete(this)
@@ -172,9 +179,9 @@ export class SimulatedSocket {
 
   #lose(detail: string): void {
     this.#whenReading(() => {
-      const wasOpen = this.#stage === 'open'
+      const events = this.#stage === 'open' ? this.#events : undefined
       this.close()
-      if (wasOpen) this.#events?.closed(detail)
+      events?.closed(detail)
     })
   }
 
