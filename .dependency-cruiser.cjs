@@ -1,28 +1,17 @@
-// Which folder may import which. Dependencies point one way: index -> api -> runtime, transport, wire, options -> core.
+// Which folder may import which. Dependencies point one way: index -> api -> network -> core.
 // A layer is a folder of src/ or a single file of that name.
 const layer = (...names) => `^src/(${names.join('|')})(/|\\.ts$)`
 
 const core = (...names) => `^src/core/(${names.join('|')})/`
 
-/** The folders of the core, from the lowest to the highest. A folder may import lower ones. */
-const coreFolders = [
-  'lib',
-  'protocol',
-  'evidence',
-  'state',
-  'flow-control',
-  'membership',
-  'anti-entropy',
-  'dissemination',
-  'failure-detection',
-  'observer',
-]
-const coreOrder = coreFolders.slice(0, -1).map((folder, i) => ({
+/** The folders of the core, from the lowest to the highest. The files at the top of the core come last. */
+const coreFolders = ['lib', 'state', 'rounds', 'replication', 'detection', 'joining']
+const coreOrder = coreFolders.map((folder, i) => ({
   name: `core-${folder}-is-below`,
-  comment: 'The folders of the core have an order. Move a type down, or pass a function in.',
+  comment: 'A folder of the core imports only those before it. Move a type down, or pass a stream in.',
   severity: 'error',
   from: { path: core(folder) },
-  to: { path: core(...coreFolders.slice(i + 1)) },
+  to: { path: '^src/core/', pathNot: core(...coreFolders.slice(0, i + 1)) },
 }))
 
 /** These files add a protocol to the node's TCP port, or apply its limits to a port of their own. */
@@ -58,38 +47,38 @@ module.exports = {
     },
     {
       name: 'core-knows-nobody',
-      comment: 'The protocol is a plain state machine: no rxjs, no node:*, no other layer.',
+      comment: 'The protocol does no I/O: no node:*, no other layer.',
       severity: 'error',
       from: { path: layer('core') },
-      to: { pathNot: [layer('core'), '(^|/)node_modules/fp-ts/'] },
+      to: { pathNot: [layer('core'), '(^|/)node_modules/(fp-ts|rxjs)/'] },
+    },
+    {
+      name: 'state-without-rxjs',
+      comment: 'State is plain data. Whatever waits is a stream, and belongs in a higher folder.',
+      severity: 'error',
+      from: { path: core('state') },
+      to: { path: '(^|/)node_modules/rxjs/', reachable: true },
     },
     {
       name: 'wire-knows-core-only',
       comment: 'Codecs turn bytes into the types of the core. They know neither sockets nor streams.',
       severity: 'error',
       from: { path: layer('network/wire') },
-      to: { path: layer('network/transport', 'runtime', 'api', 'index') },
+      to: { path: layer('network/transport', 'api', 'index') },
     },
     {
       name: 'security-knows-core-only',
       comment: 'A session wraps the codec. It works over every transport, and can be reviewed without the rest.',
       severity: 'error',
       from: { path: layer('network/security') },
-      to: { path: layer('network/transport', 'runtime', 'api', 'network/wire', 'index') },
+      to: { path: layer('network/transport', 'api', 'network/wire', 'index') },
     },
     {
       name: 'transport-knows-core-only',
       comment: 'A transport moves messages. What is in them, and when they are sent, is decided elsewhere.',
       severity: 'error',
       from: { path: layer('network/transport') },
-      to: { path: layer('network/wire', 'runtime', 'api', 'index') },
-    },
-    {
-      name: 'runtime-without-transport',
-      comment: 'The RxJS streams around the core are tested without a network, so they do not import one.',
-      severity: 'error',
-      from: { path: layer('runtime') },
-      to: { path: layer('network/transport', 'api', 'index') },
+      to: { path: layer('network/wire', 'api', 'index') },
     },
     {
       name: 'transport-is-chosen-in-one-place',

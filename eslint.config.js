@@ -13,6 +13,24 @@ const brittleImports = [
 
 const notInCore = 'The core is deterministic: time and randomness come in as arguments, effects go out as values.'
 
+// Without a scheduler, these functions of RxJS use the timers and the clock of the process.
+const timed =
+  /^(timer|interval|delay|timeout|timestamp|timeInterval|(audit|buffer|debounce|sample|throttle|window)Time)$/
+const schedulerArgument = 'Identifier.arguments[name="scheduler"]'
+const schedulerProperty = 'ObjectExpression:has(> Property[key.name="scheduler"])'
+const impureSyntax = [
+  { selector: 'ImportExpression', message: notInCore },
+  {
+    selector: `CallExpression[callee.name=${timed}]:not(:has(> ${schedulerArgument}), :has(> ${schedulerProperty}))`,
+    message: "Pass the node's `scheduler`.",
+  },
+  { selector: 'ImportSpecifier[imported.name=/^(async|asap|queue|animationFrame)Scheduler$/]', message: notInCore },
+]
+const subscription = {
+  selector: 'MemberExpression[property.name="subscribe"]',
+  message: 'Return the stream. Only node.ts subscribes, so that one handler gets all errors.',
+}
+
 export default defineConfig(
   { ignores: ['dist/', 'coverage/', 'examples/nest-and-angular/'] },
   { linterOptions: { reportUnusedDisableDirectives: 'error' } },
@@ -122,8 +140,8 @@ export default defineConfig(
         {
           patterns: [
             {
-              regex: '^(?!\\.{1,2}/|fp-ts$|fp-ts/lib/)',
-              message: 'The core imports nothing but itself and fp-ts.',
+              regex: '^(?!\\.{1,2}/|rxjs$|fp-ts$|fp-ts/lib/)',
+              message: 'The core imports nothing but itself, RxJS and fp-ts.',
             },
             ...brittleImports,
           ],
@@ -144,22 +162,20 @@ export default defineConfig(
           'globalThis',
         ].map((name) => ({ name, message: notInCore })),
       ],
+      'no-restricted-syntax': ['error', ...impureSyntax, subscription],
+      // The rule takes an arrow function that returns a stream, such as `gossipRounds`, for a stream.
+      'rxjs-x/finnish': 'off',
+      // Many streams last while a condition of the state holds.
+      'rxjs-x/no-ignored-takewhile-value': 'off',
+      // These operators subscribe to nothing that could outlive `takeUntil`.
+      'rxjs-x/no-unsafe-takeuntil': ['error', { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map'] }],
     },
   },
   {
-    name: 'the core does not reach out',
-    files: ['src/core/*.ts'],
-    rules: {
-      'no-restricted-syntax': [
-        'error',
-        {
-          selector:
-            ':matches(ImportDeclaration, ExportNamedDeclaration, ExportAllDeclaration)[source.value=/^\\.\\.\\x2F/]',
-          message: 'The core imports nothing but itself and fp-ts.',
-        },
-        { selector: 'ImportExpression', message: notInCore },
-      ],
-    },
+    name: 'the subscription of the core',
+    // A `KeyedSubject` only passes its subscriber on.
+    files: ['src/core/node.ts', 'src/core/lib/keyed-subject.ts'],
+    rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },
   },
 
   {

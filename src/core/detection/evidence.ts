@@ -55,8 +55,8 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
     if (result === 'ack') lossRate.answered()
     if (result === 'unanswered') lossRate.unanswered()
   }
-  if (result === 'ack') return void recordAck(state, peer, outcome as Reply)
-  if (peer.status !== 'alive' || !counts(state, peer)) return undefined
+  if (result === 'ack') recordAck(state, peer, outcome as Reply)
+  if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return undefined
   failedProbesOf(state, peer)[result] += 1
   return peer
 }

@@ -143,8 +143,8 @@ export const help = (
       map(resultOf),
       filter((result) => result === 'ack' || result === 'unreachable'),
       take(1),
-      takeUntil(timer(timeoutMs(), scheduler)),
       mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
+      takeUntil(timer(timeoutMs(), scheduler)),
     )
   return merge(
     results$.pipe(ignoreElements()),

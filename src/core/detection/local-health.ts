@@ -134,13 +134,13 @@ export const viewRefreshes = (
     )
     return heartbeats$.pipe(
       startWith(undefined),
-      takeUntil(refreshed$),
       mergeMap(() => {
         const digest = largestDigest(state)
         return peers.live
           .pick(random, askedPeers)
           .map((peer): Request => ({ purpose: 'peer', to: peer.address, peer, digest }))
       }),
+      takeUntil(refreshed$),
       finalize(() => setStale(false)),
     )
   }

@@ -37,13 +37,19 @@ const admit = (state: GateState, refusals: Refusals, { message, origin }: Incomi
     refusals.reportRefusal(message, origin)
     return { kind: 'refusal', message, origin }
   }
-  if (message.cluster !== settings.cluster) return void refusals.refuseCluster(message, origin)
+  if (message.cluster !== settings.cluster) {
+    refusals.refuseCluster(message, origin)
+    return undefined
+  }
   if (message.type !== 'digest') return { kind: 'message', message, origin }
   if (settings.isObserver) return undefined
   const isOwn =
     sender.name === own.name && sender.generation === own.generation && isSameAddress(sender.address, own.address)
   if (isOwn) return { kind: 'echo', message, origin }
-  if (message.from !== undefined) return void journal.emit(replyTo(origin, answerObserver(state, message)))
+  if (message.from !== undefined) {
+    journal.emit(replyTo(origin, answerObserver(state, message)))
+    return undefined
+  }
   if (!refusesName(state, sender)) return { kind: 'message', message, origin }
   refusals.refuseName(message, origin)
   return { kind: 'rival', message, origin }

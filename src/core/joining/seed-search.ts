@@ -97,10 +97,12 @@ export const seedResults = (
       }
       switch (outcome.kind) {
         case 'replied':
-          return void seeds.answered(address, outcome.message.sender, outcome.message.isJoining)
+          seeds.answered(address, outcome.message.sender, outcome.message.isJoining)
+          return undefined
         case 'refused': {
           const { reason } = outcome.message
-          return reason === 'name' ? undefined : void seeds.refused(address, reason === 'cluster', now.awakeMs)
+          if (reason !== 'name') seeds.refused(address, reason === 'cluster', now.awakeMs)
+          return undefined
         }
         case 'unreachable':
           return outcome.after === 'timed-out' ? undefined : failed('unreachable', outcome.detail)
