@@ -27,7 +27,7 @@ export const identityOf = (config: Config, place: Place, random: Random, now: In
   seeds: config.seedSource === undefined ? describeSeeds(config.seeds, place) : undefined,
 })
 
-/** Creates the state machine of a new generation. */
+/** Creates the node of a new generation. */
 export const createNode = (config: Config, place: Place, random: Random, now: Instant): GossipNode =>
   new GossipNode({ settings: config.settings, random, sizes: jsonSizes }, identityOf(config, place, random, now), now)
 
@@ -38,13 +38,13 @@ const maxDelayMs = 86_400_000
 export interface DriverListener {
   /** The effects of one step, after its messages have been sent. */
   readonly stepped: (effects: readonly Effect[]) => void
-  /** A diagnostic from before the start or after the stop, when no state machine takes it. */
+  /** A diagnostic from before the start or after the stop, when no node takes it. */
   readonly reported: (diagnostic: Diagnostic) => void
   /** A source of inputs has failed. */
   readonly failed: (cause: unknown) => void
 }
 
-/** Runs the state machine: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
+/** Runs the node: feeds it one input at a time, sends its messages, and wakes it at its next deadline. */
 export class Driver {
   /** A private field, so that logging a gossip object does not print the state of the cluster. */
   #node: GossipNode | undefined
@@ -67,7 +67,7 @@ export class Driver {
     return this.#node
   }
 
-  /** Connects a state machine to the transport, which is bound already. */
+  /** Connects a node to the transport, which is bound already. */
   start(node: GossipNode, config: Config): void {
     const { transport } = this.environment
     this.#node = node

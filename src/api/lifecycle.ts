@@ -110,7 +110,7 @@ export abstract class Lifecycle<V extends object> {
     return this.streams.status
   }
 
-  /** The state machine, for simulations and dashboards; `undefined` before `start`. */
+  /** The core of the node, for simulations and dashboards; `undefined` before `start`. */
   get node(): GossipNode | undefined {
     return this.driver.node
   }

@@ -81,7 +81,7 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#process(name).gossip
   }
 
-  /** @internal The state machine of a running node, with its state. */
+  /** @internal The core of a running node, with its state. */
   node(name: string): NonNullable<GossipInstance<ValuesFor<S>>['node']> {
     const { node } = this.#process(name).gossip
     if (node === undefined) throw new Error(`${name} does not run yet: call run("${name}") first`)

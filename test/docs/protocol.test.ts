@@ -83,7 +83,9 @@ describe('numbers in docs/reference/protocol.md', () => {
     ['src/core/joining/identity.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
     ['src/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
     ['src/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
-    ['src/core/joining/gate.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
+    ['src/core/state/tuning.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
+    ['src/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
+    ['src/core/joining/refusals.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
   ]
 
   it.each(constants)('%s: %s', (file, name, words) => {

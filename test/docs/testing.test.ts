@@ -1,6 +1,7 @@
 import { runInNewContext } from 'node:vm'
 import * as rxjs from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
+import * as protocol from '../../src/protocol/index.js'
 import * as testing from '../../src/testing/index.js'
 import { blockWith, codeSpans, read } from './support.js'
 
@@ -29,7 +30,8 @@ test.each([
   ['docs/guides/testing.md', 'inputCostMs'],
   ['docs/guides/testing.md', 'withCluster('],
   ['docs/guides/testing.md', 'testScheduler.run('],
+  ['docs/reference/api.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', (path, text) => {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  expect(() => void runInNewContext(code, { ...rxjs, ...testing, TestScheduler, expect })).not.toThrow()
+  expect(() => void runInNewContext(code, { ...rxjs, ...testing, ...protocol, TestScheduler, expect })).not.toThrow()
 })
