@@ -138,8 +138,9 @@ export const memberProtocol = (
 
   // Joining: find a member through the seeds, and make sure that no other process has this node's name.
   const firstRound$ = timer(state.settings.roundJitterMs, scheduler)
+  const misses$ = outcomes$.pipe(ofKind('late', 'unreachable'))
   const joining$ = merge(
-    seedSearch(merge(firstRound$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
+    seedSearch(merge(firstRound$, misses$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
     joining(merged$, steps$, state, scheduler),
     establishment(merged$, state),
     nameRefusals(outcomes$, state),

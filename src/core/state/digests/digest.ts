@@ -25,6 +25,8 @@ export const roundDigest = (state: DigestState): Digest => {
  * 1. this node,
  * 2. requests for peers that this node knows by name only, and the peers that changed lately, in half of the bytes,
  * 3. a random subset of the others, so that each peer is listed before long.
+ *
+ * If names are so long that only one row may fit, every other digest leaves out this node.
  */
 export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest => {
   const { own, peers, now, sizes, random, settings } = state
@@ -36,8 +38,9 @@ export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest =
   const recentMs = now.monotonicMs - recentRounds * settings.roundIntervalMs
   const changed = gossiped.filter(({ changedMs }) => changedMs > recentMs).sort((a, b) => b.changedMs - a.changedMs)
 
-  add(own, Infinity)
-  list.addAll(peers.takeRequested().map(requestRow), bytes / 2)
+  const hasOwn = 2 * sizes.row(digestRowOf(own, now.monotonicMs)) <= bytes || gossiped.length === 0 || random() < 0.5
+  if (hasOwn) add(own, Infinity)
+  list.addAll(peers.takeRequested().map(requestRow), hasOwn ? bytes / 2 : bytes)
   const listed = new Set<Replica>()
   for (const peer of changed) {
     if (!add(peer, bytes / 2)) break
@@ -48,7 +51,7 @@ export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest =
     const peer = gossiped[i] as Replica
     if (!listed.has(peer) && !add(peer, bytes)) return { complete: false, rows: list.rows, declined: declined.names }
   }
-  return { complete: true, rows: list.rows, declined: declined.names }
+  return { complete: hasOwn, rows: list.rows, declined: declined.names }
 }
 
 /** A digest with these rows, as far as they fit. It asks for no other peers. */
