@@ -29,7 +29,7 @@ import {
 import { type Inputs, reportProblem, write } from './inputs.js'
 import { gate } from './joining/gate.js'
 import { checkOwnName, laterProcesses } from './joining/identity.js'
-import { joining, joinRequests } from './joining/joining.js'
+import { joining, joinRequests, recordJoinProgress } from './joining/joining.js'
 import { establishment, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
@@ -91,6 +91,7 @@ export const memberProtocol = (
   )
   const merged$ = incomingDeltas(arrivals$, state).pipe(
     tap((merged) => checkOwnName(state, merged)),
+    tap((merged) => recordJoinProgress(state, merged)),
     share(),
   )
   const commands$ = inputs('command').pipe(map(({ command }) => command))

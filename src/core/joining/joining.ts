@@ -107,21 +107,27 @@ export const joinRequests = (merged$: Observable<Merged>, state: JoinState): Obs
     map(({ message }) => ({ purpose: 'peer', to: message.sender.address, digest: largestDigest(state) })),
   )
 
-/** Records a reply of anti-entropy. Returns whether this node now has the state of a member. */
-const completesView = (state: JoinState, { message, request, hasAllPeers }: Merged): boolean => {
-  const { joining, peers, claim } = state
-  if (message.type !== 'reply' || request?.purpose === 'probe') return false
+/** Records which member has replied and which values it has, before the node answers the reply. */
+export const recordJoinProgress = ({ joining, peers }: State<'joining' | 'peers'>, merged: Merged): void => {
+  const { message, request } = merged
+  if (joining.hasJoined || message.type !== 'reply' || request?.purpose === 'probe') return
   joining.hasReply = true
   if (message.isJoining === true) {
     if (joining.member === message.sender.name) joining.member = undefined
-    return false
+    return
   }
   joining.member = message.sender.name
   for (const { name, generation, heardVersion } of peers.behind()) {
     if (!joining.awaited.has(name)) joining.awaited.set(name, { generation, version: heardVersion })
   }
-  return hasAllPeers && awaitedPeers(state).length === 0 && claim.holder === undefined
 }
+
+/** Whether this node has the state of a member after this message. */
+const completesView = (state: JoinState, { message, hasAllPeers }: Merged): boolean =>
+  hasAllPeers &&
+  state.joining.member === message.sender.name &&
+  awaitedPeers(state).length === 0 &&
+  state.claim.holder === undefined
 
 /** When the node founds a cluster unless something happens before, in awake time; `Infinity` for never. */
 const foundingMs = (state: JoinState, startMs: number): number => {
