@@ -54,13 +54,18 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
     this.#lostMs += lostMs
     this.monotonicMs = monotonicMs
     this.wallMs = wallMs
-    this.awakeMs = monotonicMs - this.#lostMs
+    this.awakeMs = Math.max(this.awakeMs, monotonicMs - this.#lostMs)
     return lostMs
   }
 
   /** Runs the timers that are due, including those that they set without a delay. */
   runDue(): void {
-    while (this.dueMs <= this.monotonicMs + roundingMs) this.#timers.pop()?.run()
+    while (this.dueMs <= this.monotonicMs + roundingMs) {
+      const { dueMs, run } = this.#timers.pop() as Timer
+      // A timer must never find that its time has not come: it would wait for the rest, which is due at once, and so on forever.
+      this.awakeMs = Math.max(this.awakeMs, dueMs)
+      run()
+    }
   }
 
   schedule<T>(work: Work<T>, delayMs = 0, state?: T): Subscription {
