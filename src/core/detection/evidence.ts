@@ -47,7 +47,7 @@ export const resultOf = (outcome: Outcome): 'ack' | 'unanswered' | 'unreachable'
 }
 
 const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => {
-  const { peers, lossRate } = state
+  const { peers, lossRate, now } = state
   const { peer, purpose } = outcome.request
   const result = resultOf(outcome)
   if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
@@ -57,7 +57,13 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
   }
   if (result === 'ack') recordAck(state, peer, outcome as Reply)
   if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return undefined
-  failedProbesOf(state, peer)[result] += 1
+  const failedProbes = failedProbesOf(state, peer)
+  if (result === 'unreachable') {
+    // One failed attempt to connect ends all exchanges that wait for it, and is only one piece of evidence.
+    if (failedProbes.unreachableMs === now.awakeMs) return undefined
+    failedProbes.unreachableMs = now.awakeMs
+  }
+  failedProbes[result] += 1
   return peer
 }
 

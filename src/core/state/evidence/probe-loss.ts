@@ -63,6 +63,8 @@ export class FailedProbes {
   unanswered = 0
   /** Probes whose connection was refused or timed out. */
   unreachable = 0
+  /** When the last of those failed, in awake time. */
+  unreachableMs = -Infinity
   /** Set once other nodes were asked to probe the peer. */
   areHelpersAsked = false
   /** Nodes that say in their digests that the peer has failed. */
