@@ -129,7 +129,7 @@ export const memberProtocol = (
   const detection$ = merge(
     suspectNotices(suspects$, merged$, state),
     indirect$.pipe(ofKind('send', 'reply')),
-    help(probeMessages$, ask, state, scheduler),
+    help(probeMessages$, outcomes$, ask, state, scheduler),
     refutations(heard$, state),
     suspicionRumors(suspects$, state, scheduler),
     probes(toProbe$, ask, state),

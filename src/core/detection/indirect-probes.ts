@@ -8,7 +8,6 @@ import {
   mergeMap,
   type Observable,
   type SchedulerLike,
-  share,
   take,
   takeUntil,
   takeWhile,
@@ -18,7 +17,7 @@ import {
 } from 'rxjs'
 import { exhaustMapBy, filterMap } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
-import type { Exchange } from '../rounds/exchange.js'
+import type { Exchange, Outcome } from '../rounds/exchange.js'
 import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
@@ -119,26 +118,26 @@ export const indirectProbes = (
 
 /**
  * Probes peers for other nodes, and tells them of an ack or of a failure to connect. Unlike Lifeguard's nack, a helper says nothing if the
- * peer is merely silent. Requests for one peer share a probe.
+ * peer is merely silent. Requests for one peer share a probe until it is overdue.
  */
 export const help = (
   messages$: Observable<ProbeMessage>,
+  outcomes$: Observable<Outcome>,
   ask: Exchange,
   state: ProbeState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing> => {
   const timeoutMs = (): number => indirectTimeouts * state.roundTrips.timeoutMs
   const requests$ = messages$.pipe(filter(({ peer, result }) => result === undefined && peer.status !== 'left'))
-  const results$ = requests$.pipe(
+  const probes$ = requests$.pipe(
     tap(({ peer }) => (peer.helpingUntilMs = scheduler.now() + 2 * timeoutMs())),
     exhaustMapBy(
       ({ peer }) => peer,
-      ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(takeUntil(timer(timeoutMs(), scheduler))),
+      ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(take(1)),
     ),
-    share(),
   )
   const answer$ = ({ peer, origin }: ProbeMessage): Observable<Outgoing> =>
-    results$.pipe(
+    outcomes$.pipe(
       filter(({ request }) => request.peer === peer),
       map(resultOf),
       filter((result) => result === 'ack' || result === 'unreachable'),
@@ -147,7 +146,7 @@ export const help = (
       takeUntil(timer(timeoutMs(), scheduler)),
     )
   return merge(
-    results$.pipe(ignoreElements()),
+    probes$.pipe(ignoreElements()),
     requests$.pipe(exhaustMapBy(({ peer, sender }) => `${sender}\n${peer.name}`, answer$)),
   )
 }
