@@ -1,4 +1,17 @@
-import { defer, EMPTY, expand, filter, map, mergeMap, type Observable, Subject, takeUntil, tap } from 'rxjs'
+import {
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  Subject,
+  takeUntil,
+  tap,
+} from 'rxjs'
 import type { Address } from '../lib/address.js'
 import { ofKind } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
@@ -31,7 +44,7 @@ export const observe = (
 ): Observable<{ readonly kind: 'joined' }> =>
   defer(() => {
     const { peers, seeds, random, joining } = state
-    const merges = new Subject<void>()
+    const merges = new Subject<ReplyMessage>()
     let source: Address | undefined
     let silentRounds = 0
     /** The name at which the next page begins. */
@@ -54,19 +67,17 @@ export const observe = (
         takeUntil(merges),
       )
     const mergeAndContinue$ = ({ message, request }: Reply): Observable<Reply> => {
-      merges.next()
       source = request.to
       silentRounds = 0
       const hasAdvanced = mergePage(state, message, from)
       from = message.next ?? ''
+      merges.next(message)
       return message.next !== undefined && hasAdvanced ? page$({ to: source }) : EMPTY
     }
 
-    return rounds$.pipe(
-      mergeMap(candidates),
-      mergeMap(page$),
-      expand(mergeAndContinue$),
-      filter(({ message }) => message.next === undefined && !joining.hasJoined),
+    const reading$ = rounds$.pipe(mergeMap(candidates), mergeMap(page$), expand(mergeAndContinue$), ignoreElements())
+    return merge(merges, reading$).pipe(
+      filter(({ next }) => next === undefined && !joining.hasJoined),
       tap(() => (joining.hasJoined = true)),
       map(() => ({ kind: 'joined' as const })),
     )
