@@ -1,0 +1,91 @@
+import { map, share } from 'rxjs'
+import { failures } from '../../../src/core/detection/failures.js'
+import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
+import { heardSuspicions, suspectedByOthers } from '../../../src/core/detection/suspicions.js'
+import { delta } from '../support/make.js'
+import { inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
+import { meet } from '../support/state.js'
+
+const told = (...report: Parameters<typeof suspicion>) => rumor('a', { suspicions: [suspicion(...report)] })
+
+const messages = {
+  1: told('a'), // p did not answer one, two or three nodes
+  2: told('ab'),
+  3: told('abc'),
+  u: told('', 'b'), // one or two nodes cannot connect to p
+  U: told('', 'bc'),
+  H: told('abc', '', 60), // p is suspected at a higher heartbeat
+  o: rumor('a', { deltas: [delta({ heartbeat: 50 })] }), // an old heartbeat
+  r: rumor('a', { deltas: [delta({ heartbeat: 51 })] }), // the refutation
+  l: rumor('a', { deltas: [delta({ status: 'left' })] }),
+}
+
+const failuresAfter = ({ state, scheduler, peers, receive }: Scene, marbles: string, others = 'abcd') => {
+  peers('p', ...others.split(''))
+  const suspects$ = suspectedByOthers(heardSuspicions(receive(marbles, messages), state), state).pipe(share())
+  return failures(suspects$, phiEvaluations(suspects$, state, scheduler), state, scheduler)
+}
+
+// prettier-ignore
+test.each([
+  ['fails 0.6 s after two nodes cannot connect to it',           'U----',
+                                                                 '---p-'],
+  ['fails 0.6 s after the second of them, however late that is', 'u-------U----',
+                                                                 '-----------p-'],
+  ['fails after 3 s if three nodes get no answer',               '3----------------',
+                                                                 '---------------p-'],
+  ['fails sooner when a confirmation arrives',                   '1-------3--------',
+                                                                 '---------------p-'],
+  ['fails at once if a confirmation arrives after those 3 s',    '1-----------------3-',
+                                                                 '------------------p-'],
+  ['gets the whole time again for a higher heartbeat',           '3---H----------------',
+                                                                 '-------------------p-'],
+  ['fails in spite of a heartbeat that does not refute',         '3-------o--------',
+                                                                 '---------------p-'],
+  ['does not fail if it refutes the suspicion in time',          '3-------------r--------------------',
+                                                                 '-----------------------------------'],
+  ['does not fail if it leaves',                                 'U-l--',
+                                                                 '-----'],
+])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
+
+test.each([
+  ['one reporter', '10s 1', 6000],
+  ['two reporters', '10s 2', 4107],
+  ['one reporter, if the suspect is not silent for long before', '1', 6750],
+])('a suspicion expires later with %s', (_, reports, afterMs) =>
+  inFramesOf(1, (scene) => {
+    const waitedMs$ = failuresAfter(scene, reports).pipe(
+      map((p) => Math.round(scene.scheduler.now() - p.suspicion!.sinceMs)),
+    )
+    expect.assertions(1)
+    waitedMs$.subscribe((waitedMs) => expect(waitedMs).toBe(afterMs))
+  }),
+)
+
+test.each([
+  ['does not fail by one report', '1', '-------------------------'],
+  ['fails by three reports', '     3', '---p---------------------'],
+])('a suspect whose heartbeats still arrive %s', (_, reports, expected) =>
+  inFramesOf(1000, (scene) => {
+    scene.see(failuresAfter(scene, reports), expected)
+    scene.act('h'.repeat(25), { h: () => meet(scene.state, 'p', { heartbeat: 1 + scene.scheduler.now() / 1000 }) })
+  }),
+)
+
+test.each([
+  [4999, '---------------p-'],
+  [5000, '---p-------------'],
+])('a crash that is reported %i ms after a refutation has 3 s or 0.6 s: %s', (agoMs, expected) =>
+  inFramesOf(200, (scene) => {
+    scene.state.peers.refutedMs = -agoMs
+    scene.see(failuresAfter(scene, 'U'), expected)
+  }),
+)
+
+test('the only peer fails 0.6 s after one node cannot connect, and the event has the evidence', () =>
+  inFramesOf(200, (scene) => {
+    const failures$ = failuresAfter(scene, 'u', '').pipe(map(({ lastFailure }) => lastFailure))
+    scene.see(failures$, '---f-', {
+      f: like({ peer: 'p', silentForMs: 600, evidence: like({ accusers: 1, unreachableFrom: ['b'] }) }),
+    })
+  }))

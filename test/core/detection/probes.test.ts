@@ -1,0 +1,86 @@
+import { map, merge, mergeAll, reduce } from 'rxjs'
+import { disconnectedPeers, doubtedPeers, probes, silentPeers } from '../../../src/core/detection/probes.js'
+import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
+import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
+import { declareLeft } from '../../../src/core/state/peers/status-changes.js'
+import { inFramesOf, suspicion } from '../support/scene.js'
+
+const names = (count: number, prefix = 'n') => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
+
+test('a peer gets one probe at a time, until that is answered or overdue, and none after it has left', () =>
+  inFramesOf(50, ({ state, peers, network, hot, see }) => {
+    const { p, q, l } = peers('p', 'q', 'l')
+    declareLeft(state, l, 0)
+    const { ask, asked$ } = network({ q: '--r' })
+    const targets = ' ppqqp-p-qlp-p'
+    const expected = 'p-q---p-q---p'
+
+    see(merge(asked$, probes(hot(targets, { p, q, l }), ask, state)), expected)
+  }))
+
+test('a peer that closed a connection is dialled again once, after 40 ms', () =>
+  inFramesOf(10, ({ state, scheduler, peers, hot, see }) => {
+    peers('p')
+    const closed = '  p-p--x--p-----'
+    const expected = '----p-------p-'
+
+    see(disconnectedPeers(hot(closed, { p: 'p:1', x: 'unknown:1' }), state, scheduler), expected)
+  }))
+
+describe('silent peers', () => {
+  test('are probed at each heartbeat, from when their silence is unusual until they answer or are suspected', () =>
+    inFramesOf(1000, ({ state, peers, act, hot, see }) => {
+      const { p } = peers('p')
+      const events = '    -------a------s--'
+      const heartbeats = '-hhhhhhhhhhhhhhhh'
+      const expected = '  -----pp-----pp---'
+
+      act(events, { a: () => p.acknowledged(), s: () => (p.suspicion = new Suspicion()) })
+      see(silentPeers(hot(heartbeats), state), expected)
+    }))
+
+  test.each([
+    [0, 0, 0, 0],
+    [100, 0, 320, 320], // at most 32 at each heartbeat
+    [10, 89, 3, 19], // 8 of 90 nodes probe each of the 10
+  ])(
+    'are shared among the nodes: %i silent and %i other peers cause %i to %i probes in ten heartbeats',
+    (silent, others, min, max) =>
+      inFramesOf(100, ({ state, peers, act, hot }) => {
+        peers(...names(silent))
+        act('9s m', { m: () => peers(...names(others, 'other')) })
+        const total$ = silentPeers(hot('10s hhhhhhhhhh|'), state).pipe(reduce((sum) => sum + 1, 0))
+        expect.assertions(1)
+        total$.subscribe((total) => expect(Math.min(max, Math.max(min, total))).toBe(total))
+      }),
+  )
+})
+
+describe('peers in doubt', () => {
+  test('are probed again at once, and then at most 8 of them in each evaluation interval', () =>
+    inFramesOf(50, ({ state, scheduler, peers, hot, counts, see }) => {
+      const all = Object.values(peers(...names(20)))
+      for (const peer of all) failedProbesOf(state, peer)
+      const evaluations = 'o-a--------------a-'
+      const expected = '   o----m-----------m-'
+
+      const peers$ = hot(evaluations, { o: all.slice(0, 1), a: all }).pipe(mergeAll())
+      see(counts(doubtedPeers(peers$.pipe(map((peer) => ({ peer, phi: 1 }))), state, scheduler)), expected, {
+        o: 1,
+        m: 8,
+      })
+    }))
+
+  test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>
+    inFramesOf(250, ({ state, scheduler, peers, act, hot, see }) => {
+      const { p } = peers('p', 'a', 'b', 'c')
+      const suspect = (reporters: string) => () => (p.suspicion ??= new Suspicion()).merge(suspicion(reporters), 0)
+      failedProbesOf(state, p)
+      const events = '     --h-s-c--'
+      const evaluations = 'ppppppppp'
+      const expected = '   pp--pp---'
+
+      act(events, { h: () => (p.failedProbes!.areHelpersAsked = true), s: suspect('a'), c: suspect('abc') })
+      see(doubtedPeers(hot(evaluations, { p: { peer: p, phi: 9 } }), state, scheduler), expected)
+    }))
+})
