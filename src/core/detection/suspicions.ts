@@ -156,7 +156,9 @@ export const suspectNotices = (
         : []
     const inExchanges$ = merged$.pipe(
       filterMap(({ message: { type, sender }, origin }) => {
-        if (type === 'digest') origins.set(sender.name, keptOrigin(origin))
+        // The connection to a seed ends with its exchange. The rumors that follow arrive over one that lasts.
+        const isNewer = type === 'digest' || (type === 'rumor' && origins.has(sender.name))
+        if (isNewer) origins.set(sender.name, keptOrigin(origin))
         const peer = type === 'digest' || type === 'reply' ? peers.get(sender.name) : undefined
         return peer?.generation === sender.generation ? notice(peer, origin)[0] : undefined
       }),

@@ -11,8 +11,9 @@ import { ofKind } from '../../../src/core/lib/operators.js'
 import type { RumorMessage, SuspicionReport } from '../../../src/core/state/messages/message.js'
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { delta } from '../support/make.js'
-import { digest, inFramesOf, like, rumor, type Scene, suspicion } from '../support/scene.js'
+import { digest, inFramesOf, like, origin, rumor, type Scene, suspicion } from '../support/scene.js'
 
+const pooled = { ...origin, from: 'pooled:1' }
 const told = (report: SuspicionReport) => rumor('a', { suspicions: [report] })
 const heartbeat = (heartbeat: number) => rumor('a', { deltas: [delta({ heartbeat })] })
 
@@ -25,6 +26,7 @@ const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicio
     o: heartbeat(50),
     r: heartbeat(51),
     d: digest('p'),
+    p: { ...rumor('p'), origin: pooled },
   })
   const heard$ = heardSuspicions(merged$, state)
   return { merged$, heard$, suspects$: suspectedByOthers(heard$, state).pipe(share()) }
@@ -65,6 +67,12 @@ describe('the suspicion of a peer', () => {
         map(({ message }) => (message as RumorMessage).suspicions),
       )
       scene.see(notices$, expected, { a: [suspicion('a')], b: [suspicion('ab')] })
+    }))
+
+  test('is sent over the connection of a later rumor of the suspect, because that of an exchange with a seed ends at once', () =>
+    inFramesOf(50, (scene) => {
+      const { suspects$, merged$ } = hearing(scene, 'd-p-s')
+      scene.see(suspectNotices(suspects$, merged$, scene.state), '----n', { n: like({ origin: pooled }) })
     }))
 
   test('names a heartbeat that the peer cannot have reached, if this node raises it', () =>
