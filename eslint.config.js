@@ -163,13 +163,17 @@ export default defineConfig(
         ].map((name) => ({ name, message: notInCore })),
       ],
       'no-restricted-syntax': ['error', ...impureSyntax, subscription],
-      // The rule takes an arrow function that returns a stream, such as `gossipRounds`, for a stream.
-      'rxjs-x/finnish': 'off',
       // Many streams last while a condition of the state holds.
       'rxjs-x/no-ignored-takewhile-value': 'off',
       // These operators subscribe to nothing that could outlive `takeUntil`.
       'rxjs-x/no-unsafe-takeuntil': ['error', { allow: ['endWith', 'filter', 'finalize', 'ignoreElements', 'map'] }],
     },
+  },
+  {
+    name: 'functions of streams',
+    files: ['src/{core,protocol}/**/*.ts'],
+    // The rule takes a constant function that returns a stream, such as `gossipRounds`, for a stream.
+    rules: { 'rxjs-x/finnish': 'off' },
   },
   {
     name: 'the subscription of the core',

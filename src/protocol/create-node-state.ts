@@ -21,18 +21,7 @@ export interface NodeStateOptions extends Pick<
   readonly seeds?: SeedList | undefined
 }
 
-/**
- * Creates the state of a node that has just started, for the functions of this entry point. It has no sockets and no timers.
- *
- * The functions record what an application would see in `state.journal`, until you call `state.journal.take()`.
- *
- * @param scheduler All clocks of the state read its time. Give the functions the same one.
- * @param random Seeded random numbers make a run repeatable.
- * @throws `ConfigError`, which names the option and its valid values.
- * @example
- * const state = createNodeState({ cluster: 'orders', host: 'ada', port: 9000 }, asyncScheduler)
- * heartbeatTicks(state, asyncScheduler).subscribe(({ heartbeat }) => console.log(heartbeat))
- */
+/** The state of a node that has just started, whose clocks all read the scheduler's time. Throws a `ConfigError` for an invalid option. */
 export function createNodeState(
   options: NodeStateOptions,
   scheduler: SchedulerLike,

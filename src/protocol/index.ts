@@ -5,14 +5,10 @@
  * @see docs/reference/api.md#the-protocol-as-functions-of-streams
  * @module
  */
-export { createNodeState, type NodeStateOptions } from './create-node-state.js'
-export { type Evaluation, phiEvaluations } from '../core/detection/phi-evaluations.js'
-export { type Arrival, incomingDeltas, type Merged } from '../core/replication/incoming-deltas.js'
-export type { PeerChange } from '../core/replication/merge.js'
-export type { Exchange, Outcome, Request } from '../core/rounds/exchange.js'
-export { gossipRounds, type RoundSources } from '../core/rounds/gossip-rounds.js'
-export { heartbeatTicks } from '../core/rounds/heartbeat-ticks.js'
-export type { NodeState } from '../core/state/node-state.js'
+export { createNodeState, gossipRounds, heartbeatTicks, incomingDeltas, phiEvaluations } from './streams.js'
+export type { NodeStateOptions } from './create-node-state.js'
+export type { Arrival, Evaluation, KnownPeer, Merged, NodeState, Outcome, PeerChange, Request } from './types.js'
+export type { RoundSources } from '../core/rounds/gossip-rounds.js'
 
 export type { Command, Input } from '../core/inputs.js'
 export type { WatchedNode } from '../core/node.js'

@@ -5,7 +5,7 @@ import type { Delta } from '../../../src/core/state/messages/message.js'
 import type { NodeState } from '../../../src/core/state/node-state.js'
 import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { seededRandom } from '../../../src/lib/random.js'
-import { createNodeState, type NodeStateOptions } from '../../../src/protocol/index.js'
+import { createNodeState, type NodeStateOptions } from '../../../src/protocol/create-node-state.js'
 import { delta } from './make.js'
 
 /** The state of the node `me`, whose clocks follow the scheduler. */
