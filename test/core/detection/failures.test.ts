@@ -1,4 +1,4 @@
-import { map, share } from 'rxjs'
+import { map, sample, share } from 'rxjs'
 import { failures } from '../../../src/core/detection/failures.js'
 import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
 import { heardSuspicions, suspectedByOthers } from '../../../src/core/detection/suspicions.js'
@@ -49,16 +49,12 @@ test.each([
 ])('a suspect %s', (_, reports, expected) => inFramesOf(200, (scene) => scene.see(failuresAfter(scene, reports), expected)))
 
 test.each([
-  ['one reporter', '10s 1', 6000],
-  ['two reporters', '10s 2', 4107],
-  ['one reporter, if the suspect is not silent for long before', '1', 6750],
-])('a suspicion expires later with %s', (_, reports, afterMs) =>
-  inFramesOf(1, (scene) => {
-    const waitedMs$ = failuresAfter(scene, reports).pipe(
-      map((p) => Math.round(scene.scheduler.now() - p.suspicion!.sinceMs)),
-    )
-    expect.assertions(1)
-    waitedMs$.subscribe((waitedMs) => expect(waitedMs).toBe(afterMs))
+  ['6 s with one reporter', '1', 6000],
+  ['4.1 s with two reporters', '2', 4107],
+])('the suspicion of a peer that has been silent for 10 s expires after %s', (_, reporters, afterMs) =>
+  inFramesOf(10_000, (scene) => {
+    const waitedMs$ = failuresAfter(scene, `-${reporters}`).pipe(map(() => Math.round(scene.scheduler.now() - 10_000)))
+    scene.see(waitedMs$.pipe(sample(scene.hot('--s'))), '--w', { w: afterMs })
   }),
 )
 
@@ -73,9 +69,9 @@ test.each([
 )
 
 test.each([
-  [4999, '---------------p-'],
-  [5000, '---p-------------'],
-])('a crash that is reported %i ms after a refutation has 3 s or 0.6 s: %s', (agoMs, expected) =>
+  [4999, '3 s', '  ---------------p-'],
+  [5000, '0.6 s', '---p-------------'],
+])('a crash that is reported %i ms after a refutation has %s', (agoMs, _, expected) =>
   inFramesOf(200, (scene) => {
     scene.state.peers.refutedMs = -agoMs
     scene.see(failuresAfter(scene, 'U'), expected)

@@ -1,4 +1,4 @@
-import { filter, map, mergeAll, type Observable, share } from 'rxjs'
+import { filter, map, mergeAll, type Observable } from 'rxjs'
 import { ownPauses, viewRefreshes, withoutStaleLeases } from '../../../src/core/detection/local-health.js'
 import type { Input } from '../../../src/core/inputs.js'
 import { filterMap } from '../../../src/core/lib/operators.js'
@@ -38,7 +38,6 @@ describe('a pause of the own process', () => {
         return effects
       }),
       mergeAll(),
-      share(),
     )
   }
   const failures = filterMap((effect: Effect) =>
@@ -49,12 +48,12 @@ describe('a pause of the own process', () => {
   // s: p is suspected, and has 3 s to refute that. r: the refutation, which has waited.
   // prettier-ignore
   test.each([
-    ['is not needed for a failure',            's=======',
-                                               '------p-'],
-    ['stops the timeout of a suspicion',       's=------------------======',
-                                               '------------------------p-'],
-    ['leaves time for a refutation that waits', 's====---------------r======',
-                                               '---------------------------'],
+    ['is absent here: the suspect fails in 3 s', 's=======',
+                                                 '------p-'],
+    ['stops the timeout of a suspicion',         's=------------------======',
+                                                 '------------------------p-'],
+    ['leaves time for a refutation that waits',  's====---------------r======',
+                                                 '---------------------------'],
   ])('%s', (_, process, expected) => inFramesOf(500, (scene) => scene.see(effectsOf(scene, process).pipe(failures), expected)))
 
   test('stops the 12 s in which the node watches a later process with its name', () =>
@@ -69,25 +68,16 @@ describe('a pause of the own process', () => {
       scene.see(raises$, expected, { g: report('generation-raised') })
     }))
 
-  test('is reported once if it lasts a heartbeat interval', () =>
-    inFramesOf(500, (scene) => {
-      const process = ' ===-===-----------===='
-      const expected = '------------------p---'
-
-      scene.see(effectsOf(scene, process).pipe(diagnostics), expected, {
-        p: report('own-pause', /paused for 5\d{3} ms/),
-      })
-    }))
-
-  test('is told apart from overload, in which the node handles inputs while its timers wait', () =>
-    inFramesOf(100, (scene) => {
-      const process = ' ========oooooooooooooooooooo============'
-      const expected = '----------------------------l-----------'
-
-      scene.see(effectsOf(scene, process).pipe(diagnostics), expected, {
-        l: report('own-pause', /are late by 2000 ms/),
-      })
-    }))
+  // prettier-ignore
+  test.each([
+    ['is reported once if it lasts a heartbeat interval', '=====---=====-----------------------=====',
+                                                          '------------------------------------p----'],
+    ['is told apart from overload',                       '========oooooooooooooooooooo=============',
+                                                          '----------------------------l------------'],
+  ])('%s', (_, process, expected) => {
+    const reports = { p: report('own-pause', /paused for 2\d{3} ms/), l: report('own-pause', /are late by 2\d{3} ms/) }
+    inFramesOf(100, (scene) => scene.see(effectsOf(scene, process).pipe(diagnostics), expected, reports))
+  })
 })
 
 const pause = (idleMs: number) => ({ lostMs: 1, idleMs, suspendedMs: 0 })

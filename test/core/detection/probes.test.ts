@@ -1,8 +1,9 @@
-import { map, merge, mergeAll, reduce } from 'rxjs'
+import { merge, mergeAll } from 'rxjs'
 import { disconnectedPeers, doubtedPeers, probes, silentPeers } from '../../../src/core/detection/probes.js'
 import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { declareLeft } from '../../../src/core/state/peers/status-changes.js'
+import { chances } from '../../support/virtual-time.js'
 import { inFramesOf, suspicion } from '../support/scene.js'
 
 const names = (count: number, prefix = 'n') => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
@@ -40,19 +41,16 @@ describe('silent peers', () => {
     }))
 
   test.each([
-    [0, 0, 0, 0],
-    [100, 0, 320, 320], // at most 32 at each heartbeat
-    [10, 89, 3, 19], // 8 of 90 nodes probe each of the 10
-  ])(
-    'are shared among the nodes: %i silent and %i other peers cause %i to %i probes in ten heartbeats',
-    (silent, others, min, max) =>
-      inFramesOf(100, ({ state, peers, act, hot }) => {
-        peers(...names(silent))
-        act('9s m', { m: () => peers(...names(others, 'other')) })
-        const total$ = silentPeers(hot('10s hhhhhhhhhh|'), state).pipe(reduce((sum) => sum + 1, 0))
-        expect.assertions(1)
-        total$.subscribe((total) => expect(Math.min(max, Math.max(min, total))).toBe(total))
-      }),
+    ['32 of 100', 100, 0, 32],
+    ['all 4 of 4', 4, 0, 4],
+    ['2 of 20 beside 79 others, which share the work', 20, 79, 2],
+  ])('are probed at one heartbeat: %s', (_, silent, others, count) =>
+    inFramesOf(5000, ({ state, peers, act, hot, counts, see }) => {
+      peers(...names(silent))
+      act('-m', { m: () => peers(...names(others, 'other')) })
+      const random = chances(0.05, ...Array<number>(9).fill(0.15)) // one in ten is below the share of 8 in 80
+      see(counts(silentPeers(hot('-h'), { ...state, random })), '-n', { n: count })
+    }),
   )
 })
 
@@ -64,11 +62,9 @@ describe('peers in doubt', () => {
       const evaluations = 'o-a--------------a-'
       const expected = '   o----m-----------m-'
 
-      const peers$ = hot(evaluations, { o: all.slice(0, 1), a: all }).pipe(mergeAll())
-      see(counts(doubtedPeers(peers$.pipe(map((peer) => ({ peer, phi: 1 }))), state, scheduler)), expected, {
-        o: 1,
-        m: 8,
-      })
+      const each = all.map((peer) => ({ peer, phi: 1 }))
+      const evaluations$ = hot(evaluations, { o: each.slice(0, 1), a: each }).pipe(mergeAll())
+      see(counts(doubtedPeers(evaluations$, state, scheduler)), expected, { o: 1, m: 8 })
     }))
 
   test('are not probed while helpers probe them, nor once their suspicion is confirmed', () =>

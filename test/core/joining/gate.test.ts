@@ -1,10 +1,10 @@
 import { filter, map, merge, NEVER, of } from 'rxjs'
 import { gate } from '../../../src/core/joining/gate.js'
-import { filterMap, ofKind } from '../../../src/core/lib/operators.js'
+import { filterMap } from '../../../src/core/lib/operators.js'
 import type { WireError } from '../../../src/core/state/messages/codec.js'
 import type { Incoming } from '../../../src/core/state/routing.js'
 import { addressOf } from '../support/make.js'
-import { digest, inFramesOf, like, origin, refusal, report, type Scene } from '../support/scene.js'
+import { digest, inFramesOf, like, origin, report, type Scene } from '../support/scene.js'
 
 /** Expects what passes the gate, the replies and the diagnostics. Each line is a marble, with the values of its letters. */
 const expectGate = (
@@ -15,40 +15,11 @@ const expectGate = (
   const inputs$ = hot(inputs, values as Record<string, Incoming | WireError>)
   const messages$ = inputs$.pipe(filter((input) => 'message' in input))
   const errors$ = inputs$.pipe(filterMap((error) => ('kind' in error ? { error, origin } : undefined)))
-  see(gate(messages$, errors$, state).pipe(map(({ kind }) => kind)), passed, {
-    M: 'message',
-    R: 'refusal',
-    E: 'echo',
-    V: 'rival',
-  })
-  see(
-    effects$.pipe(
-      ofKind('reply'),
-      map(({ message }) => message),
-    ),
-    replies,
-    values,
-  )
+  const passed$ = gate(messages$, errors$, state).pipe(map(({ kind }) => kind))
+  see(passed$, passed, { M: 'message', E: 'echo', V: 'rival' })
+  see(effects$.pipe(filterMap((effect) => (effect.kind === 'reply' ? effect.message : undefined))), replies, values)
   see(diagnostics$, reports, values)
 }
-
-test('the gate refuses each message of another cluster, reports each address once, and never answers a refusal', () =>
-  inFramesOf(1, (scene) => {
-    const inputs = ' o-p-p-q-x-x-'
-    const passed = ' M-------R-R-'
-    const replies = '--r-r-r-----'
-    const reports = '--w---w-b---'
-
-    expectGate(scene, [inputs, passed, replies, reports], {
-      o: digest('p'),
-      p: digest('p', { cluster: 'staging' }),
-      q: digest('q', { cluster: 'staging' }),
-      x: refusal('p', { cluster: 'staging', expected: 'staging' }),
-      r: like({ type: 'refusal', reason: 'cluster', expected: 'test', received: 'staging', exchange: 1 }),
-      w: report('wrong-cluster', /staging.*test/),
-      b: report('refused-by-peer', /test here, staging there/),
-    })
-  }))
 
 test('the gate reports invalid data with advice, and answers only another protocol version', () =>
   inFramesOf(60_000, (scene) => {

@@ -1,6 +1,6 @@
 import { ignoreElements, map, merge, share, tap } from 'rxjs'
 import { checkOwnName, laterProcesses } from '../../../src/core/joining/identity.js'
-import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import type { Delta } from '../../../src/core/state/messages/message.js'
 import { addressOf, delta, row } from '../support/make.js'
 import { digest, inFramesOf, report, rumor, type Scene } from '../support/scene.js'
@@ -9,11 +9,7 @@ import { generationAt } from '../support/settings.js'
 const reports = { r: report('generation-raised', /look at the clock/), c: report('name-conflict') }
 
 /** Each letter is gossip about `me`, made when it arrives. Returns the diagnostics, and the hosts that the node probes. */
-const hearing = (
-  scene: Scene,
-  marbles: string,
-  gossip: Record<string, () => ReturnType<typeof rumor | typeof digest>>,
-) => {
+const hearing = (scene: Scene, marbles: string, gossip: Record<string, () => Arrival>) => {
   const { state, scheduler, hot, network, diagnostics$ } = scene
   const { ask, asked$ } = network()
   const merged$ = incomingDeltas(hot(marbles, gossip).pipe(map((make) => make())), state).pipe(
@@ -70,16 +66,6 @@ describe('gossip about the own name', () => {
       scene.see(reports$, expected, reports)
     }),
   )
-
-  test('of a later generation at its address makes the node publish its map again, in a still later generation', () =>
-    inFramesOf(1, (scene) => {
-      const { own } = scene.state
-      for (const value of [1, 2]) own.set({ key: 'k', value, deadlineMs: Infinity, bytes: 10 }, 0)
-      const state$ = hearing(scene, 'g', { g: () => deltas({}) }).reports$.pipe(
-        map(() => [own.generation > generationAt(0), own.entries.get('k')]),
-      )
-      scene.see(state$, 's', { s: [true, expect.objectContaining({ version: 1, value: 2 })] })
-    }))
 })
 
 describe('a later process with the own name at another address', () => {

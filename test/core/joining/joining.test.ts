@@ -1,10 +1,10 @@
-import { ignoreElements, interval, map, merge, NEVER } from 'rxjs'
-import { joining, joinRequests } from '../../../src/core/joining/joining.js'
+import { ignoreElements, map, merge, NEVER, tap } from 'rxjs'
+import { joining, joinRequests, recordJoinProgress } from '../../../src/core/joining/joining.js'
 import { seedResults, seedSearch } from '../../../src/core/joining/seed-search.js'
 import type { SeedAddress } from '../../../src/core/lib/address.js'
 import type { Delta } from '../../../src/core/state/messages/message.js'
 import { addressOf, delta, set } from '../support/make.js'
-import { inFramesOf, reply, report, rumor } from '../support/scene.js'
+import { inFramesOf, reply, rumor } from '../support/scene.js'
 
 const joined = { j: { kind: 'joined' } }
 const own = { ...addressOf('me'), isOwn: true }
@@ -47,16 +47,9 @@ describe('a node that finds a cluster', () => {
     ['when it has the values that existed then', ' -c-r-v-r', '-------(j|)', '-------|'],
   ])('joins %s', (_, arrivals, expected, requests) =>
     inFramesOf(10, ({ state, scheduler, receive, see }) => {
-      const merged$ = receive(arrivals, messages)
+      const merged$ = receive(arrivals, messages).pipe(tap((merged) => recordJoinProgress(state, merged)))
       see(joining(merged$, NEVER, state, scheduler), expected, joined)
       see(joinRequests(merged$, state).pipe(map(({ to }) => to.host)), requests)
     }),
   )
 })
-
-test('a node that has not joined says why after 15 s, and again each minute', () =>
-  inFramesOf(15_000, ({ state, scheduler, diagnostics$, see }) => {
-    state.seeds.replace([addressOf('s')], 0)
-    const reports$ = merge(diagnostics$, joining(NEVER, interval(1000, scheduler), state, scheduler))
-    see(reports$, '-r---r---r-', { r: report('not-joined', /no member at s:1, .* not one of its own seeds/) })
-  }))

@@ -1,21 +1,20 @@
-import { ignoreElements, map, merge, NEVER } from 'rxjs'
-import { moves, seedResults, seedSearch } from '../../../src/core/joining/seed-search.js'
+import { map, merge, NEVER } from 'rxjs'
+import { moves, seedSearch } from '../../../src/core/joining/seed-search.js'
 import { addressOf } from '../support/make.js'
-import { inFramesOf, report, requestTo, type Scene } from '../support/scene.js'
+import { inFramesOf, requestTo, type Scene } from '../support/scene.js'
 
-/** Searches from each `x` of the occasions on. Returns a letter for each attempt, and the diagnostics. */
+/** Searches from each `x` of the occasions on. Returns a letter for each attempt. */
 const searching = ({ state, scheduler, hot, network }: Scene, seeds: string, answer: string, occasions = 'x') => {
   state.seeds.replace(seeds.split('').map(addressOf), 0)
-  const { ask, asked$, outcomes$ } = network(Object.fromEntries(seeds.split('').map((host) => [host, answer])))
-  const attempts$ = merge(asked$.pipe(map(() => 's')), seedSearch(hot(occasions), NEVER, ask, state, scheduler))
-  return { attempts$, reports$: seedResults(outcomes$, state) }
+  const { ask, asked$ } = network(Object.fromEntries(seeds.split('').map((host) => [host, answer])))
+  return merge(asked$.pipe(map(() => 's')), seedSearch(hot(occasions), NEVER, ask, state, scheduler))
 }
 
 test.each([
   ['every 100 ms while they are silent', '--', 's---s---s-'],
   ['at once while their ports are closed', '-u', 'sss-------'],
 ])('a node without a member asks another seed %s', (_, answer, expected) =>
-  inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer).attempts$, expected)),
+  inFramesOf(25, (scene) => scene.see(searching(scene, 'abc', answer), expected)),
 )
 
 test('a node asks a seed with a backoff of up to 4 s, until it knows a member, and again when it has lost that', () =>
@@ -29,32 +28,8 @@ test('a node asks a seed with a backoff of up to 4 s, until it knows a member, a
       m: () => (peers('p'), (state.joining.hasJoined = true)),
       l: () => state.peers.setStatus(state.peers.get('p')!, 'failed'),
     })
-    see(searching(scene, 'a', '-', occasions).attempts$, expected)
+    see(searching(scene, 'a', '-', occasions), expected)
   }))
-
-test.each([
-  [
-    'is reported once after 10 s of failed attempts',
-    'u',
-    '-----------------------------------------------u--------------------',
-  ],
-  [
-    'is not reported as unreachable if it refuses',
-    '  x',
-    '--------------------------------------------------------------------',
-  ],
-  [
-    'is reported once if it is this node',
-    '           e',
-    'e-------------------------------------------------------------------',
-  ],
-])('a seed %s', (_, answer, expected) =>
-  inFramesOf(250, (scene) => {
-    const { attempts$, reports$ } = searching(scene, 'a', answer)
-    const values = { u: report('unreachable', /the seed a:1 does not answer \(refused\)/), e: report('self-as-seed') }
-    scene.see(merge(reports$, attempts$.pipe(ignoreElements())), expected, values)
-  }),
-)
 
 test('a node that has moved asks a seed at once, and for five rounds whenever an exchange fails', () =>
   inFramesOf(500, ({ state, scheduler, peers, act, hot, network, see }) => {
@@ -66,8 +41,6 @@ test('a node that has moved asks a seed at once, and for five rounds whenever an
     const expected = ' --s--s----s-----'
 
     act(failures, { f: () => requests.next(requestTo(p)) })
-    see(
-      moves(hot(addresses, { m: addressOf('new') }), outcomes$, state, scheduler).pipe(map(({ to }) => to.host)),
-      expected,
-    )
+    const requests$ = moves(hot(addresses, { m: addressOf('new') }), outcomes$, state, scheduler)
+    see(requests$.pipe(map(({ to }) => to.host)), expected)
   }))

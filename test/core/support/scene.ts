@@ -10,14 +10,13 @@ import type * as Wire from '../../../src/core/state/messages/message.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import { jsonSizes } from '../../../src/network/wire/sizes.js'
-import type { NodeStateOptions } from '../../../src/protocol/index.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { addressOf } from './make.js'
 import { at, generationAt, testSettings } from './settings.js'
 import { meet, stateOn } from './state.js'
 
 export const origin = { from: '10.0.0.9:1234', reply: (): void => undefined }
-export const senderOf = (name: string): Wire.Sender => ({ name, address: addressOf(name), generation: generationAt(0) })
+const senderOf = (name: string): Wire.Sender => ({ name, address: addressOf(name), generation: generationAt(0) })
 
 const messageOf =
   <M extends Wire.Message>(defaults: Omit<M, 'cluster' | 'sender'>) =>
@@ -68,8 +67,8 @@ const answersOf = (host: string): Record<string, Answer> => ({
   n: { kind: 'unsent' },
 })
 
-const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime, options: Partial<NodeStateOptions>) => {
-  const state = stateOn(scheduler, options)
+const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime) => {
+  const state = stateOn(scheduler)
   const effects$ = new Subject<Effect>()
   state.journal.emit = (effect) => effects$.next(effect)
   return {
@@ -78,7 +77,7 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime, option
     hot,
     effects$,
     diagnostics$: effects$.pipe(filterMap((effect) => (effect.kind === 'diagnostic' ? effect.diagnostic : undefined))),
-    /** Adds a peer for each letter. */
+    /** Adds peers with these names. */
     peers: <Names extends string>(...names: readonly Names[]) =>
       Object.fromEntries(names.map((name) => [name, meet(state, name)])) as Record<Names, Replica>,
     /** Calls the functions at the times of their letters. */
@@ -112,14 +111,11 @@ const sceneOf = ({ scheduler, hot, cold, expectObservable }: VirtualTime, option
 export type Scene = ReturnType<typeof sceneOf>
 
 /** Runs a marble test of the node `me`, in which each character lasts `frameMs`. So the real timeouts fit into a line. */
-export const inFramesOf = (
-  frameMs: number,
-  draw: (scene: Scene) => void,
-  options: Partial<NodeStateOptions> = {},
-): void =>
+export const inFramesOf = (frameMs: number, draw: (scene: Scene) => void): void =>
   inVirtualTime((time) => {
+    // eslint-disable-next-line @typescript-eslint/no-deprecated -- RxJS 7 has no other way to set the length of a frame
     TestScheduler.frameTimeFactor = frameMs // `run` restores it
-    draw(sceneOf(time, options))
+    draw(sceneOf(time))
   })
 
 /** The whole node `me`, started at the time 0. */
