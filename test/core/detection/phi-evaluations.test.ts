@@ -1,5 +1,6 @@
 import { map } from 'rxjs'
 import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
+import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
 import { failedProbesOf } from '../../../src/core/state/peers/phi-of-peer.js'
 import { declareFailed } from '../../../src/core/state/peers/status-changes.js'
 import { inFramesOf } from '../support/scene.js'
@@ -22,7 +23,8 @@ test('phi of a peer in doubt rises with its silence and with each failed probe, 
 test('each peer is evaluated on its own schedule, until it answers or is declared failed', () =>
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p, q } = peers('p', 'q', 'healthy')
-    for (const peer of [p, q]) failedProbesOf(state, peer)
+    failedProbesOf(state, p)
+    q.suspicion = new Suspicion() // a failed peer keeps it
     const doubts = '  p--q-----------'
     const events = '  -----a----f----'
     const expected = 'p-pqpq-q-q-----'
