@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { type Measures, median, type Sample } from '../../src/cli/simulate/measures.js'
 import { runSimulation } from '../../src/cli/simulate/run.js'
 import { defaultSetup } from '../../src/cli/simulate/setup.js'
@@ -21,7 +22,7 @@ export const run: Run = async ({ quick, runs, write }) => {
   const measure = async (nodes: number, lossPercent: number): Promise<Result> => {
     progress(`${nodes} nodes, ${lossPercent} % loss`)
     const link = { ...setup.link, loss: lossPercent / 100 }
-    return { nodes, lossPercent, measures: await runSimulation({ ...setup, nodes, link, repeats: runs }) }
+    return { nodes, lossPercent, measures: await nextTurn(runSimulation({ ...setup, nodes, link, repeats: runs })) }
   }
   const bySize: Result[] = []
   for (const nodes of quick ? [5, 10] : [10, 30, 100, 300]) bySize.push(await measure(nodes, 1))

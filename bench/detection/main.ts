@@ -47,7 +47,7 @@ const partitions = async (sizes: readonly number[]): Promise<string> => {
   for (const nodes of sizes) {
     progress(`partitions of ${nodes} nodes`)
     for (const splitShare of [0.5, 0.1]) {
-      const { splitAllMs, healAllMs, falseFailures } = await runSimulation({ ...setup, nodes, splitShare })
+      const { splitAllMs, healAllMs, falseFailures } = await nextTurn(runSimulation({ ...setup, nodes, splitShare }))
       const times = [...splitAllMs, ...healAllMs].map((ms) => seconds(ms ?? Infinity))
       rows.push([whole(nodes), whole(nodes * splitShare), ...times, whole(falseFailures)])
     }

@@ -20,8 +20,8 @@ export interface CommandEnvironment {
   readonly stderr: Output
   /** Aborts on Ctrl-C and SIGTERM. */
   readonly signal: AbortSignal
-  /** Runs the command line in a new process with these flags of Node, and adopts its exit status. */
-  readonly restartWith?: (nodeFlags: readonly string[]) => Promise<void>
+  /** Lets these signals end the process at once. A command that blocks the event loop would never see `signal` abort. */
+  readonly releaseSignals?: () => void
 }
 
 /** Adds one command, with its flags and its action, to the program. */

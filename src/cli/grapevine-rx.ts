@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 import manifest from '../../package.json' with { type: 'json' }
 import { runProgram } from './program.js'
-import { respawn } from './simulate/memory.js'
 
 const interruption = new AbortController()
 
@@ -15,7 +14,9 @@ process.stdout.on('error', ({ code, message }: NodeJS.ErrnoException) => {
 process.stderr.on('error', () => undefined) // there is no other place to report it
 
 // The first signal lets the command end cleanly: an agent leaves its cluster. A second signal ends the process at once.
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => interruption.abort())
+const signals = ['SIGINT', 'SIGTERM'] as const
+const interrupt = (): void => interruption.abort()
+for (const signal of signals) process.once(signal, interrupt)
 
 void runProgram(process.argv.slice(2), {
   version: manifest.version,
@@ -23,9 +24,7 @@ void runProgram(process.argv.slice(2), {
   stdout: process.stdout,
   stderr: process.stderr,
   signal: interruption.signal,
-  restartWith: async (nodeFlags) => {
-    process.exitCode = await respawn(nodeFlags)
-  },
+  releaseSignals: () => signals.forEach((signal) => process.off(signal, interrupt)),
 }).then((status) => {
   process.exitCode ??= status
 })

@@ -9,7 +9,6 @@ import { map } from './commands/map.js'
 import { owner } from './commands/owner.js'
 import { simulate } from './commands/simulate.js'
 import { top } from './commands/top.js'
-import { Interrupted } from './simulate/time-driver.js'
 
 const key: AddCommand = (program, { stdout }) =>
   program
@@ -55,7 +54,6 @@ export const runProgram = async (argv: readonly string[], environment: CommandEn
     return 0
   } catch (cause) {
     if (cause instanceof CommanderError) return cause.exitCode === 0 ? 0 : 2 // commander has printed its message
-    if (cause instanceof Interrupted) return 130
     environment.stderr.write(`grapevine-rx: ${cause instanceof Error ? cause.message : String(cause)}\n`)
     return cause instanceof UsageError || cause instanceof ConfigError ? 2 : 1
   }

@@ -3,8 +3,6 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../api/options/parse.js'
 import { type AddCommand, collect, integerIn, numberIn, parseAssignment, UsageError } from '../command.js'
 import { CpuCost } from '../simulate/measures.js'
-import { checkMemory, missingNodeFlags } from '../simulate/memory.js'
-import { progressBar } from '../simulate/progress-bar.js'
 import { summaryOf, table } from '../simulate/report.js'
 import { runSimulation } from '../simulate/run.js'
 import { defaultSetup, simulatedOptions, type SimulationSetup } from '../simulate/setup.js'
@@ -22,19 +20,20 @@ Examples:
   grapevine-rx simulate --loss 0.25 --option pauseToleranceMs=10000
   grapevine-rx simulate --nodes 300 --split-s 40 --split-share 0.1 --crashes 0`
 
-export const simulate: AddCommand = (program, { stdout, stderr, signal, restartWith }) =>
+/** Each node knows all others, so the memory grows with the square of their number. */
+const maxNodes = 1000
+
+export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }) =>
   withSimulationFlags(program.command('simulate'))
     .summary('try a configuration on a simulated cluster')
     .description(description)
     .addHelpText('after', examples)
-    .action(async (flags: SimulationFlags) => {
+    .action((flags: SimulationFlags) => {
       const setup = setupOf(flags)
-      checkMemory(setup.nodes)
-      const nodeFlags = missingNodeFlags(setup.nodes)
-      if (nodeFlags.length > 0 && restartWith !== undefined) return restartWith(nodeFlags)
-      const { show, clear } = progressBar(stderr)
+      releaseSignals?.()
+      const onPhase = (phase: string): void => void (stderr.isTTY === true && stderr.write(`${phase} ...\n`))
       const idleCpu = new CpuCost()
-      const measures = await runSimulation(setup, { progress: show, signal, idleCpu }).finally(clear)
+      const measures = runSimulation(setup, { onPhase, idleCpu })
       stdout.write(
         flags.json ? `${JSON.stringify(summaryOf(setup, measures), null, 2)}\n` : table(setup, measures, idleCpu),
       )
@@ -62,10 +61,9 @@ export const withSimulationFlags = (command: Command): Command => {
     )
     .option('--json', 'print one JSON document instead of the table')
     .optionsGroup('Simulation:')
-    .option('--nodes <n>', 'nodes in the cluster', integerIn(2, 16_000), nodes)
+    .option('--nodes <n>', 'nodes in the cluster', integerIn(2, maxNodes), nodes)
     .option('--seed <n>', 'seed of the random numbers', integerIn(0, 2 ** 31), seed)
     .option('--repeats <n>', 'whole runs, each with the next seed', integerIn(1, 10_000), repeats)
-    .option('--settled', 'start with nodes that know each other', false)
     .option('--duration-s <s>', 'length of the idle phase', seconds, idleMs / 1000)
     .option('--writes <n>', 'writes in each run', integerIn(0, 10_000), writes)
     .option('--newcomers <n>', 'nodes that join in each run', integerIn(0, 1000), newcomers)
@@ -85,12 +83,11 @@ const linkFlags = ['latencyMs', 'jitterMs', 'loss', 'bytesPerSecond']
 
 /** Throws a `UsageError` if an `--option` is invalid. */
 export const setupOf = (flags: SimulationFlags): SimulationSetup => {
-  const { nodes, seed, repeats, settled, writes, newcomers, crashes, splitShare, inputCostMs } = flags
+  const { nodes, seed, repeats, writes, newcomers, crashes, splitShare, inputCostMs } = flags
   return {
     nodes,
     seed,
     repeats,
-    settled,
     writes,
     newcomers,
     crashes,

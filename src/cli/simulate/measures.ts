@@ -45,6 +45,9 @@ export interface Measures extends Readonly<Record<SampledMeasure, readonly Sampl
 
 export type Sample = number | undefined
 
+/** The resolution of the times that are polled: those of the start and of a split. */
+export const stepMs = 25
+
 /** Combines the measures of several runs. */
 export const combine = (runs: readonly Measures[]): Measures => {
   const entries = sampledMeasures.map((measure) => [measure, runs.flatMap((run) => run[measure])] as const)
@@ -103,9 +106,9 @@ export class CpuCost {
   }
 
   /** Runs the work, and records its CPU time. */
-  async of(nodeSeconds: number, work: () => Promise<void>): Promise<void> {
+  of(nodeSeconds: number, work: () => void): void {
     const before = process.cpuUsage()
-    await work()
+    work()
     const { user, system } = process.cpuUsage(before)
     this.#ms += (user + system) / 1000
     this.#nodeSeconds += nodeSeconds

@@ -14,8 +14,6 @@ export interface SimulationSetup {
   readonly inputCostMs: number
   /** The configuration of every node. */
   readonly options: Pick<GossipOptions, (typeof simulatedOptions)[number]>
-  /** Skips the join phase. */
-  readonly settled: boolean
   /** For how long traffic and false failures are counted while nothing else happens. */
   readonly idleMs: number
   /** Whole runs, each with the next seed. */
@@ -40,7 +38,6 @@ export const defaultSetup: SimulationSetup = {
   link: { latencyMs: 2, jitterMs: 2 },
   inputCostMs: 0,
   options: {},
-  settled: false,
   idleMs: 60_000,
   repeats: 1,
   writes: 5,

@@ -1,6 +1,5 @@
 import { type SimulatedCluster, simulatedPort } from '../../testing/simulated-cluster.js'
-import type { Measures, Sample } from './measures.js'
-import type { TimeDriver } from './time-driver.js'
+import { type Measures, type Sample, stepMs } from './measures.js'
 import type { SimulationSetup } from './setup.js'
 import type { Watcher } from './watcher.js'
 
@@ -13,12 +12,11 @@ const aftermathMs = 30_000
  * Splits the network in two for `splitMs`, then heals it. Measures how long the pairs across the split take to declare
  * each other failed, and to recover.
  */
-export const splitAndHeal = async (
+export const splitAndHeal = (
   { splitMs, splitShare, withinMs }: Pick<SimulationSetup, 'splitMs' | 'splitShare' | 'withinMs'>,
   cluster: SimulatedCluster,
   watcher: Watcher,
-  driver: TimeDriver,
-): Promise<SplitMeasures> => {
+): SplitMeasures => {
   if (splitMs === 0) return { splitHalfMs: [], splitAllMs: [], healHalfMs: [], healAllMs: [] }
   const { network, names, scheduler } = cluster
   const first = Math.max(1, Math.min(names.length - 1, Math.round(names.length * splitShare)))
@@ -30,20 +28,17 @@ export const splitAndHeal = async (
   const split = new Milestones(() => scheduler.now() - splitAtMs)
   watcher.recordSplit(sides.map((names) => names.map(peerName)))
   network.partition(...sides)
-  const passed = (): number => {
-    split.record((whole - watcher.pairsAcross) / whole)
-    return (scheduler.now() - splitAtMs) / splitMs
-  }
-  await driver.until(passed, splitMs, 'a split', [0.8, 0.8])
+  cluster.runUntil(() => split.record((whole - watcher.pairsAcross) / whole), splitMs, stepMs)
+  scheduler.advanceTo(splitAtMs + splitMs)
 
   const apart = whole - watcher.pairsAcross
   const healedAtMs = scheduler.now()
   const healed = new Milestones(() => scheduler.now() - healedAtMs)
   watcher.recordHeal()
   network.heal()
-  const together = (): number => healed.record(apart === 0 ? 1 : 1 - (whole - watcher.pairsAcross) / apart)
-  await driver.until(together, withinMs, 'healing', [0.8, 0.8])
-  await driver.pass(aftermathMs, 'after the split', [0.8, 0.8])
+  const together = (): boolean => healed.record(apart === 0 ? 1 : 1 - (whole - watcher.pairsAcross) / apart)
+  cluster.runUntil(together, withinMs, stepMs)
+  cluster.advanceBy(aftermathMs)
   return {
     splitHalfMs: [split.halfMs],
     splitAllMs: [split.allMs],
@@ -73,9 +68,10 @@ class Milestones {
 
   constructor(private readonly passedMs: () => number) {}
 
-  record(share: number): number {
+  /** Returns whether the share has reached one. */
+  record(share: number): boolean {
     if (share >= 0.5) this.halfMs ??= this.passedMs()
     if (share >= 1) this.allMs ??= this.passedMs()
-    return share
+    return share >= 1
   }
 }

@@ -1,18 +1,12 @@
 import { runProgram } from '../../../src/cli/program.js'
-import { checkMemory, missingNodeFlags } from '../../../src/cli/simulate/memory.js'
-import { progressBar } from '../../../src/cli/simulate/progress-bar.js'
 
-const run = async (
-  line: string,
-  { isTTY = false, signal = new AbortController().signal, restartWith = jest.fn() } = {},
-) => {
+const run = async (line: string, { isTTY = false } = {}) => {
   const written = { out: '', err: '' }
   const status = await runProgram(line.split(' ').filter(Boolean), {
     version: '1.2.3',
     stdout: { write: (text: string) => (written.out += text) },
-    stderr: { isTTY, columns: 60, write: (text: string) => (written.err += text) },
-    signal,
-    restartWith,
+    stderr: { isTTY, write: (text: string) => (written.err += text) },
+    signal: new AbortController().signal,
   })
   return { status, ...written }
 }
@@ -84,8 +78,8 @@ test.each([
   ['emulate', "grapevine-rx: unknown command 'emulate'"],
   ['simulate --nods 3', 'Did you mean --nodes?'],
   ['simulate --nodes', 'argument missing'],
-  ['simulate --nodes 1', 'a whole number from 2 to 16000'],
-  ['simulate --nodes 2.5', 'a whole number from 2 to 16000'],
+  ['simulate --nodes 1', 'a whole number from 2 to 1000'],
+  ['simulate --nodes 2.5', 'a whole number from 2 to 1000'],
   ['simulate --loss 2', 'a number from 0 to 1'],
   ['simulate --loss 5%', 'a number from 0 to 1'],
   ['simulate --loss=', 'a number from 0 to 1'],
@@ -98,45 +92,7 @@ test.each([
   expect(await run(line)).toEqual({ status: 2, out: '', err: expect.stringContaining(words) as string })
 })
 
-test('simulate restarts Node with more memory for a large cluster', async () => {
-  const restartWith = jest.fn()
-  expect(await run('simulate --nodes 300', { restartWith })).toEqual({ status: 0, out: '', err: '' })
-  expect(restartWith.mock.calls).toEqual([[['--max-semi-space-size=64']]])
-})
-
-test('an interrupted simulation clears its progress bar and exits with 130', async () => {
-  const signal = AbortSignal.abort()
-  const { status, out, err } = await run('simulate --nodes 60 --repeats 20', { isTTY: true, signal })
-  expect({ status, out }).toEqual({ status: 130, out: '' })
-  expect(err.endsWith('\r\u001b[2K')).toBe(true)
-})
-
-test('the progress bar shows the share, the elapsed time and the phase', () => {
-  const written: string[] = []
-  const terminal = { isTTY: true, columns: 60, write: (text: string) => written.push(text) }
-  let nowMs = 0
-  const bar = progressBar(terminal, () => nowMs)
-  nowMs = 65_000
-  bar.show(0.5, 'crashes')
-  expect(written.at(-1)).toBe(`\r\u001b[2K${'█'.repeat(12)}${'░'.repeat(12)}  50 %  1:05  crashes`)
-})
-
-describe('memory', () => {
-  const gigabyte = 1e9
-
-  test('a cluster that is too large for the machine is refused at once', () => {
-    expect(() => checkMemory(1000, 16 * gigabyte)).not.toThrow()
-    expect(() => checkMemory(10_000, 24 * gigabyte)).not.toThrow()
-    expect(() => checkMemory(20_000, 24 * gigabyte)).toThrow(
-      /^20000 nodes take about 72 GB of memory, as each of them knows all others; this machine has 24 GB, enough for 11\d{3} nodes$/,
-    )
-  })
-
-  test('a large simulation asks for the heap flags that Node lacks', () => {
-    const flags = (nodes: number, given: string[] = []) => missingNodeFlags(nodes, given, 4 * gigabyte, 24 * gigabyte)
-    expect(flags(100)).toEqual([])
-    expect(flags(1000)).toEqual(['--max-semi-space-size=64'])
-    expect(flags(10_000)).toEqual(['--max-old-space-size=12491', '--max-semi-space-size=64'])
-    expect(flags(1000, flags(1000) as string[])).toEqual([])
-  })
+test('simulate shows its phases on a terminal', async () => {
+  const { err } = await run(`${quick} --repeats 2`, { isTTY: true })
+  expect(err).toMatch(/^seed 3: start \.\.\.\nseed 3: idle [^]*seed 4: start/)
 })

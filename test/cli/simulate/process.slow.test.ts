@@ -1,6 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { constants } from 'node:os'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
 
@@ -28,24 +27,15 @@ test('a closed pipe ends the program with one sentence', async () => {
   expect({ status, complaint }).toEqual({ status: 1, complaint: 'grapevine-rx: the reader closed the output\n' })
 })
 
-describe('after a restart with more memory', () => {
-  let other: number | undefined
-  afterEach(() => killIfRunning(other))
-
-  test.each(['SIGHUP', 'SIGTERM', 'SIGINT'] as const)('%s ends the parent and the child process', async (signal) => {
-    const program = run('test/cli/simulate/fixtures/respawns.ts')
-    const [pid] = (await once(program.stdout, 'data')) as [Buffer]
-    other = Number(pid.toString())
-    program.kill(signal)
-    // The output closes only when both processes have ended.
-    expect(await statusOf(program)).toBe(128 + constants.signals[signal])
+test.each(['SIGINT', 'SIGTERM'] as const)('%s ends a simulation, although it blocks the event loop', async (signal) => {
+  const asTerminal = 'data:text/javascript,process.stderr.isTTY=true'
+  const line = 'src/cli/grapevine-rx.ts simulate --nodes 10 --repeats 10000'.split(' ')
+  const program = spawn(process.execPath, ['--import', 'tsx', '--import', asTerminal, ...line], {
+    cwd: root,
+    timeout: 50_000,
+    killSignal: 'SIGKILL',
   })
+  await once(program.stderr, 'data') // the first phase has begun
+  program.kill(signal)
+  expect(await once(program, 'exit')).toEqual([null, signal])
 })
-
-const killIfRunning = (pid: number | undefined): void => {
-  try {
-    if (pid !== undefined) process.kill(pid, 'SIGKILL')
-  } catch {
-    // the process has already ended
-  }
-}

@@ -1,12 +1,11 @@
 import { coreShare, CpuCost, median, quantile } from '../../../src/cli/simulate/measures.js'
-import { Interrupted } from '../../../src/cli/simulate/time-driver.js'
 import { defaultSetup, describeSetup, type SimulationSetup } from '../../../src/cli/simulate/setup.js'
 import { runSimulation } from '../../../src/cli/simulate/run.js'
 
 const small: SimulationSetup = { ...defaultSetup, nodes: 12, idleMs: 10_000, writes: 3, newcomers: 2, crashes: 2 }
 
-test('a simulation takes all samples, and an event reaches half of the nodes before all', async () => {
-  const measures = await runSimulation(small)
+test('a simulation takes all samples, and an event reaches half of the nodes before all', () => {
+  const measures = runSimulation(small)
   expect(measures.allKnowAllMs).toEqual([expect.any(Number)])
   for (const [i, all] of measures.writeAllMs.entries()) {
     expect(all).toBeGreaterThanOrEqual(measures.write99Ms[i]!)
@@ -30,29 +29,20 @@ test('a simulation takes all samples, and an event reaches half of the nodes bef
   expect(measures.largestBytes).toBeGreaterThanOrEqual(measures.idleLargestBytes)
 })
 
-test('a settled cluster begins with nodes that know each other', async () => {
-  const measures = await runSimulation({ ...small, settled: true })
-  expect(measures.allKnowAllMs).toEqual([])
-  expect(measures.writeAllMs).not.toContain(undefined)
-  expect(measures.crashAllMs).not.toContain(undefined)
-  expect(measures.falseFailures).toBe(0)
-  expect(measures.largestBytes).toBeLessThan(2000) // nobody had to be told of all the others
-})
-
-test('the seed determines the measures, and each repeat uses the next seed', async () => {
+test('the seed determines the measures, and each repeat uses the next seed', () => {
   const lossy = { ...small, link: { latencyMs: 3, jitterMs: 5, loss: 0.1 } }
-  const first = await runSimulation(lossy)
-  expect(await runSimulation(lossy)).toEqual(first)
-  const second = await runSimulation({ ...lossy, seed: 2 })
+  const first = runSimulation(lossy)
+  expect(runSimulation(lossy)).toEqual(first)
+  const second = runSimulation({ ...lossy, seed: 2 })
   expect(second).not.toEqual(first)
-  const both = await runSimulation({ ...lossy, repeats: 2 })
+  const both = runSimulation({ ...lossy, repeats: 2 })
   expect(both.crashAllMs).toEqual([...first.crashAllMs, ...second.crashAllMs])
   expect(both.idleBytes).toBe(first.idleBytes + second.idleBytes)
 })
 
-test('a simulation measures the utilization of a shared core', async () => {
-  expect((await runSimulation(small)).idleBusyMs).toBe(0)
-  const measures = await runSimulation({ ...small, idleMs: 60_000, inputCostMs: 2 })
+test('a simulation measures the utilization of a shared core', () => {
+  expect(runSimulation(small).idleBusyMs).toBe(0)
+  const measures = runSimulation({ ...small, idleMs: 60_000, inputCostMs: 2 })
   // two timers and two messages a node-second, and the connections that open and close after the start
   const share = coreShare(small, measures)
   expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
@@ -60,47 +50,26 @@ test('a simulation measures the utilization of a shared core', async () => {
   expect(measures.falseFailures).toBe(0)
 })
 
-test('measuring the idle CPU time does not change the other measures', async () => {
+test('measuring the idle CPU time does not change the other measures', () => {
   const idleCpu = new CpuCost()
   expect(idleCpu.msPerNodeSecond).toBeUndefined()
-  const measures = await runSimulation(small, { idleCpu })
+  const measures = runSimulation(small, { idleCpu })
   expect(idleCpu.msPerNodeSecond).toBeGreaterThan(0)
-  expect(await runSimulation(small)).toEqual(measures)
+  expect(runSimulation(small)).toEqual(measures)
 })
 
-test('a timeout gives no sample', async () => {
-  const deaf = await runSimulation({ ...small, link: { loss: 1 }, withinMs: 2000, idleMs: 1000 })
+test('a timeout gives no sample', () => {
+  const deaf = runSimulation({ ...small, link: { loss: 1 }, withinMs: 2000, idleMs: 1000 })
   expect(deaf.allKnowAllMs).toEqual([undefined])
   expect(deaf.writeAllMs).toEqual([undefined, undefined, undefined])
   expect(median(deaf.crashAllMs)).toBeUndefined()
 })
 
-test('a report about a live node counts as a false failure', async () => {
+test('a report about a live node counts as a false failure', () => {
   const hasty = { tuning: { suspectPhi: 0.5 } }
   // Most live nodes refute a suspicion, even over bad links: it takes a loss of 90 % for some to fail.
-  const measures = await runSimulation({ ...small, settled: true, options: hasty, link: { loss: 0.9 }, crashes: 0 })
+  const measures = runSimulation({ ...small, options: hasty, link: { loss: 0.9 }, crashes: 0 })
   expect(measures.falseFailures).toBeGreaterThan(0)
-})
-
-test('a simulation can be watched and interrupted', async () => {
-  const interruption = new AbortController()
-  const seen: number[] = []
-  const progress = (share: number): void => {
-    seen.push(share)
-    if (seen.length === 3) interruption.abort()
-  }
-  const long = runSimulation({ ...small, nodes: 60, repeats: 50 }, { progress, signal: interruption.signal })
-  await expect(long).rejects.toThrow(Interrupted)
-  expect([...seen].sort((a, b) => a - b)).toEqual(seen)
-})
-
-test('a simulation can be interrupted while nodes that know each other are introduced', async () => {
-  const interruption = new AbortController()
-  const progress = (_share: number, phase: string): void => {
-    if (phase === 'introducing the nodes') interruption.abort()
-  }
-  const settled = runSimulation({ ...small, nodes: 400, settled: true }, { progress, signal: interruption.signal })
-  await expect(settled).rejects.toThrow(Interrupted)
 })
 
 test('quantiles count timeouts as the largest samples', () => {
@@ -111,8 +80,8 @@ test('quantiles count timeouts as the largest samples', () => {
   expect(median([])).toBeUndefined()
 })
 
-test('a split is detected, is not counted as a false failure, and heals', async () => {
-  const measures = await runSimulation({ ...small, splitMs: 40_000, crashes: 1 })
+test('a split is detected, is not counted as a false failure, and heals', () => {
+  const measures = runSimulation({ ...small, splitMs: 40_000, crashes: 1 })
   const [half, all] = [measures.splitHalfMs[0]!, measures.splitAllMs[0]!]
   expect(half).toBeGreaterThan(2000)
   expect(all).toBeGreaterThanOrEqual(half)
@@ -124,16 +93,16 @@ test('a split is detected, is not counted as a false failure, and heals', async 
 })
 
 test.each([0, 0.2, 1])('a split with a share of %d has at least one node on each side', async (splitShare) => {
-  const measures = await runSimulation({ ...small, splitMs: 40_000, splitShare })
+  const measures = runSimulation({ ...small, splitMs: 40_000, splitShare })
   expect(measures.splitAllMs).toEqual([expect.any(Number)])
   expect(measures.healAllMs[0]).toBeGreaterThan(0)
   expect(measures.falseFailures).toBe(0)
 })
 
-test('there are no split times without a split, or if no node detects it', async () => {
-  const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = await runSimulation(small)
+test('there are no split times without a split, or if no node detects it', () => {
+  const { splitHalfMs, splitAllMs, healHalfMs, healAllMs } = runSimulation(small)
   expect([splitHalfMs, splitAllMs, healHalfMs, healAllMs]).toEqual([[], [], [], []])
-  const short = await runSimulation({ ...small, splitMs: 1000 })
+  const short = runSimulation({ ...small, splitMs: 1000 })
   expect(short.splitHalfMs).toEqual([undefined])
   expect(short.splitAllMs).toEqual([undefined])
   expect(short.healAllMs).toEqual([0])
