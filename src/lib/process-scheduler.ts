@@ -1,4 +1,5 @@
-import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import type { SchedulerLike } from 'rxjs'
+import { TimerAction, type Timers, type Work } from './timer-action.js'
 
 /** Coalesced timers fire at multiples of this time. */
 export const slotMs = 50
@@ -19,62 +20,24 @@ export const toSlot = (delayMs: number): number => {
   return Math.round((nowMs + delayMs) / slotMs) * slotMs - nowMs
 }
 
-type Work<T> = (this: SchedulerAction<T>, state?: T) => void
-
 /**
  * A real-time scheduler. Work without a delay runs at the end of this turn of the event loop: `asyncScheduler` would wait for a
  * millisecond, and `asapScheduler` for the current callback alone. `now` returns the monotonic clock in milliseconds.
  */
-const realTime = (adjust: (delayMs: number) => number): SchedulerLike => ({
-  now: () => performance.now(),
-  schedule: <T>(work: Work<T>, delay = 0, state?: T) => new TimedAction(work, adjust).schedule(state, delay),
-})
+const realTime = (adjust: (delayMs: number) => number): SchedulerLike => {
+  const timers: Timers<{ readonly timeout?: NodeJS.Timeout; readonly immediate?: NodeJS.Immediate }> = {
+    start: (run, delayMs) =>
+      delayMs === 0 ? { immediate: setImmediate(run) } : { timeout: setTimeout(run, adjust(delayMs)) },
+    cancel: ({ timeout, immediate }) => (timeout === undefined ? clearImmediate(immediate) : clearTimeout(timeout)),
+  }
+  return {
+    now: () => performance.now(),
+    schedule: <T>(work: Work<T>, delayMs = 0, state?: T) => new TimerAction(timers, work).schedule(state, delayMs),
+  }
+}
 
 /** Coalesces timers: see `toSlot`. */
 export const processScheduler = realTime(toSlot)
 
 /** Keeps each delay as it is, for the timeouts that an application sets. */
 export const exactScheduler = realTime((delayMs) => delayMs)
-
-/** Scheduled work and its timer. Scheduling it again replaces the timer. */
-class TimedAction<T> extends Subscription implements SchedulerAction<T> {
-  #timeout: NodeJS.Timeout | undefined
-  #immediate: NodeJS.Immediate | undefined
-
-  constructor(
-    private readonly work: Work<T>,
-    private readonly adjust: (delayMs: number) => number,
-  ) {
-    super()
-  }
-
-  schedule(state?: T, delay = 0): Subscription {
-    if (this.closed) return this
-    this.#cancel()
-    const run = (): void => this.#run(state)
-    if (delay <= 0) this.#immediate = setImmediate(run)
-    else this.#timeout = setTimeout(run, this.adjust(delay))
-    return this
-  }
-
-  override unsubscribe(): void {
-    this.#cancel()
-    super.unsubscribe()
-  }
-
-  #run(state?: T): void {
-    this.#timeout = this.#immediate = undefined
-    this.work.call(this, state)
-    if (!this.#isWaiting) this.unsubscribe()
-  }
-
-  get #isWaiting(): boolean {
-    return this.#timeout !== undefined || this.#immediate !== undefined
-  }
-
-  #cancel(): void {
-    clearTimeout(this.#timeout)
-    clearImmediate(this.#immediate)
-    this.#timeout = this.#immediate = undefined
-  }
-}

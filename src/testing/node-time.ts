@@ -1,5 +1,6 @@
-import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import type { SchedulerAction, SchedulerLike, Subscription } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
+import { TimerAction, type Timers } from '../lib/timer-action.js'
 import type { SimulatedCore } from './simulated-core.js'
 
 /** The wall time, Unix ms, at which every simulation starts. */
@@ -16,6 +17,10 @@ export class NodeTime implements SchedulerLike {
   #stepMs = 0
   #paused = false
   #late: (() => void)[] = []
+  readonly #timers: Timers<Subscription> = {
+    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), delayMs / this.#rate),
+    cancel: (timer) => timer.unsubscribe(),
+  }
 
   constructor(
     private readonly scheduler: SchedulerLike,
@@ -74,12 +79,7 @@ export class NodeTime implements SchedulerLike {
   }
 
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
-    return new NodeAction(this, this.scheduler, work).schedule(state, delay)
-  }
-
-  /** @internal Converts a delay on this clock to simulation time. */
-  toSimulated(delayMs: number): number {
-    return delayMs / this.#rate
+    return new TimerAction(this.#timers, work).schedule(state, delay)
   }
 
   #monotonic(): number {
@@ -88,37 +88,5 @@ export class NodeTime implements SchedulerLike {
 
   #wall(): number {
     return simulationEpochMs + this.scheduler.now() + this.#stepMs
-  }
-}
-
-/** Scheduled work of one process. */
-class NodeAction<T> extends Subscription implements SchedulerAction<T> {
-  #timer: Subscription | undefined
-
-  constructor(
-    private readonly time: NodeTime,
-    private readonly scheduler: SchedulerLike,
-    private readonly work: (this: SchedulerAction<T>, state?: T) => void,
-  ) {
-    super()
-    this.add(() => this.#timer?.unsubscribe())
-  }
-
-  schedule(state?: T, delay = 0): Subscription {
-    if (this.closed) return this
-    this.#timer?.unsubscribe() // as in RxJS, scheduling again replaces the timer
-    const timer = this.scheduler.schedule(
-      () => this.time.whenRunning(() => this.#run(timer, state)),
-      this.time.toSimulated(Math.max(0, delay)),
-    )
-    this.#timer = timer
-    return this
-  }
-
-  /** The work may have been cancelled or rescheduled while it waited. */
-  #run(timer: Subscription, state?: T): void {
-    if (this.closed || this.#timer !== timer) return
-    this.work.call(this, state)
-    if (this.#timer === timer) this.unsubscribe()
   }
 }

@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises'
 import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
+import { TimerAction, type Timers } from '../lib/timer-action.js'
 
 /**
  * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.
@@ -13,7 +14,12 @@ import { LazyDeletionHeap } from '../core/lib/heap.js'
  * scheduler.advanceBy(3000) // 0 1 2
  */
 export class VirtualScheduler implements SchedulerLike {
-  readonly #queue = new LazyDeletionHeap<Timer>(sooner, isCurrent)
+  readonly #queue = new LazyDeletionHeap<Timer>(sooner, ({ run }) => run !== undefined)
+  readonly #timers: Timers<Timer> = {
+    start: (run, delayMs) => this.#enqueue(run, delayMs),
+    // A cancelled timer may stay in the queue for long. It must not keep a stopped node in memory.
+    cancel: (timer) => (timer.run = undefined),
+  }
   #nowMs = 0
   #enqueued = 0
   #leader: Leader | undefined
@@ -26,7 +32,7 @@ export class VirtualScheduler implements SchedulerLike {
   }
 
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
-    return new VirtualAction(this, work).schedule(state, delay)
+    return new TimerAction(this.#timers, work).schedule(state, delay)
   }
 
   /** Runs everything that is due up to then, and sets the time to it. */
@@ -65,10 +71,9 @@ export class VirtualScheduler implements SchedulerLike {
     return leader.following
   }
 
-  /** @internal Queues an action. An earlier timer of the action stays in the queue and is ignored. */
-  enqueue(action: VirtualAction<unknown>, delay: number): Timer {
+  #enqueue(run: () => void, delayMs: number): Timer {
     this.#enqueued += 1
-    const timer = { dueMs: this.now() + Math.max(0, delay), order: this.#enqueued, action }
+    const timer = { dueMs: this.now() + delayMs, order: this.#enqueued, run }
     this.#queue.push(timer)
     if (this.#leader !== undefined && this.#queue.peek() === timer) this.#setAlarm(this.#leader)
     return timer
@@ -81,7 +86,7 @@ export class VirtualScheduler implements SchedulerLike {
     this.#nowMs = Math.max(this.#nowMs, isDue ? next.dueMs : endMs)
     if (!isDue) return false
     this.#queue.pop()
-    next.action.run(next)
+    next.run?.()
     return true
   }
 
@@ -118,46 +123,7 @@ interface Leader {
 interface Timer {
   readonly dueMs: number
   readonly order: number
-  readonly action: VirtualAction<unknown>
+  run: (() => void) | undefined
 }
 
 const sooner = (a: Timer, b: Timer): boolean => a.dueMs < b.dueMs || (a.dueMs === b.dueMs && a.order < b.order)
-
-const isCurrent = (timer: Timer): boolean => timer.action.hasTimer(timer)
-
-/** Scheduled work. It may be rescheduled at any time. */
-class VirtualAction<T> extends Subscription implements SchedulerAction<T> {
-  #state: T | undefined
-  #timer: Timer | undefined
-
-  constructor(
-    private readonly scheduler: VirtualScheduler,
-    private work: ((this: SchedulerAction<T>, state?: T) => void) | undefined,
-  ) {
-    super()
-  }
-
-  /** A cancelled timer may stay in the queue for long. It must not keep a stopped node in memory. */
-  override unsubscribe(): void {
-    this.work = this.#state = undefined
-    super.unsubscribe()
-  }
-
-  schedule(state?: T, delay = 0): Subscription {
-    if (this.closed) return this
-    this.#state = state
-    this.#timer = this.scheduler.enqueue(this as VirtualAction<unknown>, delay) // as in RxJS, this replaces an earlier timer
-    return this
-  }
-
-  /** Whether this timer is still the current one. */
-  hasTimer(timer: Timer): boolean {
-    return !this.closed && this.#timer === timer
-  }
-
-  run(timer: Timer): void {
-    if (!this.hasTimer(timer)) return
-    this.work?.call(this, this.#state)
-    if (this.#timer === timer) this.unsubscribe()
-  }
-}
