@@ -1,10 +1,10 @@
+import { audit, auditTime, debounceTime, filter, merge, type Observable, Subject, takeUntil, tap, timer } from 'rxjs'
 import type { Json, MembershipEvent, Namespace, PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { compareEntries, type Entry, toStamp } from './entry.js'
 import { compareMarks, isForgettable, isOutdated, markIntervalMs, type Marks, nextMarks, noMarks } from './marks.js'
 import type { Snapshot } from './map-file.js'
 import { keys, Publication, type Summary } from './publication.js'
-import { Timers } from './timers.js'
 import type { AnyGossip } from './types.js'
 
 /** How long the first candidate waits before it publishes orphans. A newer entry, which is on its way, often replaces them. */
@@ -37,7 +37,10 @@ export class Replica {
   readonly #orphans = new Set<string>()
   readonly #own = new Publication()
   readonly #peers = new Map<PeerName, Publication>()
-  readonly #timers: Timers<'summary' | 'takeover' | 'mark'>
+  readonly #summaryRequests = new Subject<void>()
+  readonly #takeoverRequests = new Subject<void>()
+  readonly #takeoverCancellations = new Subject<void>()
+  readonly #markRequests = new Subject<void>()
   readonly #clocksAhead = new WeakSet<Publication>()
   #marks = noMarks
   /** Counts this node's publications. It starts at the time, so that an ack for an earlier process of this name does not fit. */
@@ -51,13 +54,28 @@ export class Replica {
     private readonly space: Namespace,
     private readonly listener: ReplicaListener,
   ) {
-    this.#timers = new Timers(space.scheduler)
     this.#version = toStamp(space.clock().wallMs)
   }
 
   /** Takes the entries of a file and of the peers, and follows the peers from now on. */
   start(saved: Snapshot | undefined): void {
     const { node, space } = this
+    merge(
+      this.#summaryRequests.pipe(
+        auditTime(0, space.scheduler),
+        tap(() => this.#summarize()),
+      ),
+      this.#takeoverRequests.pipe(
+        audit(() => this.#ownTurn$()),
+        tap(() => this.#takeOver()),
+      ),
+      this.#markRequests.pipe(
+        debounceTime(markIntervalMs, space.scheduler),
+        tap(() => this.#mark()),
+      ),
+    )
+      .pipe(takeUntil(node.status$.pipe(filter(({ kind }) => kind === 'stopped'))))
+      .subscribe()
     this.#marks = saved?.marks ?? noMarks
     for (const [key, entry] of saved?.entries ?? []) this.#merge(key, entry)
     this.#summarize()
@@ -72,9 +90,8 @@ export class Replica {
     space.updates$.subscribe(({ peer, key, value }) => this.#receive(peer, key, value))
     node.status$.subscribe(({ kind }) => {
       this.#hasJoined ||= kind === 'joined'
-      if (kind === 'joined') this.#markLater()
-      if (kind === 'stopped') this.#timers.close()
-      else if (this.#orphans.size > 0) this.#takeOverLater()
+      if (kind === 'joined') this.#markRequests.next()
+      if (this.#hasJoined && this.#orphans.size > 0) this.#takeoverRequests.next()
       this.#progress()
     })
   }
@@ -97,7 +114,7 @@ export class Replica {
 
   /** Asks the peers to acknowledge all that this node has published. Returns the number to pass to `holders`. */
   ask(): number {
-    if (this.#asked !== this.#version) this.#summarizeSoon()
+    if (this.#asked !== this.#version) this.#summaryRequests.next()
     return (this.#asked = this.#version)
   }
 
@@ -182,7 +199,7 @@ export class Replica {
     const current = this.#entries.get(key)
     const order = current === undefined ? 1 : compareEntries(entry, current)
     if (order > 0) return this.#replace(key, entry)
-    if (order === 0 && this.#orphans.has(key)) this.#timers.cancel('takeover') // another node is taking over: wait again
+    if (order === 0 && this.#orphans.has(key)) this.#takeoverCancellations.next() // another node is taking over: wait again
     this.#reconcile(key)
   }
 
@@ -200,15 +217,15 @@ export class Replica {
     const own = this.#own.entries.get(key)
     if (own !== undefined && (own !== entry || others.some(([name]) => name < this.node.name))) {
       this.#own.put(key, undefined)
-      this.#summarizeSoon()
+      this.#summaryRequests.next()
       this.space.delete(keys.entryPrefix + key)
     }
     const isOrphan = entry !== undefined && own !== entry && others.length === 0
-    if (isOrphan !== this.#orphans.has(key)) this.#summarizeSoon()
+    if (isOrphan !== this.#orphans.has(key)) this.#summaryRequests.next()
     if (isOrphan) this.#orphans.add(key)
     else this.#orphans.delete(key)
-    if (this.#orphans.size > 0) this.#takeOverLater()
-    else this.#timers.cancel('takeover')
+    if (this.#orphans.size === 0) this.#takeoverCancellations.next()
+    else if (this.#hasJoined) this.#takeoverRequests.next()
   }
 
   /** The peers that publish this node's entry of a key. */
@@ -217,14 +234,12 @@ export class Replica {
     return entry === undefined ? [] : [...this.#peers].filter(([, peer]) => peer.has(key, entry))
   }
 
-  #takeOverLater(): void {
-    if (!this.#hasJoined || this.#timers.has('takeover')) return
+  #ownTurn$(): Observable<unknown> {
     const { node } = this
     const candidates = node.owners(this.name).filter((name) => name === node.name || this.#peers.has(name))
     const rank = candidates.includes(node.name) ? candidates.indexOf(node.name) : candidates.length
-    this.#timers.start('takeover', firstTakeoverMs + takeoverStepMs * Math.ceil(Math.log2(rank + 1)), () =>
-      this.#takeOver(),
-    )
+    const delayMs = firstTakeoverMs + takeoverStepMs * Math.ceil(Math.log2(rank + 1))
+    return timer(delayMs, this.space.scheduler).pipe(takeUntil(this.#takeoverCancellations))
   }
 
   #takeOver(): void {
@@ -232,7 +247,7 @@ export class Replica {
     const orphans = [...this.#orphans]
     const { wallMs } = this.space.clock()
     this.#orphans.clear()
-    this.#summarizeSoon()
+    this.#summaryRequests.next()
     this.#orReport(() => {
       for (const key of orphans) {
         const entry = this.#entries.get(key)
@@ -249,12 +264,8 @@ export class Replica {
     if (published?.stamp !== entry.stamp) return undefined
     this.#own.put(key, published)
     this.#version += 1
-    this.#summarizeSoon()
+    this.#summaryRequests.next()
     return published
-  }
-
-  #summarizeSoon(): void {
-    this.#timers.start('summary', 0, () => this.#summarize())
   }
 
   #summarize(): void {
@@ -265,21 +276,17 @@ export class Replica {
 
   // Forgetting deletions
 
-  #markLater(): void {
-    this.#timers.cancel('mark')
-    this.#timers.start('mark', markIntervalMs, () =>
-      this.#adopt(
-        this.isReady ? nextMarks(this.#marks, this.#entries.values(), this.space.clock().wallMs) : this.#marks,
-      ),
-    )
+  #mark(): void {
+    const { wallMs } = this.space.clock()
+    this.#adopt(this.isReady ? nextMarks(this.#marks, this.#entries.values(), wallMs) : this.#marks)
   }
 
   #adopt(marks: Marks): void {
     const wasOutdated = isOutdated(this.#marks, marks)
     if (marks !== this.#marks) this.listener.changed()
     this.#marks = marks
-    this.#markLater()
-    this.#summarizeSoon()
+    this.#markRequests.next()
+    this.#summaryRequests.next()
     let dropped = 0
     const { wallMs } = this.space.clock()
     const isConfirmed = (key: string): boolean =>
