@@ -1,12 +1,4 @@
-import {
-  map,
-  type MonoTypeOperatorFunction,
-  Observable,
-  type Observer,
-  type OperatorFunction,
-  ReplaySubject,
-  takeUntil,
-} from 'rxjs'
+import { type MonoTypeOperatorFunction, Observable, ReplaySubject, takeUntil } from 'rxjs'
 
 type Task = () => void
 
@@ -59,32 +51,11 @@ export function inOrder<T>(): MonoTypeOperatorFunction<T> {
       // Unlike a returned subscription, this also stops a source that emits synchronously.
       const unsubscribed = new ReplaySubject<void>(1)
       subscriber.add(() => unsubscribed.next())
-      source$.pipe(takeUntil(unsubscribed)).subscribe(through(queueOf(subscriber), subscriber))
-    })
-}
-
-/**
- * Emits the current state at once, then the new state after each change of a hot source, one at a time like `inOrder`. `read` reads
- * the state; it gets the change, or `undefined` for the first emission.
- *
- * It does not combine `merge` and `inOrder`, because that takes several times the memory, and an application may follow 10,000 keys.
- */
-export function currentState<C, T>(read: (change: C | undefined) => T): OperatorFunction<C, T> {
-  return (changes$) =>
-    new Observable<T>((subscriber) => {
-      const queue = queueOf(subscriber)
-      // Inside the queue, so that the changes which a new subscriber causes wait until it has received the current state.
-      queue.run(() => {
-        subscriber.add(changes$.pipe(map((change) => read(change))).subscribe(through(queue, subscriber)))
-        subscriber.next(read(undefined))
+      const queue = new TaskQueue((cause) => subscriber.error(cause))
+      source$.pipe(takeUntil(unsubscribed)).subscribe({
+        next: (value) => queue.run(() => subscriber.next(value)),
+        error: (cause: unknown) => queue.run(() => subscriber.error(cause)),
+        complete: () => queue.run(() => subscriber.complete()),
       })
     })
 }
-
-const queueOf = (observer: Observer<never>): TaskQueue => new TaskQueue((cause) => observer.error(cause))
-
-const through = <T>(queue: TaskQueue, observer: Observer<T>): Observer<T> => ({
-  next: (value) => queue.run(() => observer.next(value)),
-  error: (cause: unknown) => queue.run(() => observer.error(cause)),
-  complete: () => queue.run(() => observer.complete()),
-})

@@ -1,6 +1,6 @@
 import { filter, merge, type Observable, take, tap } from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
-import { type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import {
   ConfigError,
   type Gossip,
@@ -59,10 +59,8 @@ export function createPresence(
   }
   if (inUse.has(gossip)) throw new LifecycleError('this node has a presence already: share it, and use several topics')
   inUse.add(gossip)
-  return new NodePresence(gossip, schema === undefined ? anyJson : valueCodecOf(schema))
+  return new NodePresence(gossip, schema === undefined ? anyValue : valueCodecOf(schema))
 }
-
-const anyJson: ValueCodec = { encode: (meta) => meta, decode: (json) => json }
 
 /** Each entry is one key of the node that tracks it. So it has one writer, and it ends with that node's generation. */
 class NodePresence<M> implements Presence<M> {

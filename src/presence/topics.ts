@@ -1,7 +1,7 @@
-import { concatMap, defer, filter, map, type Observable, Subject } from 'rxjs'
+import { concatMap, defer, filter, map, merge, type Observable, of, Subject } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { MapView, SortedMap } from '../lib/sorted-map.js'
-import { currentState, inOrder } from '../lib/in-order.js'
+import { inOrder } from '../lib/in-order.js'
 import type { PresenceChange, PresenceEntry, PresenceList } from './types.js'
 
 /** The entries of one topic, by id and then by ref. */
@@ -94,7 +94,7 @@ export class Topics<M> {
       const current = { topic, sequence: this.#sequence, entries, changes: joinsOf(entries) }
       // Earlier batches may still wait for their delivery. The current entries contain them already.
       const later$ = this.#subscribers.of$(topic).pipe(filter(({ sequence }) => sequence > current.sequence))
-      return later$.pipe(currentState((batch) => batch ?? current))
+      return merge(later$, of(current)).pipe(inOrder())
     })
   }
 

@@ -1,7 +1,9 @@
 import * as fc from 'fast-check'
 import type { GossipEnvironment } from '../../src/api/environment.js'
-import { highestScoring, rankedByScore } from '../../src/lib/rendezvous.js'
+import { rankedByScore } from '../../src/lib/rendezvous.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
+
+const highestScoring = (key: string, names: readonly string[]): string | undefined => rankedByScore(key, names)[0]
 
 const keys = Array.from({ length: 200 }, (_, i) => `job-${i}`)
 

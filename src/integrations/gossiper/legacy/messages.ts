@@ -2,6 +2,9 @@ import { isLeft } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import type { Json } from '../../../index.js'
 import { isWithinDepth } from '../../../core/lib/json.js'
+import { wireLimits } from '../../../network/wire/bytes.js'
+import { guard } from '../../../network/wire/combinators.js'
+import { integer } from '../../../network/wire/scalars.js'
 
 /**
  * One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too.
@@ -37,25 +40,13 @@ export const heartbeatKey = '__heartbeat__'
 /** The start of each line. No line of the new protocol starts like this. */
 export const linePrefix = '["msg",'
 
-/** Values may nest as deeply as in the new protocol. A much deeper value could not be relayed. */
-const maxDepth = 500
-
-const refined = <T>(name: string, is: (input: unknown) => boolean): t.Type<T> =>
-  new t.Type<T>(
-    name,
-    (input): input is T => is(input),
-    (input, context) => (is(input) ? t.success(input as T) : t.failure(input, context)),
-    t.identity,
-  )
-
 /** Far above the time in ms, at which versions begin here, and far below `Number.MAX_SAFE_INTEGER`. */
 const maxVersion = 1e15
 
-const version = refined<number>(
-  `a whole number up to ${maxVersion}`,
-  (input) => Number.isInteger(input) && (input as number) >= 0 && (input as number) <= maxVersion,
-)
-const value = refined<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWithinDepth(input, maxDepth))
+const version = integer('a version', 0, maxVersion)
+const { maxDepth } = wireLimits
+/** A much deeper value could not be relayed. */
+const value = guard<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWithinDepth(input, maxDepth))
 const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t.null])])
 const updates = t.readonlyArray(update)
 
