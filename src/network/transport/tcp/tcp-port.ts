@@ -1,15 +1,16 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
 import { BindError } from '../../../lib/errors.js'
+import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
 import { HostNames } from '../host-names.js'
 import { setIoTimeout, Watchdog } from '../timeouts.js'
 import type { TransportProblem } from '../transport.js'
 import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
-import { dial, type DialFailure } from './dial.js'
+import { dial, type DialFailure, ignoreError } from './dial.js'
 import { isBinary } from './frame.js'
-import { InboundLimits } from './inbound-limits.js'
-import { Listener } from './listener.js'
+import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
 import type { Tls } from './tls/tls.js'
 
@@ -46,7 +47,8 @@ export class TcpPort {
   readonly #dials = new Set<AbortController>()
   readonly #context: ConnectionContext
   #protocols: readonly Protocol[] = []
-  #listener: Listener | undefined
+  readonly #server = createServer({ noDelay: true }, (socket) => this.#secure(socket))
+  #binding: Promise<Address> | undefined
   #stage: 'open' | 'closing' | 'closed' = 'open'
   /** Continues `close` after the last connection has closed. */
   #emptied: (() => void) | undefined
@@ -57,9 +59,7 @@ export class TcpPort {
     private readonly tls?: Tls,
   ) {
     this.names = new HostNames(options)
-    const limits = new InboundLimits(options, (address, kind, detail) =>
-      report({ kind, address, outbound: false, refused: false, detail }),
-    )
+    const limits = new InboundLimits(options, this.#reportInbound)
     this.#context = { options, report, limits, watchdog: new Watchdog(this.#connections) }
   }
 
@@ -72,8 +72,8 @@ export class TcpPort {
   async listen(bind: Address): Promise<Address> {
     if (this.tls !== undefined) await this.#followCredentials(this.tls)
     if (this.#stage !== 'open') throw new BindError(`closed before ${formatAddress(bind)} was bound`)
-    this.#listener = new Listener(bind, this.#context, this.tls, (socket) => this.#accept(socket))
-    const bound = await this.#listener.bound
+    this.#binding = this.#bind(bind)
+    const bound = await this.#binding
     boundPorts.set(bound, this)
     return bound
   }
@@ -116,10 +116,38 @@ export class TcpPort {
     const emptied = new Promise<void>((resolve) => (this.#emptied = resolve))
     // A protocol may still dial in this turn, to send its last frames.
     setImmediate(() => this.#checkEmpty())
-    await Promise.all([this.#listener?.close(flushMs), emptied])
+    await Promise.all([this.#unbind(flushMs), emptied])
     cancelTimeout()
     this.#destroyAll()
     this.names.close()
+  }
+
+  #bind(bind: Address): Promise<Address> {
+    const server = this.#server.removeAllListeners('error').removeAllListeners('listening') // those of a failed attempt
+    return new Promise((resolve, reject) => {
+      server.on('error', (error) => {
+        reject(bindError(bind, error))
+        if (server.listening) this.#reportInbound(formatAddress(bind), 'socket-error', error.message)
+      })
+      server.on('listening', () => {
+        if (this.#stage === 'open') return resolve({ host: bind.host, port: (server.address() as AddressInfo).port })
+        server.close()
+        reject(new BindError(`closed before ${formatAddress(bind)} was bound; make a new transport to listen again`))
+      })
+      // Without `exclusive`, the workers of node:cluster would share the port.
+      server.listen({ host: bind.host, port: bind.port, exclusive: true })
+    })
+  }
+
+  /** Resolves when the port is free, or after `waitMs` if the system is still binding it. */
+  async #unbind(waitMs: number): Promise<void> {
+    this.#server.unref()
+    let timer: NodeJS.Timeout | undefined
+    const timeout = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)))
+    // A server that is closed while it resolves its host name still starts to listen.
+    await Promise.race([this.#binding, timeout]).catch(() => undefined)
+    clearTimeout(timer)
+    if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve))
   }
 
   #followCredentials(tls: Tls): Promise<void> {
@@ -132,6 +160,26 @@ export class TcpPort {
         this.report({ kind: 'credentials', address: 'tls', outbound: true, refused: false, detail }),
     })
   }
+
+  /** Accepts a socket, after the TLS handshake if the node has certificates. */
+  #secure(tcp: Socket): void {
+    const { tls } = this
+    const remote = remoteOf(tcp)
+    this.#context.limits.add(tcp.on('error', ignoreError))
+    if (tls === undefined) return this.#accept({ tcp, stream: tcp, remote })
+    tls.accept(tcp).then(
+      (secured) => this.#accept({ tcp, remote, ...secured }),
+      (cause: unknown) => {
+        tcp.destroy()
+        this.#reportInbound(remote, 'socket-error', (cause as Error).message)
+      },
+    )
+    // A client that refuses this node's certificate only closes the connection.
+    if (tls.ownFault !== undefined) this.#reportInbound(remote, 'credentials', `on this node ${tls.ownFault}`)
+  }
+
+  readonly #reportInbound = (address: string, kind: TransportProblem['kind'], detail: string): void =>
+    this.report({ kind, address, outbound: false, refused: false, detail })
 
   #accept(socket: Established): void {
     const maxFrameBytes = Math.max(0, ...this.#protocols.map(({ maxFirstFrameBytes }) => maxFirstFrameBytes))
