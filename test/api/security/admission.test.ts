@@ -1,11 +1,11 @@
-import { left } from 'fp-ts/lib/Either.js'
+import { left, right } from 'fp-ts/lib/Either.js'
 import { firstValueFrom, of } from 'rxjs'
 import { admitted, isNamed } from '../../../src/api/security/admission.js'
 import type { Admit } from '../../../src/api/options/options.js'
 import type { Received } from '../../../src/network/transport/transport.js'
-import { heard, junk, rumorFrom } from '../../support/messages.js'
+import { rumorFrom } from '../../support/messages.js'
 
-const fromB: Received = { ...heard(rumorFrom('b')), from: '10.0.0.2:40000', names: undefined }
+const fromB: Received = { from: '10.0.0.2:40000', content: right(rumorFrom('b')), reply: () => undefined }
 
 const check = (received: Received, admit?: Admit): Promise<Received> => firstValueFrom(admitted(of(received), admit))
 
@@ -15,7 +15,7 @@ test.each([[undefined], [['b']]])('without "admit", a sender with the certificat
 })
 
 test('an undecodable message keeps its own error', async () => {
-  const received = junk({ kind: 'not-json', detail: '' })
+  const received: Received = { ...fromB, content: left({ kind: 'not-json', detail: '' }) }
   expect(await check(received, () => false)).toBe(received)
 })
 
