@@ -33,5 +33,3 @@ export {
   type WithClusterOptions,
 } from './marbles/with-cluster.js'
 export type { Action, Actions } from './marbles/actions.js'
-/** A simulated network without faults, by default in real time. */
-export { memoryNetwork, type MemoryNetworkOptions } from './memory-network.js'

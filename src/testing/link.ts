@@ -1,5 +1,6 @@
-import type { SchedulerLike, Subscription } from 'rxjs'
+import { asapScheduler, type SchedulerLike, type Subscription } from 'rxjs'
 import { type Random, randomBelow } from '../core/lib/random.js'
+import { seededRandom } from '../lib/random.js'
 
 /** How a link treats the packets of the connections that cross it. */
 export interface LinkRule {
@@ -46,10 +47,10 @@ export interface Traffic {
 
 /** What the links of a simulated network need. */
 export interface LinksOptions {
-  /** Schedules the deliveries. */
-  readonly scheduler: SchedulerLike
-  /** Decides loss and jitter. */
-  readonly random: Random
+  /** Schedules the deliveries. Default `asapScheduler`, which runs in real time. */
+  readonly scheduler?: SchedulerLike
+  /** Decides loss and jitter. Default `seededRandom(1)`. */
+  readonly random?: Random
   /** The rule of all links that have none of their own. Default `perfectLink`. */
   readonly link?: Partial<LinkRule>
   /** @internal Lets the methods that take hosts take the names of nodes, too. */
@@ -84,7 +85,7 @@ export class Links {
   #groups: ReadonlyMap<string, number> | undefined
   #rule: LinkRule
 
-  constructor({ scheduler, random, link, hostOf = (name) => name }: LinksOptions) {
+  constructor({ scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name) => name }: LinksOptions) {
     this.scheduler = scheduler
     this.random = random
     this.hostOf = hostOf

@@ -23,7 +23,15 @@ interface Process<V extends object> {
   readonly gossip: GossipInstance<V>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
+  readonly known: Known
+}
+
+/** What the cluster still needs of a process after it has stopped. */
+interface Known {
   readonly nodeOptions: NodeOptions
+  address: Address
+  /** The name under which its peers know the node; `undefined` until it runs. */
+  peerName?: string
 }
 
 const clusterName = 'simulation'
@@ -54,14 +62,8 @@ export class SimulatedCluster<S extends object = Schema> {
   /** The CPU core that all nodes share. */
   readonly core: SimulatedCore
   readonly #running = new Map<string, Process<ValuesFor<S>>>()
-  /** For each prepared node, the function that binds its transport. */
-  readonly #binds = new Map<string, () => Address>()
-  /** The options of stopped nodes, for `restart`. */
-  readonly #gone = new Map<string, NodeOptions>()
-  /** The address of each node that has been prepared. */
-  readonly #addresses = new Map<string, Address>()
-  /** The name under which its peers know a node, by the name that the test gave to it. */
-  readonly #peerNames = new Map<string, string>()
+  /** The latest process of each name, also after it has stopped. */
+  readonly #known = new Map<string, Known>()
 
   constructor(private readonly cluster: SimulatedClusterOptions<S> = {}) {
     this.random = seededRandom(cluster.seed ?? 1)
@@ -118,29 +120,28 @@ export class SimulatedCluster<S extends object = Schema> {
     const watch = this.cluster.watch ?? (() => undefined)
     const environment = { transport, scheduler: time, clock: time.clock, random: this.#derived(), watch }
     const gossip = new GossipInstance<ValuesFor<S>>(config.right, environment)
-    const process = { name, gossip, time, transport, nodeOptions }
+    const known = { nodeOptions, address: { host: config.right.host, port: config.right.ports[0] ?? simulatedPort } }
+    const process = { name, gossip, time, transport, known }
+    this.#known.set(name, known)
     this.#running.set(name, process)
     // the node may also stop through its own API, or after a name conflict
     const ended = (): void => this.#ended(process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
-    const { host, ports } = config.right
-    this.#addresses.set(name, { host, port: ports[0] ?? simulatedPort })
-    this.#binds.set(name, () => bindFirstFree(ports, (port) => transport.bind(gossip.sessions(), { host, port })))
     return gossip
   }
 
   /** Starts a prepared node. If that fails, the node is removed. */
   run(name: string): void {
-    const bind = this.#binds.get(name)
-    this.#binds.delete(name)
-    if (bind === undefined) throw new Error(`${name} is not prepared, or runs already`)
+    const process = this.#running.get(name)
+    if (process === undefined || process.gossip.node !== undefined)
+      throw new Error(`${name} is not prepared, or runs already`)
+    const { gossip, transport, known } = process
+    const { host, ports } = gossip.config
     try {
-      const { gossip } = this.#process(name)
-      const bound = bind()
-      this.#addresses.set(name, bound)
-      gossip.run(bound)
-      this.#peerNames.set(name, gossip.name)
+      known.address = bindFirstFree(ports, (port) => transport.bind(gossip.sessions(), { host, port }))
+      gossip.run(known.address)
+      known.peerName = gossip.name
     } catch (cause) {
       this.crash(name)
       throw cause
@@ -201,7 +202,7 @@ export class SimulatedCluster<S extends object = Schema> {
   restart(name: string, clockOffsetMs = 0): Gossip<ValuesFor<S>> {
     const given = this.#givenName(name)
     if (this.#running.has(given)) this.crash(given)
-    return this.start(given, { ...(this.#gone.get(given) as NodeOptions<S> | undefined), clockOffsetMs })
+    return this.start(given, { ...(this.#known.get(given)?.nodeOptions as NodeOptions<S> | undefined), clockOffsetMs })
   }
 
   /** Pauses a process, like SIGSTOP. */
@@ -261,12 +262,12 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   #givenName(name: string): string {
-    if (this.#addresses.has(name)) return name
-    return [...this.#peerNames].findLast(([, peerName]) => peerName === name)?.[0] ?? name
+    if (this.#known.has(name)) return name
+    return [...this.#known].findLast(([, { peerName }]) => peerName === name)?.[0] ?? name
   }
 
   #addressOf(name: string): Address {
-    return this.#addresses.get(this.#givenName(name)) ?? { host: name, port: simulatedPort }
+    return this.#known.get(this.#givenName(name))?.address ?? { host: name, port: simulatedPort }
   }
 
   #seedOf(seed: string): string {
@@ -280,11 +281,7 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   #ended(process: Process<ValuesFor<S>>): void {
-    const { name } = process
-    if (this.#running.get(name) !== process) return
-    this.#running.delete(name)
-    this.#binds.delete(name)
-    this.#gone.set(name, process.nodeOptions)
+    if (this.#running.get(process.name) === process) this.#running.delete(process.name)
   }
 
   #derived(): Random {

@@ -24,7 +24,7 @@ export type Tap = (message: Message, from: Address, to: Address) => void
 export type Interceptor = (frame: Encoded, from: Address, to: Address) => readonly Encoded[] | undefined
 
 /**
- * A network in virtual time that behaves as TCP does. Gossip and messages travel over connections, whole, once and in order. Loss, cuts
+ * A network in memory that behaves as TCP does. Gossip and messages travel over connections, whole, once and in order. Loss, cuts
  * and partitions delay a connection, and a message is lost only when its connection ends. All rules can change while the network runs.
  *
  * A transport that listens on `0.0.0.0` or `::` receives the connections for its port on every host.
@@ -39,7 +39,7 @@ export class SimulatedNetwork extends Links {
   #tap: Tap | undefined
   #interceptor: Interceptor | undefined
 
-  constructor(options: SimulatedNetworkOptions) {
+  constructor(options: SimulatedNetworkOptions = {}) {
     super(options)
     this.encodes = options.encode === true
     this.connectTimeoutMs = options.connectTimeoutMs ?? nssocketDefaults.connectTimeoutMs

@@ -1,6 +1,6 @@
 import type { Address } from '../../src/core/lib/address.js'
 import { createGossip } from '../../src/api/create-gossip.js'
-import { memoryNetwork } from '../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
@@ -32,7 +32,7 @@ test.each([
   ['advertised', { host: '127.0.0.1', advertise: 'public.test' }],
 ])("the %s address is a copy of the transport's object", async (_, options) => {
   const bound = { host: '127.0.0.1', port: 9000 }
-  const transport = Object.assign(memoryNetwork().transport(), { listen: () => Promise.resolve(bound) })
+  const transport = Object.assign(new SimulatedNetwork().transport(), { listen: () => Promise.resolve(bound) })
   const node = createGossip({ cluster: 'test', ...options }, { transport })
   await cluster.until(node.start())
   expect(() => redirect(node.address)).toThrow(TypeError)

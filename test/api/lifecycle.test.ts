@@ -3,7 +3,7 @@ import type { Json } from '../../src/core/lib/json.js'
 import type { Gossip } from '../../src/api/types.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import { BindError, LifecycleError, NameConflictError } from '../../src/lib/errors.js'
-import { memoryNetwork } from '../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import type { Transport } from '../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../src/network/transport/tcp/transport.js'
 import { unhandledDuring } from '../support/unhandled.js'
@@ -62,7 +62,7 @@ describe('start', () => {
   })
 
   test.each(['start', 'stop'] as const)("%s with another node's transport leaves it to that node", async (method) => {
-    const transport = memoryNetwork().transport()
+    const transport = new SimulatedNetwork().transport()
     const close = jest.spyOn(transport, 'close')
     const [first, second] = [cluster.make('a', {}, { transport }), cluster.make('b', {}, { transport })]
     await first.start()
@@ -244,14 +244,14 @@ describe('a transport that cannot close', () => {
     new VirtualCluster().make(name, options, { transport })
 
   test.each(['stop', 'leave'] as const)('makes %s reject', async (end) => {
-    const node = make('a', sticking(memoryNetwork().transport()))
+    const node = make('a', sticking(new SimulatedNetwork().transport()))
     await node.start()
     await expect(node[end]()).rejects.toBe(stuck)
   })
 
   test('does not hide why a start failed', async () => {
     const cause = new BindError('no such luck')
-    const node = make('a', { ...sticking(memoryNetwork().transport()), listen: () => Promise.reject(cause) })
+    const node = make('a', { ...sticking(new SimulatedNetwork().transport()), listen: () => Promise.reject(cause) })
     await expect(node.start()).rejects.toBe(cause)
     await expect(node.stop()).rejects.toBe(stuck)
   })
@@ -261,7 +261,7 @@ describe('a transport that cannot close', () => {
     const watch = (): never => {
       throw broken
     }
-    const node = new VirtualCluster().make('a', {}, { transport: sticking(memoryNetwork().transport()), watch })
+    const node = new VirtualCluster().make('a', {}, { transport: sticking(new SimulatedNetwork().transport()), watch })
     await node.start()
     const unhandled = await unhandledDuring(() => node.set('k', 1))
     expect(unhandled).toEqual([])

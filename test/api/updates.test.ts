@@ -2,7 +2,7 @@ import { createGossip } from '../../src/api/create-gossip.js'
 import type { Json } from '../../src/core/lib/json.js'
 import type { Update } from '../../src/api/types.js'
 import { seededRandom } from '../../src/lib/random.js'
-import { memoryNetwork } from '../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../src/testing/simulated-network.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
 let cluster: VirtualCluster
@@ -121,7 +121,7 @@ describe('updates$', () => {
     for (let inMs = 1; inMs < 20; inMs++) {
       let nowMs = 1_700_000_000_000
       const clock = () => ({ monotonicMs: nowMs, wallMs: nowMs++ }) // each look takes a millisecond
-      const gossip = createGossip({ cluster: 'test' }, { clock, transport: memoryNetwork().transport() })
+      const gossip = createGossip({ cluster: 'test' }, { clock, transport: new SimulatedNetwork().transport() })
       gossip.set('lease', 'me', nowMs + inMs)
       await expect(gossip.start()).resolves.toBeUndefined()
       await gossip.stop()

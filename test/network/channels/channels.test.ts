@@ -16,7 +16,7 @@ import {
 import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
-import { memoryNetwork } from '../../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import { reservePorts } from '../../support/ports.js'
 import { makeAuthority } from '../security/certificates.js'
 import { cleanUp, closeAll, next, rawClient, rawServer } from '../transport/sockets.js'
@@ -83,7 +83,7 @@ const proxyTo = async (target: Address) => {
 }
 
 /** It has no TCP port, so channels open their own. */
-const custom = (): Transport => wrapped(memoryNetwork().transport())
+const custom = (): Transport => wrapped(new SimulatedNetwork().transport())
 
 const wrapped = ({ listen, send, close, received$, problems$ }: Transport): Transport => ({
   listen,

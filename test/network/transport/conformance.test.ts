@@ -2,7 +2,7 @@
 import { lastValueFrom, merge, toArray } from 'rxjs'
 import { type Address, BindError, nssocketTransport, type TlsCredentials, type Transport } from '../../../src/index.js'
 import type { Keyring } from '../../../src/network/security/keyring.js'
-import { memoryNetwork } from '../../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import { makeAuthority } from '../security/certificates.js'
 import { jsonCodec, keyring, testSessions } from './json-codec.js'
 import { message } from './messages.js'
@@ -12,7 +12,7 @@ afterEach(closeAll)
 
 // Some tests use a port again after closing it. No other test binds this address, which only Linux has.
 const host = process.platform === 'linux' ? '127.0.31.1' : '127.0.0.1'
-const memory = memoryNetwork({ encode: true, latencyMs: 2 })
+const memory = new SimulatedNetwork({ encode: true, link: { latencyMs: 2 } })
 
 let tls: TlsCredentials
 beforeAll(async () => (tls = await (await makeAuthority()).issue('peer')))

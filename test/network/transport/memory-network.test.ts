@@ -1,6 +1,6 @@
 import { VirtualTimeScheduler } from 'rxjs'
 import { BindError } from '../../../src/lib/errors.js'
-import { memoryNetwork } from '../../../src/testing/memory-network.js'
+import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import type { Received, TransportProblem } from '../../../src/network/transport/transport.js'
 import { testSessions } from './json-codec.js'
 import { message } from './messages.js'
@@ -9,7 +9,7 @@ const bind = { host: '10.0.0.1', port: 9000 }
 
 test('messages arrive after the handshake and the latency, in virtual time', async () => {
   const scheduler = new VirtualTimeScheduler()
-  const network = memoryNetwork({ scheduler, latencyMs: 5 })
+  const network = new SimulatedNetwork({ scheduler, link: { latencyMs: 5 } })
   const [a, b] = [network.transport(), network.transport()]
   await a.listen(testSessions(), bind)
   const to = await b.listen(testSessions(), { host: '10.0.0.2', port: 9000 })
@@ -27,7 +27,7 @@ test('messages arrive after the handshake and the latency, in virtual time', asy
 test('the memory network delivers the same object, unless it encodes messages', async () => {
   for (const encode of [false, true]) {
     const scheduler = new VirtualTimeScheduler()
-    const network = memoryNetwork({ scheduler, encode })
+    const network = new SimulatedNetwork({ scheduler, encode })
     const a = network.transport()
     const address = await a.listen(testSessions(), bind)
     const received: Received[] = []
@@ -43,9 +43,9 @@ test('the memory network delivers the same object, unless it encodes messages', 
 
 test('two memory networks are separate, and a wildcard listener is reached at any host', async () => {
   const scheduler = new VirtualTimeScheduler()
-  const one = memoryNetwork({ scheduler })
+  const one = new SimulatedNetwork({ scheduler })
   const [a, b] = [one.transport(), one.transport()]
-  const stranger = memoryNetwork({ scheduler }).transport()
+  const stranger = new SimulatedNetwork({ scheduler }).transport()
   await a.listen(testSessions(), bind)
   await b.listen(testSessions(), { host: '0.0.0.0', port: 9001 })
   await stranger.listen(testSessions(), { host: '10.0.0.9', port: 9002 })
