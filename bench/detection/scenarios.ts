@@ -31,10 +31,10 @@ export class Scenarios {
     const cluster = (this.cluster = clusterOf(seed, setup))
     for (let i = 0; i < size; i++) {
       const name = `n${i}`
-      cluster.start(name, { seeds: [], options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
+      cluster.start(name, { options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
       cluster.advanceBy(Math.round((2000 * cluster.random()) / size)) // real nodes do not have their rounds at the same moment
     }
-    cluster.introduce()
+    cluster.settle()
     cluster.advanceBy(20_000)
   }
 

@@ -9,7 +9,6 @@ import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { Gossip, NodeStatus } from '../api/types.js'
 import { seededRandom } from '../lib/random.js'
-import { introductionsAmong } from './introductions.js'
 import { NodeTime } from './node-time.js'
 import type { NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
 import { SimulatedCore } from './simulated-core.js'
@@ -34,7 +33,7 @@ interface Known {
   peerName?: string
 }
 
-const clusterName = 'simulation'
+const settleWithinMs = 60_000
 
 /** The port of a simulated node, unless its options set another. Its host is its name. */
 export const simulatedPort = 7000
@@ -110,7 +109,7 @@ export class SimulatedCluster<S extends object = Schema> {
     time.step(clockOffsetMs)
     const transport = this.network.transport(time)
     const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map((seed) => this.#seedOf(seed))
-    const place = { cluster: clusterName, host: name, port: simulatedPort, seeds }
+    const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds }
     const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
     // The simulated machine has one address, which is the name of the node.
     if (isWildcard(options.host ?? name)) options.host = name
@@ -164,25 +163,12 @@ export class SimulatedCluster<S extends object = Schema> {
     return gossips as { -readonly [I in keyof N]: Gossip<ValuesFor<S>> }
   }
 
-  /**
-   * Makes all running nodes know each other at once. This skips the join phase, whose cost grows with the square of the
-   * cluster size.
-   */
-  introduce(): void {
-    Array.from(this.introductions())
-  }
-
-  /** Like `introduce`, but yields after each node, so that the caller can interrupt it. */
-  *introductions(): Generator<string> {
-    const { names } = this
-    const members = names.map((name) => ({ node: this.node(name), nowMs: this.time(name).now() }))
-    const { cluster = clusterName } = this.cluster.options ?? {}
-    for (const [i, message] of introductionsAmong(members, cluster).entries()) {
-      const name = names[i] as string
-      // as if with a certificate, so that the node does not have to confirm hearsay
-      this.#process(name).transport.inject(message, message.sender.address, [message.sender.name])
-      yield name
-    }
+  /** Advances time until all running nodes know each other. Throws if they do not after a minute. */
+  settle(): void {
+    const others = this.names.length - 1
+    const isSettled = (): boolean => this.names.every((name) => this.node(name).peers.live.size === others)
+    if (this.runUntil(isSettled, settleWithinMs) !== undefined) return
+    throw new Error(`the nodes do not know each other after ${settleWithinMs / 1000} s: let them reach a seed`)
   }
 
   /** Kills a process. It sends no goodbye, and loses its unsent writes. */

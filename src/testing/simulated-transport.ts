@@ -1,4 +1,3 @@
-import { right } from 'fp-ts/lib/Either.js'
 import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import type { Message } from '../core/state/messages/message.js'
@@ -103,14 +102,6 @@ export class SimulatedTransport implements Transport {
   /** Resets all open connections of this process. The messages in transit are lost, and both ends notice the reset. */
   resetConnections(): void {
     for (const socket of this.#sockets) socket.reset()
-  }
-
-  /** @internal Hands the process a message without a connection. `names` are those of the sender's certificate. */
-  inject(message: Message, from: Address, names: readonly string[]): void {
-    const reply = (answer: Message): void => this.send(from, answer)
-    this.time.whenRunning(() =>
-      this.#received.next({ from: formatAddress(from), content: right(message), names, reply }),
-    )
   }
 
   #socket(bound: Address, to: Address): SimulatedSocket {

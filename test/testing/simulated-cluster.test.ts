@@ -47,28 +47,13 @@ describe('starting', () => {
     expect([a.peers.size, b.peers.size]).toEqual([1, 1])
   })
 
-  it('with introduce() gives each node all peers and their values', () => {
+  it('with settle() advances time until all nodes know each other', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
     const nodes = cluster.startMany(['a', 'b', 'c'])
-    const events = nodes.map(eventsOf)
-    nodes[0].set('k', 1, cluster.scheduler.now() + 60_000 + simulationEpochMs)
-    cluster.introduce()
-    expect(events[1]!.sort()).toEqual(['joined a:7000', 'joined c:7000'])
-    for (const node of nodes) expect(node.peers.size).toBe(2)
-    expect(nodes[2].value('a:7000', 'k')).toBe(1)
-    expect(differences(cluster)).toEqual([])
-    cluster.introduce()
-    expect(events[1]).toHaveLength(2)
-  })
-
-  it('introduces the nodes of a cluster that has a name of its own', () => {
-    const cluster: SimulatedCluster = new SimulatedCluster({ options: { cluster: 'orders' } })
-    const nodes = cluster.startMany(['a', 'b', 'c'])
-    const diagnostics: unknown[] = []
-    for (const { diagnostics$ } of nodes) diagnostics$.subscribe((diagnostic) => diagnostics.push(diagnostic))
-    cluster.introduce()
+    cluster.settle()
     expect(nodes.map(({ peers }) => peers.size)).toEqual([2, 2, 2])
-    expect(diagnostics).toEqual([])
+    cluster.start('stranger', { seeds: [] })
+    expect(() => cluster.settle()).toThrow('do not know each other after 60 s')
   })
 
   it('lets the application call start() on a node that already runs', async () => {

@@ -60,9 +60,6 @@ interface Watched {
 /** A column lasts until just before the next one. */
 const withinColumn = 1 - 1e-9
 
-/** The time limit for the nodes to discover each other. */
-const settleWithinMs = 120_000
-
 /**
  * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
  * advances to the end of the longest diagram. A mismatch throws an `Error` that shows both diagrams.
@@ -83,7 +80,7 @@ export const withCluster = <S extends object = Schema>(
 ): void => {
   const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
   cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
-  if (settled) settle(cluster)
+  if (settled) cluster.settle()
   const testScheduler = new TestScheduler(() => undefined) // `judge` compares the events
   const failures = testScheduler.run(({ flush }) => {
     const following = cluster.follow(testScheduler, Infinity)
@@ -155,15 +152,6 @@ const readStage = <S extends object>(
 
 const isPromise = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && typeof (value as Partial<PromiseLike<unknown>>).then === 'function'
-
-const settle = (cluster: Pick<SimulatedCluster, 'names' | 'node' | 'runUntil'>): void => {
-  const others = cluster.names.length - 1
-  const known = (): boolean => cluster.names.every((name) => cluster.node(name).peers.live.size === others)
-  if (cluster.runUntil(known, settleWithinMs) !== undefined) return
-  throw new Error(
-    `the nodes do not know each other after ${settleWithinMs / 1000} s: let them reach a seed, or set settled: false`,
-  )
-}
 
 const judge = (watch: Watched, columnMs: number): string | undefined => {
   const { label, received, expected } = watch
