@@ -18,7 +18,7 @@ export class NodeTime implements SchedulerLike {
   #paused = false
   #late: (() => void)[] = []
   readonly #timers: Timers<Subscription> = {
-    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), delayMs / this.#rate),
+    start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
     cancel: (timer) => timer.unsubscribe(),
   }
 
@@ -80,6 +80,11 @@ export class NodeTime implements SchedulerLike {
 
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
     return new TimerAction(this.#timers, work).schedule(state, delay)
+  }
+
+  /** @internal Converts a delay on this clock to simulation time. */
+  toSimulated(delayMs: number): number {
+    return delayMs / this.#rate
   }
 
   #monotonic(): number {

@@ -33,7 +33,7 @@ interface Known {
   peerName?: string
 }
 
-const settleWithinMs = 60_000
+const settleWithinMs = 120_000
 
 /** The port of a simulated node, unless its options set another. Its host is its name. */
 export const simulatedPort = 7000
@@ -163,7 +163,7 @@ export class SimulatedCluster<S extends object = Schema> {
     return gossips as { -readonly [I in keyof N]: Gossip<ValuesFor<S>> }
   }
 
-  /** Advances time until all running nodes know each other. Throws if they do not after a minute. */
+  /** Advances time until all running nodes know each other. Throws if they do not after two minutes. */
   settle(): void {
     const others = this.names.length - 1
     const isSettled = (): boolean => this.names.every((name) => this.node(name).peers.live.size === others)

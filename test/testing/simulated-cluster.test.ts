@@ -53,7 +53,7 @@ describe('starting', () => {
     cluster.settle()
     expect(nodes.map(({ peers }) => peers.size)).toEqual([2, 2, 2])
     cluster.start('stranger', { seeds: [] })
-    expect(() => cluster.settle()).toThrow('do not know each other after 60 s')
+    expect(() => cluster.settle()).toThrow('do not know each other after 120 s')
   })
 
   it('lets the application call start() on a node that already runs', async () => {
