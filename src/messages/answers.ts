@@ -2,7 +2,7 @@ import { firstValueFrom, isObservable, Observable, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { box, type Question } from './envelope.js'
-import { type Context, maxTimeoutMs } from './environment.js'
+import { type MessagesContext, maxTimeoutMs } from './environment.js'
 import { full, type Outbox } from './outbox.js'
 import type { RequestError } from './requests.js'
 import type { Caller } from './types.js'
@@ -55,7 +55,7 @@ export class Answers {
   readonly #callers = new Map<PeerName, Calls>()
 
   constructor(
-    private readonly context: Context,
+    private readonly context: MessagesContext,
     private readonly outbox: Outbox,
   ) {}
 

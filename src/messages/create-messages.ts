@@ -9,7 +9,7 @@ import type { ChannelOptions, Channels } from '../network/channels/channel.js'
 import type { Handler } from './answers.js'
 import { Directory } from './directory.js'
 import { maxEnvelopeBytes, maxFrameBytes } from './envelope.js'
-import { connectToSelf, type Context, schedulerOf, type Settings } from './environment.js'
+import { connectToSelf, type MessagesContext, schedulerOf, type Settings } from './environment.js'
 import { Losses } from './losses.js'
 import { allPeers, MessageNode } from './node.js'
 import { anyNode } from './requests.js'
@@ -86,7 +86,7 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
   await gossip.start()
   const keys = gossip.namespace('messages')
   const scheduler = schedulerOf(keys)
-  const report: Context['report'] = (diagnostic) => keys.report(diagnostic)
+  const report: MessagesContext['report'] = (diagnostic) => keys.report(diagnostic)
   const accept: ChannelOptions['accept'] = (channel) => node.inbox.accept(channel)
   const connect: Channels['connect'] = (peer, at, events) =>
     peer === gossip.name ? connectToSelf(peer, events, accept, scheduler) : channels.connect(peer, at, events)

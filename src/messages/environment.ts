@@ -23,7 +23,7 @@ export interface Settings {
 }
 
 /** What all parts of one node's messages share. */
-export interface Context extends Settings {
+export interface MessagesContext extends Settings {
   readonly gossip: Pick<Gossip, 'name' | 'address' | 'suspect' | 'status$' | 'delayLeave'>
   readonly directory: Directory
   readonly losses: Losses

@@ -5,7 +5,7 @@ import type { PeerName } from '../index.js'
 import type { Channel, ChannelEvents } from '../network/channels/channel.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
 import { type Content, encode, type Envelope, envelopesIn, frameOf, fullFrameBytes } from './envelope.js'
-import type { Context } from './environment.js'
+import type { MessagesContext } from './environment.js'
 
 /** What the inbox tells the node. */
 export interface InboxEvents {
@@ -21,7 +21,7 @@ interface Progress {
   messages: number
 }
 
-interface Sender {
+interface SendingEndpoint {
   readonly key: string
   readonly endpoint: Endpoint
   readonly progress: Progress
@@ -30,7 +30,7 @@ interface Sender {
 interface Connection {
   readonly channel: Channel
   /** `undefined` before the hello. */
-  sender: Sender | undefined
+  sender: SendingEndpoint | undefined
   /** Waits for the hello, and later for the time to confirm. */
   timer: Subscription | undefined
   unconfirmedBytes: number
@@ -53,7 +53,7 @@ export class Inbox {
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
 
   constructor(
-    private readonly context: Context,
+    private readonly context: MessagesContext,
     private readonly events: InboxEvents,
   ) {
     context.directory.forgotten$.subscribe(({ peer, endpointId }) => this.#progress.delete(keyOf(peer, endpointId)))

@@ -12,7 +12,7 @@ export type {
   Gap,
   LostMessage,
   Messages,
-  Received,
+  ReceivedMessage,
   RequestHandler,
   RequestOptions,
   StreamHandler,

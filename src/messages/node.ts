@@ -4,11 +4,11 @@ import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { messageOf } from '../lib/show.js'
 import { Answers } from './answers.js'
 import { box, type Content } from './envelope.js'
-import type { Context } from './environment.js'
+import type { MessagesContext } from './environment.js'
 import { Inbox } from './inbox.js'
 import { Outbox } from './outbox.js'
 import { Requests } from './requests.js'
-import type { Received } from './types.js'
+import type { ReceivedMessage } from './types.js'
 
 /** The target of a broadcast. */
 export const allPeers = Symbol('all peers')
@@ -27,7 +27,7 @@ export class MessageNode {
   readonly requests: Requests
   readonly answers: Answers
   readonly #outbox: Outbox
-  readonly #subscribed = new KeyedSubject<Received<unknown>>()
+  readonly #subscribed = new KeyedSubject<ReceivedMessage<unknown>>()
   readonly #closed = new Subject<never>()
   readonly #subscriptions = new Subscription()
   /** From when on the peers know that this node drains. */
@@ -39,7 +39,7 @@ export class MessageNode {
   /** Completes when the node has released everything. */
   readonly closed$ = this.#closed.asObservable()
 
-  constructor(private readonly context: Context) {
+  constructor(private readonly context: MessagesContext) {
     const interrupted = (peer: PeerName, detail: string): void => {
       this.#outbox.send(peer, ['reset', this.answers.lastIdOf(peer)])
       this.requests.failAll(peer, detail)
@@ -74,7 +74,7 @@ export class MessageNode {
     return this.#state === 'open'
   }
 
-  of$(topic: string): Observable<Received<unknown>> {
+  of$(topic: string): Observable<ReceivedMessage<unknown>> {
     this.context.topics.check(topic)
     return new Observable((subscriber) => {
       if (this.#state === 'closed') return subscriber.complete()
@@ -173,7 +173,7 @@ export class MessageNode {
   }
 
   /** Reports a value that does not fit the schema. */
-  #decode(peer: PeerName, topic: string, value: unknown): Received<unknown> | undefined {
+  #decode(peer: PeerName, topic: string, value: unknown): ReceivedMessage<unknown> | undefined {
     try {
       return { peer, value: this.context.topics.decode(topic, value) }
     } catch (cause) {

@@ -4,7 +4,7 @@ import { type PeerName, ValueError } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
 import { type Content, encode, type Encoded, frameOf } from './envelope.js'
-import type { Context } from './environment.js'
+import type { MessagesContext } from './environment.js'
 import type { Cause } from './losses.js'
 import { Outgoing } from './outgoing.js'
 import { type Entry, type Parcel, Queue } from './queue.js'
@@ -41,7 +41,7 @@ export class Outbox {
   #isClosed = false
 
   constructor(
-    private readonly context: Context,
+    private readonly context: MessagesContext,
     private readonly events: OutboxEvents,
   ) {
     context.directory.changes$.subscribe((peer) => this.#follow(peer))

@@ -5,7 +5,7 @@ import type { PeerName } from '../index.js'
 import type { Channel } from '../network/channels/channel.js'
 import type { Endpoint } from './directory.js'
 import { encode, envelopesIn, frameOf } from './envelope.js'
-import type { Context } from './environment.js'
+import type { MessagesContext } from './environment.js'
 import type { Queue } from './queue.js'
 
 /** What a sender tells the outbox. */
@@ -59,7 +59,7 @@ export class Outgoing {
     readonly peer: PeerName,
     readonly queue: Queue,
     private readonly queueId: number,
-    private readonly context: Context,
+    private readonly context: MessagesContext,
     private readonly events: OutgoingEvents,
   ) {}
 

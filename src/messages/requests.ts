@@ -3,7 +3,7 @@ import { BoundedMap } from '../core/lib/bounded-map.js'
 import { GossipError, type PeerName, ValueError } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { type Box, box, type Reply } from './envelope.js'
-import { type Context, maxTimeoutMs } from './environment.js'
+import { type MessagesContext, maxTimeoutMs } from './environment.js'
 import { full, type Outbox } from './outbox.js'
 import type { Entry } from './queue.js'
 
@@ -69,7 +69,7 @@ export class Requests {
   #isClosed = false
 
   constructor(
-    private readonly context: Context,
+    private readonly context: MessagesContext,
     private readonly outbox: Outbox,
   ) {}
 

@@ -3,7 +3,7 @@ import type { PeerName } from '../index.js'
 import type { AnswerOf, MessageSchema, QuestionOf } from './topics.js'
 
 /** A message that has arrived. */
-export interface Received<T> {
+export interface ReceivedMessage<T> {
   /** The sender. */
   readonly peer: PeerName
   readonly value: T
@@ -78,7 +78,7 @@ export interface Messages {
   readonly gaps$: Observable<Gap>
 
   /** The messages about a topic. Hot, no replay; completes when the node stops. */
-  of$<T = unknown>(topic: string): Observable<Received<T>>
+  of$<T = unknown>(topic: string): Observable<ReceivedMessage<T>>
   /**
    * Sends to one peer, or to this node by its own name. The message waits up to 3 s for gossip to list a new peer. A list of peers is
    * a broadcast to these only: the node encodes the value once.
@@ -145,7 +145,7 @@ export interface Messages {
 
 /** {@link Messages} whose topics and values a schema describes. */
 export interface TypedMessages<S extends MessageSchema> extends Pick<Messages, 'peers$' | 'lost$' | 'gaps$' | 'close'> {
-  of$<K extends keyof S & string>(topic: K): Observable<Received<QuestionOf<S[K]>>>
+  of$<K extends keyof S & string>(topic: K): Observable<ReceivedMessage<QuestionOf<S[K]>>>
   send<K extends keyof S & string>(peer: PeerName | readonly PeerName[], topic: K, value: QuestionOf<S[K]>): void
   broadcast<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): void
   sendPaced<K extends keyof S & string>(peer: PeerName, topic: K, value: QuestionOf<S[K]>): Promise<void>

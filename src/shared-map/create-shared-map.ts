@@ -27,7 +27,7 @@ import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 import { MapFile } from './map-file.js'
 import { keys } from './publication.js'
-import { Replica } from './replica.js'
+import { MapCopy } from './map-copy.js'
 import type { AnyGossip, ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
 import { Values } from './values.js'
 
@@ -86,19 +86,19 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
   const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
   const values = new Values(name, space, schema)
   const progress = new Subject<void>()
-  const replica: Replica = new Replica(name, gossip, space, {
+  const copy: MapCopy = new MapCopy(name, gossip, space, {
     changed: (key) => {
       file?.changed()
-      if (key !== undefined) values.update(key, replica.get(key))
+      if (key !== undefined) values.update(key, copy.get(key))
     },
     progressed: () => progress.next(),
   })
-  const file = path === undefined ? undefined : new MapFile(path, name, space, () => replica.snapshot(), stopped$)
-  replica.start(file?.load())
+  const file = path === undefined ? undefined : new MapFile(path, name, space, () => copy.snapshot(), stopped$)
+  copy.start(file?.load())
   stopped$.subscribe(() => values.complete())
   gossip.delayLeave(`the shared map "${name}"`, () => {
     if (file?.isBehind === true) file.save().catch(() => undefined) // the file reports its errors
-    return !replica.handOver() || file?.isBehind === true
+    return !copy.handOver() || file?.isBehind === true
   })
 
   /** Emits now, and whenever the readiness or the holders may have changed. */
@@ -116,20 +116,20 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
         `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
       )
     }
-    const asked = replica.ask()
+    const asked = copy.ask()
     const fail = (reason: string, cause?: unknown): never => {
       throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
     }
-    const holders$ = progress$.pipe(map(() => replica.holders(asked)))
+    const holders$ = progress$.pipe(map(() => copy.holders(asked)))
     const confirmed$ = holders$.pipe(
-      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (replica.isReady ? staying : Infinity))),
+      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (copy.isReady ? staying : Infinity))),
     )
     const saved = Promise.resolve(file?.save()).catch((cause: unknown) =>
       fail(`cannot save ${path}: ${messageOf(cause)}`, cause),
     )
     const timedOut = (): never => {
-      const { staying, acknowledged } = replica.holders(asked)
-      const state = replica.isReady ? `${staying} live peers have the map` : 'the map is not ready'
+      const { staying, acknowledged } = copy.holders(asked)
+      const state = copy.isReady ? `${staying} live peers have the map` : 'the map is not ready'
       const disk = file?.isBehind === true ? ', and the file is not saved' : ''
       return fail(`${acknowledged} of ${peers ?? staying} peers hold them after ${timeoutMs} ms; ${state}${disk}`)
     }
@@ -142,24 +142,24 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
 
   return {
     ready: async () => {
-      if (!replica.isReady) await first(progress$.pipe(filter(() => replica.isReady)))
+      if (!copy.isReady) await first(progress$.pipe(filter(() => copy.isReady)))
     },
     get isReady() {
-      return replica.isReady
+      return copy.isReady
     },
     set: (key, value, expiry) => {
       const { wallMs } = space.clock()
       const content = { value: values.encode(key, value) }
       const expiresAt = wallMs + expiresInMs(key, expiry, wallMs)
       try {
-        replica.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
+        copy.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
       } catch (error) {
         throw error instanceof ValueError && error.cause !== undefined ? values.refusal(key, error.cause) : error
       }
     },
     delete: (key) => {
       values.codecOf(key)
-      replica.write(key, {})
+      copy.write(key, {})
     },
     replicated,
     get: (key) => values.get(key),

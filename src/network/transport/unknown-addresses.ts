@@ -7,7 +7,7 @@ const burst = 64
 const perSecond = 16
 
 /** An unknown address counts once in this time. */
-const admittedForMs = 5000
+const allowedForMs = 5000
 
 const maxRemembered = 4096
 
@@ -16,25 +16,25 @@ const maxRemembered = 4096
  * somebody who invents peers could make a whole cluster flood a third host.
  */
 export class UnknownAddresses {
-  readonly #admittedUntilMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #allowedUntilMs = new BoundedMap<string, number>(maxRemembered)
   #tokens = burst
   #refilledMs = performance.now()
 
   /** Whether a message may go to that address now. */
-  admit(address: string): boolean {
+  tryAcquire(address: string): boolean {
     const nowMs = performance.now()
-    if (nowMs < (this.#admittedUntilMs.get(address) ?? -Infinity)) return true
+    if (nowMs < (this.#allowedUntilMs.get(address) ?? -Infinity)) return true
     this.#tokens = Math.min(burst, this.#tokens + ((nowMs - this.#refilledMs) / 1000) * perSecond)
     this.#refilledMs = nowMs
     if (this.#tokens < 1) return false
     this.#tokens -= 1
-    this.#admittedUntilMs.set(address, nowMs + admittedForMs)
+    this.#allowedUntilMs.set(address, nowMs + allowedForMs)
     return true
   }
 
   /** A node answered at that address. */
   reached(address: string): void {
-    this.#admittedUntilMs.set(address, Infinity)
+    this.#allowedUntilMs.set(address, Infinity)
   }
 }
 

@@ -2,7 +2,7 @@ import type { Json } from '../../../index.js'
 import { isDialable, parseAddress } from '../../../core/lib/address.js'
 import type { Peers } from '../peers.js'
 import { type Answer, heartbeatKey, type Message, type Request, type Update } from './messages.js'
-import { Replica } from './replica.js'
+import { LegacyMap } from './legacy-map.js'
 
 /**
  * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
@@ -20,7 +20,7 @@ const inheritingTicks = 10
 const maxPeers = 16_384
 
 interface Other {
-  readonly replica: Replica
+  readonly map: LegacyMap
   /** Ticks since its last heartbeat; `undefined` for a seed that was never heard of. */
   silentFor: number | undefined
   /** Whether its process speaks the new protocol as well. */
@@ -32,7 +32,7 @@ interface Other {
  * `peers`. Call `tick` once a second.
  */
 export class LegacyNode {
-  readonly #own: Replica
+  readonly #own: LegacyMap
   readonly #others = new Map<string, Other>()
   /** Keys taken over from the old process, with the versions that they had there. */
   readonly #inherited = new Map<string, number>()
@@ -50,7 +50,7 @@ export class LegacyNode {
     private readonly peers: Peers,
     private readonly inherit: (key: string, value: Json, expiresAt: number | undefined) => void,
   ) {
-    this.#own = new Replica(name, startedAtMs)
+    this.#own = new LegacyMap(name, startedAtMs)
     this.#heartbeat = startedAtMs
     this.#beat()
     for (const seed of seeds) this.#add(seed)
@@ -79,7 +79,7 @@ export class LegacyNode {
     this.#beat()
     this.#own.expire(nowMs)
     for (const [name, other] of this.#others) {
-      for (const key of other.replica.expire(nowMs)) this.peers.remove('legacy', name, key)
+      for (const key of other.map.expire(nowMs)) this.peers.remove('legacy', name, key)
       if (other.silentFor === undefined) continue
       other.silentFor += 1
       if (other.silentFor === silentTicks) this.peers.down('legacy', name)
@@ -88,8 +88,8 @@ export class LegacyNode {
 
   /** The message that begins an exchange. */
   request(): Request {
-    const replicas = [this.#own, ...[...this.#others.values()].map(({ replica }) => replica)]
-    const digest = replicas.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
+    const maps = [this.#own, ...[...this.#others.values()].map(({ map }) => map)]
+    const digest = maps.map(({ name, maxVersion }) => [name, { maxVersionSeen: maxVersion }] as const)
     return { type: 0, digest: Object.fromEntries(digest) }
   }
 
@@ -107,21 +107,21 @@ export class LegacyNode {
     for (const update of message.updates) if (!isExpired(update, nowMs)) this.#learn(update)
     if (message.type === 2) return undefined
     const requests = Object.entries(message.request_digest)
-    return { type: 2, updates: requests.flatMap(([name, version]) => this.#replica(name)?.after(version) ?? []) }
+    return { type: 2, updates: requests.flatMap(([name, version]) => this.#mapOf(name)?.after(version) ?? []) }
   }
 
   #answer({ digest }: Request): Answer {
     const requests: [string, number][] = []
     const updates: Update[][] = []
     for (const [name, { maxVersionSeen }] of Object.entries(digest)) {
-      const replica = this.#replica(name) ?? this.#meet(name)
-      if (replica === undefined) continue
-      if (replica === this.#own) {
+      const map = this.#mapOf(name) ?? this.#meet(name)
+      if (map === undefined) continue
+      if (map === this.#own) {
         if (this.#ticks < inheritingTicks && maxVersionSeen > 0) requests.push([name, 0])
         // A former process of this name had a clock that was ahead: others would ignore all that this one writes.
-        if (maxVersionSeen > replica.maxVersion) replica.raiseAbove(maxVersionSeen)
-      } else if (maxVersionSeen > replica.maxVersion) requests.push([name, replica.maxVersion])
-      updates.push(replica.after(maxVersionSeen))
+        if (maxVersionSeen > map.maxVersion) map.raiseAbove(maxVersionSeen)
+      } else if (maxVersionSeen > map.maxVersion) requests.push([name, map.maxVersion])
+      updates.push(map.after(maxVersionSeen))
     }
     return { type: 1, request_digest: Object.fromEntries(requests), updates: updates.flat() }
   }
@@ -130,8 +130,8 @@ export class LegacyNode {
     const [name, key, value, version, expiresAt] = update
     if (name === this.#own.name) return this.#inheritFrom(update)
     const other = this.#others.get(name)
-    if (other === undefined || version <= other.replica.maxVersion) return
-    other.replica.take(key, { value, version, expiresAt })
+    if (other === undefined || version <= other.map.maxVersion) return
+    other.map.take(key, { value, version, expiresAt })
     if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
     other.silentFor = 0
     other.speaksNew = typeof value === 'number' && value >= minNewVersion
@@ -148,22 +148,22 @@ export class LegacyNode {
     this.#inherited.set(key, version)
   }
 
-  #replica(name: string): Replica | undefined {
-    return name === this.#own.name ? this.#own : this.#others.get(name)?.replica
+  #mapOf(name: string): LegacyMap | undefined {
+    return name === this.#own.name ? this.#own : this.#others.get(name)?.map
   }
 
   /** Adds a peer that another node knows, if its name is an address. */
-  #meet(name: string): Replica | undefined {
+  #meet(name: string): LegacyMap | undefined {
     const address = parseAddress(name)
     if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined
     const other = this.#add(name)
     other.silentFor = 0
     this.peers.up('legacy', name)
-    return other.replica
+    return other.map
   }
 
   #add(name: string): Other {
-    const other = { replica: new Replica(name, 0), silentFor: undefined, speaksNew: false }
+    const other = { map: new LegacyMap(name, 0), silentFor: undefined, speaksNew: false }
     this.#others.set(name, other)
     return other
   }

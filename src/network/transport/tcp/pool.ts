@@ -56,7 +56,7 @@ export class Pool {
 
   #open(to: Address, address: string, route: Route): Outbound | undefined {
     if (!isDialable(to)) this.#report(address, 'unreachable', 'not an address that can be dialled')
-    else if (!this.#unknown.admit(address)) this.#report(address, 'not-sent', tooManyUnknown)
+    else if (!this.#unknown.tryAcquire(address)) this.#report(address, 'not-sent', tooManyUnknown)
     else if (this.#makeRoom()) return this.#dial(to, { address, route, waiting: [] })
     else
       this.#report(

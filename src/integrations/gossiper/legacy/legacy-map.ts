@@ -8,7 +8,7 @@ interface Entry {
 }
 
 /** The map of one peer as old nodes keep it. */
-export class Replica {
+export class LegacyMap {
   readonly entries = new Map<string, Entry>()
 
   constructor(

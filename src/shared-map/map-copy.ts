@@ -15,7 +15,7 @@ const takeoverStepMs = 500
 /** A stamp that is further ahead of the wall clock is reported. */
 const maxAheadMs = 60_000
 
-export interface ReplicaListener {
+export interface MapCopyListener {
   /** The entry of a key has changed or is forgotten. Without a key, the marks have changed. */
   changed(key?: string): void
   /** The map may have become ready, or an ack may have arrived. */
@@ -30,7 +30,7 @@ export interface ReplicaListener {
  * 3. An entry that no live node publishes is an orphan. Any node that holds it publishes it again, because the first candidate may
  *    never have seen it. The nodes wait by rank, so that usually only one does.
  */
-export class Replica {
+export class MapCopy {
   isReady = false
 
   readonly #entries = new Map<string, Entry>()
@@ -52,7 +52,7 @@ export class Replica {
     private readonly name: string,
     private readonly node: AnyGossip,
     private readonly space: Namespace,
-    private readonly listener: ReplicaListener,
+    private readonly listener: MapCopyListener,
   ) {
     this.#version = toStamp(space.clock().wallMs)
   }
