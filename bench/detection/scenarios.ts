@@ -34,7 +34,7 @@ export class Scenarios {
       cluster.start(name, { options: { name } }).failures$.subscribe(({ peer }) => this.#record(name, peer))
       cluster.advanceBy(Math.round((2000 * cluster.random()) / size)) // real nodes do not have their rounds at the same moment
     }
-    cluster.settle()
+    cluster.runUntilSettled()
     cluster.advanceBy(20_000)
   }
 

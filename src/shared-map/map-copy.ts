@@ -1,4 +1,4 @@
-import { audit, auditTime, debounceTime, filter, merge, type Observable, Subject, takeUntil, tap, timer } from 'rxjs'
+import { audit, auditTime, debounceTime, filter, type Observable, Subject, takeUntil, timer } from 'rxjs'
 import type { Json, MembershipEvent, Namespace, PeerName } from '../index.js'
 import { messageOf, show } from '../lib/show.js'
 import { compareEntries, type Entry, toStamp } from './entry.js'
@@ -60,22 +60,13 @@ export class MapCopy {
   /** Takes the entries of a file and of the peers, and follows the peers from now on. */
   start(saved: Snapshot | undefined): void {
     const { node, space } = this
-    merge(
-      this.#summaryRequests.pipe(
-        auditTime(0, space.scheduler),
-        tap(() => this.#summarize()),
-      ),
-      this.#takeoverRequests.pipe(
-        audit(() => this.#ownTurn$()),
-        tap(() => this.#takeOver()),
-      ),
-      this.#markRequests.pipe(
-        debounceTime(markIntervalMs, space.scheduler),
-        tap(() => this.#mark()),
-      ),
-    )
-      .pipe(takeUntil(node.status$.pipe(filter(({ kind }) => kind === 'stopped'))))
-      .subscribe()
+    const stopped$ = node.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+    const summaries$ = this.#summaryRequests.pipe(auditTime(0, space.scheduler))
+    const takeovers$ = this.#takeoverRequests.pipe(audit(() => this.#ownTurn$()))
+    const marks$ = this.#markRequests.pipe(debounceTime(markIntervalMs, space.scheduler))
+    summaries$.pipe(takeUntil(stopped$)).subscribe(() => this.#summarize())
+    takeovers$.pipe(takeUntil(stopped$)).subscribe(() => this.#takeOver())
+    marks$.pipe(takeUntil(stopped$)).subscribe(() => this.#mark())
     this.#marks = saved?.marks ?? noMarks
     for (const [key, entry] of saved?.entries ?? []) this.#merge(key, entry)
     this.#summarize()

@@ -164,7 +164,7 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   /** Advances time until all running nodes know each other. Throws if they do not after two minutes. */
-  settle(): void {
+  runUntilSettled(): void {
     const others = this.names.length - 1
     const isSettled = (): boolean => this.names.every((name) => this.node(name).peers.live.size === others)
     if (this.runUntil(isSettled, settleWithinMs) !== undefined) return

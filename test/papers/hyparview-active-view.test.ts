@@ -6,7 +6,7 @@ import { hosts } from '../clusters/support.js'
 const started = (size: number, settings: FlatOptions = {}) => {
   const cluster = new RecordedCluster(settings)
   const nodes = cluster.startMany(hosts(size))
-  cluster.settle()
+  cluster.runUntilSettled()
   const roundsWithin = (ms: number): string[][][] => {
     const rounds = nodes.map((): string[][] => [])
     const subscriptions = nodes.map(({ rounds$ }, i) =>

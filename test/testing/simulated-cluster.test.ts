@@ -47,13 +47,13 @@ describe('starting', () => {
     expect([a.peers.size, b.peers.size]).toEqual([1, 1])
   })
 
-  it('with settle() advances time until all nodes know each other', () => {
+  it('with runUntilSettled() advances time until all nodes know each other', () => {
     const cluster: SimulatedCluster = new SimulatedCluster()
     const nodes = cluster.startMany(['a', 'b', 'c'])
-    cluster.settle()
+    cluster.runUntilSettled()
     expect(nodes.map(({ peers }) => peers.size)).toEqual([2, 2, 2])
     cluster.start('stranger', { seeds: [] })
-    expect(() => cluster.settle()).toThrow('do not know each other after 120 s')
+    expect(() => cluster.runUntilSettled()).toThrow('do not know each other after 120 s')
   })
 
   it('lets the application call start() on a node that already runs', async () => {

@@ -31,7 +31,9 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .action((flags: SimulationFlags) => {
       const setup = setupOf(flags)
       releaseSignals?.()
-      const onPhase = (phase: string): void => void (stderr.isTTY === true && stderr.write(`${phase} ...\n`))
+      const onPhase = (phase: string): void => {
+        if (stderr.isTTY === true) stderr.write(`${phase} ...\n`)
+      }
       const idleCpu = new CpuCost()
       const measures = runSimulation(setup, { onPhase, idleCpu })
       stdout.write(

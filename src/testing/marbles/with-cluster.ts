@@ -80,7 +80,7 @@ export const withCluster = <S extends object = Schema>(
 ): void => {
   const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
   cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
-  if (settled) cluster.settle()
+  if (settled) cluster.runUntilSettled()
   const testScheduler = new TestScheduler(() => undefined) // `judge` compares the events
   const failures = testScheduler.run(({ flush }) => {
     const following = cluster.follow(testScheduler, Infinity)

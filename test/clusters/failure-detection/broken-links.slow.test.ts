@@ -109,7 +109,7 @@ test('nodes that are connected through a single node see no failure when writes 
 const unnoticedAfter = (ms: number, few: number): number => {
   const cluster = new SimulatedCluster({ seed: 1 })
   cluster.startMany(Array.from({ length: 100 }, (_, i) => `n${i}`))
-  cluster.settle()
+  cluster.runUntilSettled()
   cluster.advanceBy(15_000)
   const side = cluster.names.slice(0, few)
   cluster.network.partition(side)

@@ -11,7 +11,7 @@ const settled = (count: number, { settings = {}, seed = 3 }: SimulatedClusterOpt
   const log = new MembershipLog()
   const cluster = new SimulatedCluster({ seed, link: { latencyMs: 2, jitterMs: 2 }, settings, watch: log.watch })
   cluster.startMany(hosts(count))
-  cluster.settle()
+  cluster.runUntilSettled()
   cluster.advanceBy(settleMs)
   log.seen.length = 0
   const told = { suspicions: 0 }

@@ -8,7 +8,7 @@ const value = 'x'.repeat(100)
 const start = (size: number, link: Partial<LinkRule>) => {
   const cluster = new SimulatedCluster({ seed: 1, link })
   const [writer, ...readers] = cluster.startMany(hosts(size))
-  cluster.settle()
+  cluster.runUntilSettled()
   cluster.advanceBy(size > 30 ? 2000 : 20_000)
   /** Makes so many writes. Returns the mean time until all nodes have one. */
   const write = (count: number, gapMs: number): number => {

@@ -137,7 +137,7 @@ it('the dashboard stays responsive with 300 peers', async () => {
   })
   const nodes = cluster.startMany(Array.from({ length: 301 }, (_, i) => `node-${i}`))
   nodes.forEach((node, i) => node.set('load', i))
-  cluster.settle()
+  cluster.runUntilSettled()
   // The cluster runs five times slower than the clock, because the inspector needs this process, too. Only the inspected node keeps
   // up, so the page gets a sample each second.
   cluster.time('node-0').drift(5)

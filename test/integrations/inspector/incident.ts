@@ -37,7 +37,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
     node.set('version', '2.14.0')
     node.set('load', Math.round(cluster.random() * 100) / 100)
   }
-  cluster.settle()
+  cluster.runUntilSettled()
   const gossip = cluster.gossip(inspected)
   const own = await startApplication(cluster, inspected)
   const other = await startApplication(cluster, crashed)
