@@ -6,7 +6,9 @@ import type { GossipEnvironment } from '../../src/api/environment.js'
 import type { Gossip } from '../../src/api/types.js'
 import { seededRandom } from '../../src/lib/random.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
-import { epochMs } from './messages.js'
+
+/** Unix ms at which virtual time begins. */
+const epochMs = 1_700_000_000_000
 
 /** Nodes from `createGossip` on the network and in the time of a simulated cluster. Unlike its own nodes, they go through `start()`. */
 export class VirtualCluster {

@@ -3,9 +3,9 @@ import { firstValueFrom, of } from 'rxjs'
 import { admitted, isNamed } from '../../../src/api/security/admission.js'
 import type { Admit } from '../../../src/api/options/options.js'
 import type { Received } from '../../../src/network/transport/transport.js'
-import { rumorFrom } from '../../support/messages.js'
+import { rumor } from '../../core/support/scene.js'
 
-const fromB: Received = { from: '10.0.0.2:40000', content: right(rumorFrom('b')), reply: () => undefined }
+const fromB: Received = { from: '10.0.0.2:40000', content: right(rumor('b').message), reply: () => undefined }
 
 const check = (received: Received, admit?: Admit): Promise<Received> => firstValueFrom(admitted(of(received), admit))
 

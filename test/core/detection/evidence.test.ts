@@ -1,6 +1,7 @@
 import { map, NEVER } from 'rxjs'
 import { doubts } from '../../../src/core/detection/evidence.js'
 import { probeOf } from '../../../src/core/detection/probes.js'
+import type { Status } from '../../../src/core/state/messages/message.js'
 import { failedProbesOf, recordFalseAlarm } from '../../../src/core/state/peers/phi-of-peer.js'
 import type { Replica } from '../../../src/core/state/peers/replica.js'
 import { row } from '../support/make.js'
@@ -88,3 +89,30 @@ test('a node doubts a peer that another node has declared failed, unless it has 
 
     see(doubts(NEVER, receive(digests, { o: failedAt(0), f: failedAt(1) }), state), expected)
   }))
+
+describe('a reply without a newer heartbeat', () => {
+  /** The state after p has replied 200 ms after a request. It has this status by then. */
+  const repliedTo = (purpose: 'probe' | 'peer', status: Status) => {
+    let result = {}
+    inFramesOf(100, ({ state, peers, act, network }) => {
+      const { p } = peers('p')
+      const { requests, outcomes$ } = network({ p: '--r' })
+      const { rate } = state.lossRate.estimate
+      doubts(outcomes$, NEVER, state).subscribe()
+      act('-xs-l', {
+        x: () => requests.next({ ...requestTo(p), purpose }),
+        s: () => state.peers.setStatus(p, status),
+        l: () => (result = [p.status, p.silentMs, state.lossRate.estimate.rate < rate]),
+      })
+    })
+    return result
+  }
+
+  it.each([
+    ['to a probe ends the silence, and is no sample of the loss rate', 'probe', 'alive', ['alive', 100, false]],
+    ['to a probe revives a failed peer', 'probe', 'failed', ['alive', 100, false]],
+    ['to a probe does not revive a peer that left', 'probe', 'left', ['left', 400, false]],
+    ['to a round lowers the loss rate, and does not end the silence', 'peer', 'alive', ['alive', 400, true]],
+    ['to a round changes nothing if the peer has failed', 'peer', 'failed', ['failed', 400, false]],
+  ] as const)('%s', (_, purpose, status, expected) => expect(repliedTo(purpose, status)).toEqual(expected))
+})

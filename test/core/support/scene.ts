@@ -35,6 +35,8 @@ export const digest = messageOf<Wire.DigestMessage>({
   complete: true,
   rows: [],
 })
+export const deltas = messageOf<Wire.DeltasMessage>({ type: 'deltas', deltas: [] })
+export const pull = messageOf<Wire.PullMessage>({ type: 'pull', pull: 1, windowBytes: 16_384, rows: [] })
 export const refusal = messageOf<Wire.RefusalMessage>({
   type: 'refusal',
   reason: 'cluster',

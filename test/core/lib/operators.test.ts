@@ -1,0 +1,53 @@
+import { identity, map, tap } from 'rxjs'
+import { exhaustMapBy, paced, switchMapBy } from '../../../src/core/lib/operators.js'
+import { inVirtualTime } from '../../support/virtual-time.js'
+
+test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
+  inVirtualTime(({ hot, cold, expectObservable }) => {
+    const source = '  a-b-a---a-------|'
+    const inner = '   -----(x|)        '
+    const expected = '-----a-b-----a--|'
+    const project = (key: string) => cold(inner, { x: key })
+    expectObservable(hot(source).pipe(exhaustMapBy(identity, project))).toBe(expected)
+  }))
+
+test('`switchMapBy` ends the stream of the earlier value with the same key', () =>
+  inVirtualTime(({ hot, cold, expectObservable }) => {
+    const source = '  a-b-a---a-------|'
+    const inner = '   -----(x|)        '
+    const expected = '-------b-----a--|'
+    const project = (key: string) => cold(inner, { x: key })
+    expectObservable(hot(source).pipe(switchMapBy(identity, project))).toBe(expected)
+  }))
+
+// A digit adds so much work, and each turn does one unit of it.
+describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {
+  // prettier-ignore
+  it.each([
+    ['takes one turn for one trigger',
+      '1---------------|',
+      '-t--------------|'],
+    ['lets a trigger wait for the end of the pause',
+      '1-1-------------|',
+      '-t---t----------|'],
+    ['takes turns for as long as work is left',
+      '3---------------|',
+      '-t---t---t------|'],
+    ['begins with the delay again after a pause without work',
+      '1-----1---------|',
+      '-t-----t--------|'],
+    ['takes no turn without work',
+      '0---------------|',
+      '----------------|'],
+  ])('%s', (_, triggers, turns) =>
+    inVirtualTime(({ hot, scheduler, expectObservable }) => {
+      let work = 0
+      const turns$ = hot(triggers).pipe(
+        tap((added) => (work += Number(added))),
+        paced({ delayMs: 1, pauseMs: () => 4, hasWork: () => work > 0 }, scheduler),
+        tap(() => (work -= 1)),
+        map(() => 't'),
+      )
+      expectObservable(turns$).toBe(turns)
+    }))
+})

@@ -1,0 +1,156 @@
+import { distinctUntilChanged, map, merge, observeOn, share, tap, timer } from 'rxjs'
+import { pullAnswers } from '../../../src/core/replication/flow-control.js'
+import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import { pushes } from '../../../src/core/replication/pushes.js'
+import type { Rumor } from '../../../src/core/replication/rumors.js'
+import type { RumorMessage } from '../../../src/core/state/messages/message.js'
+import type { Outgoing } from '../../../src/core/state/routing.js'
+import type { Settings } from '../../../src/core/state/settings.js'
+import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
+import { pull, senderOf } from '../support/scene.js'
+import { row } from '../support/make.js'
+import { meet, stateWith } from '../support/state.js'
+
+interface Setup {
+  /** Each letter writes a key: a small letter 100 bytes, and a capital 6,000. The first credit of a target is 16,384 bytes. */
+  readonly writes: string
+  /** The peer `p0` pulls the writes after the version of each digit. */
+  readonly pulls?: string
+  readonly windowBytes?: number
+  readonly peers?: number
+  readonly settings?: Partial<Settings>
+}
+
+/** A node that collects writes for 4 ms. */
+const writer = (
+  { hot, scheduler }: VirtualTime,
+  { writes, pulls = '', windowBytes = 16_384, peers = 1, settings }: Setup,
+) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 4, ...settings })
+  const { name, generation } = state.own
+  for (let i = 0; i < peers; i++) meet(state, `p${i}`)
+  const writes$ = hot(writes).pipe(
+    tap((key) => state.writes.write({ key, value: 1, deadlineMs: Infinity, bytes: /[A-Z]/.test(key) ? 6000 : 100 })),
+  )
+  const pulls$ = hot(pulls).pipe(
+    map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
+  )
+  const answers$ = pullAnswers(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
+  return { state, sent$: merge(answers$, pushes(merge(writes$, answers$), state, scheduler)) }
+}
+
+/** The keys that a message carries, or else the version that it announces. */
+const contentOf = (sent: Outgoing | Rumor): string => {
+  if (sent.kind === 'rumor') return 'rumor'
+  const { entries, senderMaxVersion } = (sent.message as RumorMessage).deltas[0]!
+  const content = entries.map(({ key }) => key).join('') || `version ${senderMaxVersion}`
+  return sent.kind === 'reply' ? `answer ${content}` : content
+}
+
+describe('a node pushes', () => {
+  it('a write at once and only once, and collects the next ones for `rumorDelayMs`', () =>
+    inVirtualTime((time) => {
+      const writes = '-abc--d-------e'
+      const pushed = '-a---x---d----e'
+      const { sent$ } = writer(time, { writes })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { a: 'a', x: 'bc', d: 'd', e: 'e' })
+    }))
+
+  it('the writes of one turn of the event loop in one message, to each peer of a small cluster', () =>
+    inVirtualTime((time) => {
+      const writes = '-(ab)'
+      const pushed = '-(01)'
+      const sent$ = writer(time, { writes, peers: 2 }).sent$.pipe(
+        map((sent) => ['to' in sent && sent.to.host, contentOf(sent)]),
+      )
+      time.expectObservable(sent$).toBe(pushed, { 0: ['p0', 'ab'], 1: ['p1', 'ab'] })
+    }))
+
+  it('to three peers of a large cluster, and starts a rumor for the others', () =>
+    inVirtualTime((time) => {
+      const writes = '-a     '
+      const pushed = '-(aaar)'
+      time
+        .expectObservable(writer(time, { writes, peers: 33 }).sent$.pipe(map(contentOf)))
+        .toBe(pushed, { a: 'a', r: 'rumor' })
+    }))
+
+  it('nothing if `rumorFanout` is 0', () =>
+    inVirtualTime((time) =>
+      time.expectObservable(writer(time, { writes: '-a', settings: { rumorFanout: 0 } }).sent$).toBe(''),
+    ))
+
+  it('nothing while its name is contested, and the writes afterwards', () =>
+    inVirtualTime((time) => {
+      const writes = ' -a----b---'
+      const settled = '-------s--'
+      const pushed = ' ---------x'
+      const { state, sent$ } = writer(time, { writes })
+      state.claim.holder = senderOf('me')
+      time.hot(settled).subscribe(() => (state.claim.holder = undefined))
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { x: 'ab' })
+    }))
+})
+
+describe('beyond its credit, a target', () => {
+  const contents = { A: 'A', B: 'B', D: 'D', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
+
+  it('gets only announcements, with a backoff, and the last version is always announced', () =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----d----e----f-------------'
+      const pushed = 'A----B----3----4--------5---------------6'
+      time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
+    }))
+
+  it('pulls the writes, which renews the credit', () =>
+    inVirtualTime((time) => {
+      const writes = 'A----B----C----D----E'
+      const pulls = ' ------------2--------'
+      const pushed = 'A----B----3-c--D----5'
+      const { sent$ } = writer(time, { writes, pulls })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, c: 'answer C' })
+    }))
+
+  it('gets at least one write for each pull, however small its window is', () =>
+    inVirtualTime((time) => {
+      const writes = '(ABC)---'
+      const pulls = ' -0-1----'
+      const pushed = '3a-b----'
+      const { sent$ } = writer(time, { writes, pulls, windowBytes: 1024 })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A', b: 'answer B' })
+    }))
+})
+
+// A round takes 8 ms, and each pull takes one write. A target that is silent for 10 ms has stopped pulling.
+describe('the writes of a node', () => {
+  // prettier-ignore
+  it.each([
+    ['wait after a round of cut answers, and go out when the target stops pulling', 1,
+      '(ABCDEFGH)--x-y---------',
+      '-0-1-2-3-4--------------',
+      '0-----------1-2----0----'],
+    ['go out one window ahead of the pulls, until the target has caught up', 1,
+      '(ABCDEFG)-XY------------',
+      '-0-1-2-3-4---5-6-7-8----',
+      '0---------12---1-0------'],
+    ['do not wait for a target that pulls for less than a round', 1,
+      '(ABCDEFGH)--x-y---------',
+      '---0-1-2-3--------------',
+      '0-----------------------'],
+    ['do not wait for one slow target of two', 2,
+      '(ABCDEFGH)--x-y---------',
+      '-0-1-2-3-4--------------',
+      '0-----------------------'],
+  ])('%s', (_, peers, writes, pulls, waiting) =>
+    inVirtualTime((time) => {
+      const settings = { roundIntervalMs: 8, exchangeTimeoutMs: 10 }
+      const { state, sent$ } = writer(time, { writes, pulls, windowBytes: 7000, peers, settings })
+      sent$.subscribe()
+      const waiting$ = timer(0, 1, time.scheduler).pipe(
+        observeOn(time.scheduler), // after all else that happens in this millisecond
+        map(() => String(state.writes.pressure.waitingKeys)),
+        distinctUntilChanged(),
+      )
+      time.expectObservable(waiting$, `^ ${waiting.length}ms !`).toBe(waiting)
+    }))
+})

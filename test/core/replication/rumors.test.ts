@@ -1,0 +1,147 @@
+import { map, mergeMap, toArray } from 'rxjs'
+import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
+import { type Rumor, rumorPushes, rumorsOfNews } from '../../../src/core/replication/rumors.js'
+import { Suspicion } from '../../../src/core/state/evidence/suspicion.js'
+import type { RumorMessage } from '../../../src/core/state/messages/message.js'
+import type { Replica } from '../../../src/core/state/peers/replica.js'
+import type { Settings } from '../../../src/core/state/settings.js'
+import { messageBytes } from '../../../src/network/wire/codec.js'
+import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
+import { rumor } from '../support/scene.js'
+import { delta, set } from '../support/make.js'
+import { generationAt } from '../support/settings.js'
+import { meet, stateWith } from '../support/state.js'
+
+/** A node with the peers a, b and some others. It pushes each rumor to one peer at a time, with a `rumorDelayMs` of 2. */
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}, others = 0) => {
+  const state = stateWith(scheduler, { rumorDelayMs: 2, rumorFanout: 1, ...settings })
+  for (const name of ['a', 'b', ...Array.from({ length: others }, (_, i) => `p${i}`)]) meet(state, name)
+  /** The messages for the rumors about the peers that each letter stands for. */
+  const spread$ = (marbles: string, rest: Pick<Rumor, 'topic' | 'pushes'>, names = (letter: string) => [letter]) => {
+    const rumors$ = hot(marbles).pipe(
+      mergeMap(names),
+      map((name): Rumor => ({ kind: 'rumor', peer: state.peers.get(name)!, ...rest })),
+    )
+    return rumorPushes(rumors$, state, scheduler).pipe(
+      map((sent) => ({ ...(sent.message as RumorMessage), to: sent.kind === 'send' ? sent.to.host : '' })),
+    )
+  }
+  return { state, spread$ }
+}
+
+const names = map(({ deltas, suspicions = [] }: RumorMessage) =>
+  [...deltas, ...suspicions].map(({ name }) => name).join(''),
+)
+
+const suspect = (peer: Replica): void => {
+  peer.suspicion = new Suspicion()
+  peer.suspicion.merge({ heartbeat: 50, unansweredBy: ['q'], unreachableFrom: [] }, 0)
+}
+
+describe('a rumor', () => {
+  // prettier-ignore
+  it.each<[string, Rumor['topic'], string, string]>([
+    ['that is urgent goes out at once, and three times in all', 'urgent',
+      '-a---------',
+      '-a-a-a-----'],
+    ['waits for the next push of the others, and shares their message', 'urgent',
+      '-ab--------',
+      '-a-x-x-b---'],
+    ['that is heard again gets three more pushes', 'urgent',
+      '-a--a------',
+      '-a-a-a-a-a-'],
+    ['about a status waits, and is repeated four times as slowly', 'status',
+      '-a------------------',
+      '---a-------a-------a'],
+    ['about a status is repeated more slowly the more of them wait', 'status',
+      'ab---------------------------------',
+      '--x---------------x---------------x'],
+  ])('%s', (_, topic, heard, pushed) =>
+    inVirtualTime((time) => {
+      time.expectObservable(node(time).spread$(heard, { topic }).pipe(names)).toBe(pushed, { a: 'a', b: 'b', x: 'ab' })
+    }))
+
+  it('about writes in a small cluster goes out once in twelve delays, and not to the writer', () =>
+    inVirtualTime((time) => {
+      const heard = ' a---a---a---a--------------'
+      const pushed = '--b-----------------------b'
+      const { spread$ } = node(time, { rumorFanout: 2 })
+      time.expectObservable(spread$(heard, { topic: 'spare', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
+    }))
+
+  it.each([
+    [100, 'a-a-a    '],
+    [300, 'a-a-a-a  '],
+    [1000, 'a-a-a-a-a'],
+  ])('is pushed more often among more nodes: %d', (nodes, pushed) =>
+    inVirtualTime((time) => {
+      const { spread$ } = node(time, {}, nodes - 3)
+      time.expectObservable(spread$('a', { topic: 'urgent' }).pipe(names)).toBe(pushed)
+    }),
+  )
+
+  it('tells the state of its peer at the time of each push, and values only after the peer has left', () =>
+    inVirtualTime((time) => {
+      const heard = '  a----'
+      const changes = '-r-l-'
+      const pushed = ' a-r-l'
+      const { state, spread$ } = node(time)
+      const restarted = { generation: generationAt(1), entries: [set(1, 'k')] }
+      time
+        .hot(changes, { r: restarted, l: { ...restarted, status: 'left' as const } })
+        .subscribe((parts) => meet(state, 'a', parts))
+      const told$ = spread$(heard, { topic: 'urgent' }).pipe(
+        mergeMap(({ deltas }) => deltas.map((told) => [told.generation, told.senderMaxVersion, told.entries.length])),
+      )
+      const values = { a: [generationAt(0), 0, 0], r: [generationAt(1), 1, 0], l: [generationAt(1), 1, 1] }
+      time.expectObservable(told$).toBe(pushed, values)
+    }))
+})
+
+describe('suspicions in rumors', () => {
+  /** The messages for one push of the suspicions of peers with such long names. */
+  const messagesFor = (count: number, nameLength: number, rumorFanout = 1): RumorMessage[] => {
+    const suspects = Array.from({ length: count }, (_, i) => `s${i}-`.padEnd(nameLength, 'x'))
+    const messages: RumorMessage[] = []
+    inVirtualTime((time) => {
+      const { state, spread$ } = node(time, { maxMessageBytes: 4096, rumorFanout })
+      for (const name of suspects) suspect(meet(state, name))
+      spread$('s', { topic: 'status', pushes: 1 }, () => suspects).subscribe((message) => messages.push(message))
+    })
+    return messages
+  }
+
+  it('are split over several messages of at most half the limit', () => {
+    const messages = messagesFor(30, 100)
+    const told = messages.flatMap(({ suspicions = [] }) => suspicions.map(({ name }) => name))
+    expect([told.length, new Set(told).size]).toEqual([30, 30])
+    expect(Math.max(...messages.map((message) => messageBytes(message)))).toBeLessThanOrEqual(2048)
+  })
+
+  it('are dropped if a single one does not fit', () => expect(messagesFor(1, 2000)).toEqual([]))
+
+  it('go to three peers even if `rumorFanout` is 0', () => expect(messagesFor(1, 5, 0)).toHaveLength(3))
+})
+
+const written = { name: 'a', entries: [set(1, 'k')] }
+
+test.each<[string, object, number, Partial<Settings>, string[]]>([
+  ['a join as urgent', { name: 'new' }, 0, {}, ['urgent']],
+  ['a departure as urgent', { name: 'a', status: 'left' }, 0, {}, ['urgent']],
+  ['a write in a small cluster as spare', written, 0, {}, ['spare']],
+  ['a write in a large cluster as urgent', written, 40, {}, ['urgent']],
+  ['no write if `rumorFanout` is 0', written, 0, { rumorFanout: 0 }, []],
+  ['a refutation even if `rumorFanout` is 0', { name: 'suspect', heartbeat: 51 }, 0, { rumorFanout: 0 }, ['status']],
+  ['no failure', { name: 'a', status: 'failed' }, 0, {}, []],
+])('a node passes on %s', (_, parts, others, settings, topics) =>
+  inVirtualTime((time) => {
+    const { state } = node(time, settings, others)
+    suspect(meet(state, 'suspect'))
+    const merged$ = incomingDeltas(time.hot('-m|', { m: rumor('new', { deltas: [delta(parts)] }) }), state)
+    const topics$ = rumorsOfNews(merged$, state).pipe(
+      map(({ topic }) => topic),
+      toArray(),
+    )
+    time.expectObservable(topics$).toBe('--(t|)', { t: topics })
+  }),
+)

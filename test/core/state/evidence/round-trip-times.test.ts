@@ -1,0 +1,34 @@
+import { RoundTripTimes } from '../../../../src/core/state/evidence/round-trip-times.js'
+
+const after = (...times: readonly number[]): RoundTripTimes => {
+  const roundTrips = new RoundTripTimes(250, 2000)
+  for (const ms of times) roundTrips.measured(ms)
+  return roundTrips
+}
+const many = (count: number, ms: number): number[] => Array<number>(count).fill(ms)
+
+describe('the ack timeout', () => {
+  it('is the minimum on a fast network, and before the first sample', () => {
+    expect(after().timeoutMs).toBe(250)
+    expect(after(...many(30, 20)).timeoutMs).toBe(250)
+  })
+
+  it('is twice the longest round trip on a slow network, even if only some peers are distant', () => {
+    expect(after(...many(30, 400)).timeoutMs).toBe(800)
+    expect(after(...many(10, 20), ...many(8, 400)).timeoutMs).toBe(800)
+  })
+
+  it('ignores a few outliers, and forgets a slow start within 24 exchanges', () => {
+    expect(after(...many(20, 20), ...many(3, 1900)).timeoutMs).toBe(250)
+    expect(after(...many(30, 1900), ...many(21, 20)).timeoutMs).toBe(250)
+  })
+
+  it('is at most eight times the exchange timeout', () => {
+    expect(after(...many(30, 60_000)).timeoutMs).toBe(16_000)
+  })
+})
+
+test('a typical round trip is the median', () => {
+  expect(after().medianMs).toBe(0)
+  expect(after(10, 1000, 20, 30, 5000).medianMs).toBe(30)
+})

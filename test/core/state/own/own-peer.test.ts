@@ -1,0 +1,242 @@
+import type { Json } from '../../../../src/core/lib/json.js'
+import { Deadlines } from '../../../../src/core/state/maps/deadlines.js'
+import type { Entry } from '../../../../src/core/state/maps/entry.js'
+import { OwnPeer } from '../../../../src/core/state/own/own-peer.js'
+import { TombstoneQueue, type TombstoneSettings } from '../../../../src/core/state/maps/tombstones.js'
+import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
+import { jsonSizes } from '../../../../src/network/wire/sizes.js'
+import { addressOf, liveMap } from '../../support/make.js'
+
+const graceMs = 1000
+
+const settings = { tombstoneGraceMs: graceMs, roundIntervalMs: 10, maxKeysPerPeer: 200_000 }
+
+const make = (changed: Partial<TombstoneSettings> = {}) => {
+  const deadlines = new Deadlines()
+  const own = new OwnPeer('me', addressOf('me'), 1024, deadlines, jsonSizes, { ...settings, ...changed })
+  const write = (key: string, value: Json, deadlineMs = Infinity, nowMs = 0) =>
+    own.set({ key, value, deadlineMs, bytes: 10 }, nowMs)
+  const expireUntil = (nowMs: number): void => {
+    for (let due = deadlines.takeDue(nowMs); due !== undefined; due = deadlines.takeDue(nowMs)) {
+      if (due.map === own.entries) own.expire(due.entry, nowMs)
+    }
+  }
+  const kinds = () => [...own.entries].map(({ key, kind, version }) => `${kind} ${key}@${version}`)
+  return { own, write, expireUntil, kinds }
+}
+
+describe('the state of this node', () => {
+  it('counts one version for each write', () => {
+    const { own, write, kinds } = make()
+    write('a', 1)
+    write('b', 1)
+    write('a', 2)
+    own.delete('b', 5, 0)
+    expect(kinds()).toEqual(['set a@3', 'deleted b@4'])
+    expect(own.maxVersion).toBe(4)
+  })
+
+  it('skips an equal value unless one of the two expires', () => {
+    const { own, write } = make()
+    write('a', { x: [1] })
+    expect(write('a', { x: [1] })).toBeUndefined()
+    expect(write('a', { x: [1] }, 500)?.version).toBe(2)
+    expect(write('a', { x: [1] }, 500)?.version).toBe(3)
+    expect(write('a', { x: [1] })?.version).toBe(4)
+    expect(write('a', { x: [1] })).toBeUndefined()
+    expect(own.maxVersion).toBe(4)
+  })
+
+  it.each<[string, Json, Json]>([
+    ['valueOf', { valueOf: 1 }, { valueOf: 2 }],
+    ['toString', { toString: 'a' }, { toString: 'b' }],
+    ['constructor', { constructor: { name: 'a' } }, { constructor: { name: 'b' } }],
+  ])('compares values that have a key %s', (_, before, after) => {
+    const { own, write } = make()
+    write('a', before)
+    expect(write('a', structuredClone(before))).toBeUndefined()
+    expect(write('a', after)?.version).toBe(2)
+    expect(own.maxVersion).toBe(2)
+  })
+
+  it('writes a deleted key again, and deletes only live keys', () => {
+    const { own, write } = make()
+    expect(own.delete('a', 5, 0)).toBeUndefined()
+    write('a', 1)
+    own.delete('a', 5, 0)
+    expect(own.delete('a', 5, 0)).toBeUndefined()
+    expect(write('a', 1)?.version).toBe(3)
+  })
+
+  it('uses the new deadline of a key that is set again before it expires', () => {
+    const { own, write, expireUntil, kinds } = make()
+    write('longer', 1, 100)
+    write('longer', 1, 300, 50)
+    write('for ever', 1, 100)
+    write('for ever', 1, Infinity, 50)
+    expireUntil(200)
+    expect(kinds()).toEqual(['set longer@2', 'set for ever@4'])
+    expireUntil(300)
+    expect(kinds()).toEqual(['expired longer@2', 'set for ever@4'])
+    expect(own.maxVersion).toBe(4)
+  })
+})
+
+describe('the tombstones of this node', () => {
+  it('have the size of their key alone', () => {
+    const { own, expireUntil } = make()
+    const bytes = jsonSizes.entry('a', null)
+    for (const key of ['a', 'b']) own.set({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)
+    own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // the write expired while it waited
+    expect(own.entries.get('b')).toMatchObject({ kind: 'expired', bytes })
+    expireUntil(100)
+    expect(own.entries.get('a')).toMatchObject({ kind: 'expired', bytes })
+  })
+})
+
+describe('the collection of tombstones by their owner', () => {
+  it('raises the gc version once a tombstone is older than the grace, not before', () => {
+    const { own, write, kinds } = make()
+    write('a', 1)
+    own.delete('a', 5, 0)
+    own.collect(graceMs - 1)
+    expect([own.gcVersion, kinds()]).toEqual([0, ['deleted a@2']])
+    own.collect(graceMs)
+    expect([own.gcVersion, kinds()]).toEqual([2, []])
+  })
+
+  it('collects the tombstones of a steady series of deletions in one batch for each half of the grace time', () => {
+    const { own, write } = make()
+    const collections: number[] = []
+    for (let nowMs = 0; nowMs < 3 * graceMs; nowMs += 10) {
+      write(`k${nowMs}`, 1, Infinity, nowMs)
+      own.delete(`k${nowMs}`, 5, nowMs)
+      const before = own.gcVersion
+      own.collect(nowMs)
+      if (own.gcVersion === before) continue
+      collections.push(nowMs)
+      expect(own.entries.tombstoneCount).toBe(graceMs / 2 / 10)
+    }
+    expect(collections).toEqual([1000, 1510, 2020, 2530])
+  })
+
+  it('takes along the younger tombstone of an older version', () => {
+    const { own, write, expireUntil } = make()
+    write('late', 1, 900)
+    write('early', 1)
+    own.delete('early', 5, 0)
+    expireUntil(900)
+    own.collect(graceMs - 1)
+    expect(own.gcVersion).toBe(0)
+    own.collect(graceMs)
+    expect([own.gcVersion, own.entries.size]).toEqual([3, 0])
+  })
+
+  it.each([
+    [0, 1024],
+    [2000, 2000],
+  ])('leaves, after ten rounds, a node with %i values %i tombstones', (values, tombstones) => {
+    const { own, write } = make()
+    for (let i = 0; i < values + 3000; i++) write(`k${i}`, 1)
+    for (let i = 0; i < 3000; i++) own.delete(`k${i}`, 5, 0)
+    own.collect(10 * settings.roundIntervalMs - 1)
+    expect(own.entries.tombstoneCount).toBe(3000)
+    own.collect(10 * settings.roundIntervalMs)
+    expect([own.entries.valueCount, own.entries.tombstoneCount]).toEqual([values, tombstones])
+  })
+
+  it('keeps at most `maxKeysPerPeer` tombstones of any age, the newest ones', () => {
+    const { own, write, expireUntil, kinds } = make({ maxKeysPerPeer: 2 })
+    for (const key of ['a', 'b', 'c']) {
+      write(key, 1)
+      own.delete(key, 5, 0)
+    }
+    expect(kinds()).toEqual(['deleted b@4', 'deleted c@6'])
+    write('d', 1, 5)
+    expireUntil(5)
+    expect(kinds()).toEqual(['deleted c@6', 'expired d@7'])
+  })
+
+  it('keeps no tombstone for a value that expires below the gc version', () => {
+    const { own, write, expireUntil, kinds } = make()
+    write('late', 1, 5000)
+    write('early', 1)
+    own.delete('early', 5, 0)
+    own.collect(graceMs)
+    expect(own.gcVersion).toBe(3)
+    expireUntil(5000)
+    expect(kinds()).toEqual([])
+  })
+
+  it('never touches a key that was written again', () => {
+    const { own, write, kinds } = make()
+    write('a', 1)
+    own.delete('a', 5, 0)
+    write('a', 2)
+    own.collect(10 * graceMs)
+    expect(kinds()).toEqual(['set a@3'])
+    expect(own.gcVersion).toBe(0)
+  })
+
+  it('handles 150,000 tombstones without a stack overflow', () => {
+    const { own, write } = make()
+    for (let i = 0; i < 150_000; i++) {
+      write(`k${i}`, 1)
+      own.delete(`k${i}`, 5, 0)
+    }
+    own.collect(graceMs)
+    expect(own.gcVersion).toBe(300_000)
+    expect(own.entries.size).toBe(0)
+  })
+})
+
+describe('this node', () => {
+  it('renumbers its live entries from 1 in a new generation, and drops the others', () => {
+    const { own, write, expireUntil } = make()
+    write('a', 1)
+    write('b', 2)
+    write('gone', 3)
+    own.delete('gone', 5, 0)
+    write('short', 4, 10)
+    write('long', 5, 1000)
+    write('b', 6)
+    const heartbeat = own.heartbeat
+    own.reissue(2048, 10)
+    expect(liveMap(own.entries)).toEqual({ a: 1, long: 5, b: 6 })
+    expect([...own.entries].map(({ version }) => version)).toEqual([1, 2, 3])
+    expect([own.generation, own.maxVersion, own.gcVersion]).toEqual([2048, 3, 0])
+    expect(own.heartbeat).toBeGreaterThan(heartbeat)
+    expireUntil(1000)
+    expect(liveMap(own.entries)).toEqual({ a: 1, b: 6 })
+  })
+
+  it('still collects tombstones after it raises its generation', () => {
+    const { own, write } = make()
+    write('a', 1)
+    own.delete('a', 5, 0)
+    own.reissue(2048, 0)
+    write('b', 1)
+    own.delete('b', 5, 0)
+    own.collect(graceMs)
+    expect(own.gcVersion).toBe(2)
+  })
+
+  it('says goodbye with a raised heartbeat', () => {
+    const { own } = make()
+    const heartbeat = own.heartbeat
+    own.leave(77)
+    expect([own.status, own.statusSinceMs, own.heartbeat]).toEqual(['left', 77, heartbeat + 1])
+  })
+})
+
+test('the queue of tombstones stays short if one key is deleted again and again', () => {
+  const entries = new VersionedMap()
+  const tombstones = new TombstoneQueue(entries, settings)
+  for (let version = 1; version <= 10_000; version++) {
+    const entry: Entry = { key: 'k', version, kind: 'deleted', value: null, deadlineMs: Infinity, bytes: 10 }
+    entries.put(entry)
+    tombstones.add(entry, 0)
+  }
+  expect(tombstones.size).toBeLessThan(20)
+  expect(tombstones.takeDue(graceMs)?.version).toBe(10_000)
+})

@@ -1,0 +1,89 @@
+import fc from 'fast-check'
+import { liveMap } from '../../support/make.js'
+import { step, Story, type Step } from './story.js'
+
+const steps = fc.array(step, { minLength: 40, maxLength: 120, size: 'max' })
+
+/** Plays random stories. `check` sees each of them at its end. */
+const forAllStories = (check: (story: Story) => void, parameters = {}): void =>
+  fc.assert(
+    fc.property(steps, (all) => {
+      const story = new Story()
+      for (const each of all) story.take(each)
+      check(story)
+    }),
+    { numRuns: 100, ...parameters },
+  )
+
+describe('under any interleaving of writes, expiry, collection, cuts, loss, repetition and reordering', () => {
+  it('versions never decrease', () => {
+    fc.assert(
+      fc.property(steps, (all) => {
+        const story = new Story()
+        const positions = new WeakMap<object, number>()
+        return all.every((each) => {
+          story.take(each)
+          return [...story.copies.values()].every(({ replica }) => {
+            const { resync, maxVersion } = replica
+            // A story has fewer than 1,000 versions, so one number orders the pairs of goal and progress.
+            const position = 1000 * (resync?.goal ?? maxVersion) + (resync?.maxVersion ?? maxVersion)
+            const before = positions.get(replica) ?? 0
+            positions.set(replica, position)
+            return position >= before
+          })
+        })
+      }),
+    )
+  })
+
+  it("after calm exchanges every replica's live map equals its owner's", () => {
+    const syncs = [1, 2, 3].flatMap((to) => Array<Step>(8).fill({ kind: 'sync', from: 0, to }))
+    forAllStories((story) => {
+      // A value that arrived late expires late by the same delay.
+      for (const each of [...syncs, { kind: 'advance', ms: 100_000 } as const]) story.take(each)
+      const { generation, maxVersion, gcVersion, entries } = story.owner
+      for (const { replica } of story.copies.values()) {
+        expect(replica).toMatchObject({ generation, maxVersion, gcVersion, resync: undefined })
+        expect(liveMap(replica.entries)).toEqual(liveMap(entries))
+      }
+    })
+  })
+
+  it('updates come in version order, each once, and folding them gives the map', () => {
+    forAllStories(({ copies }) => {
+      for (const { replica, changes } of copies.values()) {
+        const versions = changes.filter(({ kind }) => kind !== 'expired').map(({ version }) => version)
+        expect(versions).toEqual(versions.toSorted((a, b) => a - b))
+        expect(new Set(changes.map(({ kind, key, version }) => `${kind} ${key} ${version}`)).size).toBe(changes.length)
+        const lastChanges = new Map(changes.map((change) => [change.key, change])).values()
+        expect(liveMap(lastChanges)).toEqual(liveMap(replica.entries))
+      }
+    })
+  })
+
+  it('replicas show only values that the owner wrote, and a removed key returns only with a newer write', () => {
+    forAllStories(({ copies, written }) => {
+      for (const { replica, changes } of copies.values()) {
+        const writes = changes.filter(({ kind }) => kind === 'set')
+        expect(writes).toMatchObject(writes.map(({ version }) => written.get(`${replica.generation} ${version}`)))
+        expect(writes.filter(({ version }, i) => version <= (writes[i - 1]?.version ?? 0))).toEqual([])
+      }
+    })
+  })
+
+  it('the generated stories cover all of these faults', () => {
+    const seen = { resync: 0, cut: 0, deleted: 0, expired: 0, restarted: 0 }
+    forAllStories(
+      ({ copies, sent }) => {
+        const kinds = [...copies.values()].flatMap(({ changes }) => changes.map(({ kind }) => kind))
+        const cut = sent.filter(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)
+        seen.cut += cut.length
+        seen.resync += cut.filter(({ fromVersion, gcVersion }) => fromVersion < gcVersion).length
+        for (const kind of ['deleted', 'expired'] as const) seen[kind] += kinds.filter((each) => each === kind).length
+        seen.restarted += new Set(sent.map(({ generation }) => generation)).size - 1
+      },
+      { seed: 42 },
+    )
+    expect(Object.entries(seen).filter(([, count]) => count <= 10)).toEqual([])
+  })
+})
