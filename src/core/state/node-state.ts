@@ -52,6 +52,8 @@ export interface Offer {
   readonly source: PeerName
   /** Whether a rumor announced the writes. This node then announces them, too. */
   readonly isRumor: boolean
+  /** Set while pulls from the source time out. Exchanges may then bring the writes. */
+  isStalled?: boolean
 }
 
 /** How far this node is with joining. */

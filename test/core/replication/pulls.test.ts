@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm'
 import { map, share, Subject, VirtualTimeScheduler } from 'rxjs'
 import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import { pulls } from '../../../src/core/replication/pulls.js'
+import { declinedNames } from '../../../src/core/state/digests/digest.js'
 import type { Delta, PullMessage } from '../../../src/core/state/messages/message.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { deltas, reply, rumor } from '../support/scene.js'
@@ -141,6 +142,17 @@ describe('a pull without an answer', () => {
       'a-------------b-----------|'],
   ])('%s', (_, arriving, expected) =>
     inVirtualTime((time) => time.expectObservable(node(time, arriving, arrivals).pulls$).toBe(expected, firstPulls)))
+
+  it('leaves the writes to anti-entropy after its first timeout, even if the source keeps announcing them', () =>
+    inVirtualTime((time) => {
+      const arriving = 'a----a----a----a----a-a--|'
+      const digests = ' -d-------d-d-----------d-|'
+      const declined = '-p-------p-n-----------n-|'
+      const { state, pulls$ } = node(time, arriving, offers)
+      pulls$.subscribe()
+      const declined$ = time.hot(digests).pipe(map(() => declinedNames(state).names))
+      time.expectObservable(declined$).toBe(declined, { p: ['p'], n: undefined })
+    }))
 })
 
 test('a node releases the connection of a source of pulls that is gone, when it gets a new source', async () => {

@@ -91,7 +91,8 @@ export const requestRow = (name: PeerName): DigestRow => ({
  * them, or is pulling them. If not all names fit, the choice is random.
  */
 export const declinedNames = ({ peers, offers, budget, sizes, random, now }: State<'peers' | 'offers' | 'budget'>) => {
-  const declined = [...new Set([...peers.backPressure.declinedPeers(now.monotonicMs), ...offers.keys()])]
+  const pulled = [...offers].flatMap(([name, { isStalled }]) => (isStalled === true ? [] : name))
+  const declined = [...new Set([...peers.backPressure.declinedPeers(now.monotonicMs), ...pulled])]
   const names: PeerName[] = []
   let bytes = sizes.names
   for (const name of pickSome(random, declined, declined.length)) {
