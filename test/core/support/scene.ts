@@ -16,7 +16,7 @@ import { at, generationAt, testSettings } from './settings.js'
 import { meet, stateOn } from './state.js'
 
 export const origin = { from: '10.0.0.9:1234', reply: (): void => undefined }
-const senderOf = (name: string): Wire.Sender => ({ name, address: addressOf(name), generation: generationAt(0) })
+export const senderOf = (name: string): Wire.Sender => ({ name, address: addressOf(name), generation: generationAt(0) })
 
 const messageOf =
   <M extends Wire.Message>(defaults: Omit<M, 'cluster' | 'sender'>) =>
