@@ -1,5 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { SchedulerLike } from 'rxjs'
+import { refuseTooSmallMessages } from '../api/checks.js'
 import { identityOf } from '../api/driver.js'
 import type { AllOptions, SeedList } from '../api/options/options.js'
 import { parseOptions } from '../api/options/parse.js'
@@ -42,6 +43,7 @@ export function createNodeState(
   if (!isDialable(address)) {
     throw new ConfigError(`option "port" of a state must be a number from 1 to 65535, not ${show(address.port)}`)
   }
+  refuseTooSmallMessages(config, address)
   const now = timeOf(scheduler)
   const identity = identityOf(config, { advertised: address, bound: address }, random, now)
   return initialState({ settings: config.settings, sizes: jsonSizes, random, now }, identity)
