@@ -51,6 +51,16 @@ describe('the scheduler of a node', () => {
     expectOn((node) => interval(3, node).pipe(take(4), map(String)), inputs, expected)
   })
 
+  it('never shows a timer an earlier time than it waited for, even if the wake is early by a rounding error', () => {
+    const node = new NodeScheduler(at(0), toleranceMs)
+    const times: number[] = []
+    timer(3, node).subscribe(() => times.push(node.now()))
+    node.moveTo(at(2.9999))
+    node.runDue()
+    node.moveTo(at(2.99995))
+    expect([...times, node.now()]).toEqual([3, 3])
+  })
+
   it('tells how much time it lost, and when the next timer that was not cancelled is due', () => {
     const node = new NodeScheduler(at(0), toleranceMs)
     const [first, second] = [3, 8].map((delayMs) => timer(delayMs, node).subscribe())
