@@ -52,7 +52,7 @@ export const compare = (
  * its generation.
  *
  * In the same way, a process that starts under the name of a live peer learns that peer's address, and can probe it
- * (`nameContests`).
+ * (`takeovers`).
  */
 export const rememberedGeneration = ({ sender, rows }: DigestMessage, peers: PeerTable): Delta | undefined => {
   const { name, generation } = sender
