@@ -48,7 +48,15 @@ describe('the scheduler of a node', () => {
   it('does not make up for the ticks that an interval has missed', () => {
     const inputs = '  ---w--------wwwwwww'
     const expected = '---0--------1--2--3'
-    expectOn((node) => interval(3, node).pipe(take(4), map(String)), inputs, expected)
+    expectOn(
+      (node) =>
+        interval(3, node).pipe(
+          take(4),
+          map((tick) => String(tick)),
+        ),
+      inputs,
+      expected,
+    )
   })
 
   it('never shows a timer an earlier time than it waited for, even if the wake is early by a rounding error', () => {

@@ -93,7 +93,7 @@ describe('a node pushes', () => {
 })
 
 describe('beyond its credit, a target', () => {
-  const contents = { A: 'A', B: 'B', D: 'D', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
+  const contents = { A: 'A', B: 'B', E: 'E', 3: 'version 3', 4: 'version 4', 5: 'version 5', 6: 'version 6' }
 
   it('gets only announcements, with a backoff, and the last version is always announced', () =>
     inVirtualTime((time) => {
@@ -102,13 +102,13 @@ describe('beyond its credit, a target', () => {
       time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 
-  it('pulls the writes, which renews the credit', () =>
+  it('pulls the writes, which renews the credit and ends the backoff', () =>
     inVirtualTime((time) => {
-      const writes = 'A----B----C----D----E'
-      const pulls = ' ------------2--------'
-      const pushed = 'A----B----3-c--D----5'
+      const writes = 'A----B----C----d----E----F'
+      const pulls = ' -----------------2--------'
+      const pushed = 'A----B----3----4-c--E----6'
       const { sent$ } = writer(time, { writes, pulls })
-      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, c: 'answer C' })
+      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, c: 'answer Cd' })
     }))
 
   it('gets at least one write for each pull, however small its window is', () =>

@@ -7,7 +7,7 @@ import type { Replica } from '../../../src/core/state/peers/replica.js'
 import type { Settings } from '../../../src/core/state/settings.js'
 import { messageBytes } from '../../../src/network/wire/codec.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
-import { rumor } from '../support/scene.js'
+import { rumor, senderOf } from '../support/scene.js'
 import { delta, set } from '../support/make.js'
 import { generationAt } from '../support/settings.js'
 import { meet, stateWith } from '../support/state.js'
@@ -59,6 +59,17 @@ describe('a rumor', () => {
   ])('%s', (_, topic, heard, pushed) =>
     inVirtualTime((time) => {
       time.expectObservable(node(time).spread$(heard, { topic }).pipe(names)).toBe(pushed, { a: 'a', b: 'b', x: 'ab' })
+    }))
+
+  it("keeps its pushes while this node's name is contested", () =>
+    inVirtualTime((time) => {
+      const heard = '  a----------'
+      const settled = '-----s-----'
+      const pushed = ' ------a-a-a'
+      const { state, spread$ } = node(time)
+      state.claim.holder = senderOf('me')
+      time.hot(settled).subscribe(() => (state.claim.holder = undefined))
+      time.expectObservable(spread$(heard, { topic: 'urgent' }).pipe(names)).toBe(pushed)
     }))
 
   it('about writes in a small cluster goes out once in twelve delays, and not to the writer', () =>
