@@ -21,7 +21,6 @@ import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
-import { jsonSizes } from '../network/wire/sizes.js'
 import type { NodeNetwork } from './channels.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
@@ -94,7 +93,7 @@ export abstract class Lifecycle<V extends object> {
     readonly config: Config,
     readonly environment: GossipEnvironment,
   ) {
-    this.values = new TypedValues(config, jsonSizes)
+    this.values = new TypedValues(config)
     this.streams = new Streams(this.states, this.values, () => this.node?.own)
     this.driver = new Driver(environment, this.#queue, {
       stepped: (effects) => this.#stepped(effects),

@@ -2,9 +2,9 @@ import type { Config } from './options/config.js'
 import type { Diagnostic, Update as CoreUpdate } from '../core/state/events.js'
 import { copyJson, type Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
-import type { Sizes } from '../core/state/messages/sizes.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
+import { entryBytes } from '../network/wire/deltas.js'
 import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
@@ -23,10 +23,7 @@ export class TypedValues<V extends object> {
   /** By key; `undefined` without a schema. */
   readonly #codecs: ReadonlyMap<string, ValueCodec> | undefined
 
-  constructor(
-    private readonly config: Config,
-    private readonly sizes: Sizes,
-  ) {
+  constructor(private readonly config: Config) {
     const { schema } = config
     this.#codecs = schema && new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
   }
@@ -35,7 +32,7 @@ export class TypedValues<V extends object> {
   encode(key: string, value: unknown): { readonly json: Json; readonly bytes: number } {
     this.checkKey(key)
     const json = this.#toJson(key, value)
-    const bytes = this.sizes.entry(key, json)
+    const bytes = entryBytes(key, json)
     if (bytes > this.config.maxEntryBytes) {
       const limit = this.config.maxEntryBytes
       throw new ValueError(

@@ -1,9 +1,6 @@
 import { type Address, formatAddress } from '../core/lib/address.js'
 import { BindError } from './errors.js'
 
-/** A port, or a range like `'9000-9015'`, of which the first free port is taken. */
-export type Ports = number | string
-
 const maxPorts = 1000
 const highestPort = 65_535
 

@@ -3,7 +3,6 @@ import { pickOne } from '../core/lib/random.js'
 import type { Encoded } from '../core/state/messages/codec.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
-import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import { messageBytes } from '../network/wire/codec.js'
 import { Links, type LinksOptions } from './link.js'
 import { NodeTime } from './node-time.js'
@@ -13,8 +12,6 @@ import { SimulatedTransport } from './simulated-transport.js'
 export interface SimulatedNetworkOptions extends LinksOptions {
   /** Sends every message through both codecs, as a real network does, instead of handing over the object. */
   readonly encode?: boolean
-  /** How long opening a connection may take. Default 2000, as with the TCP transport. */
-  readonly connectTimeoutMs?: number
 }
 
 /** Sees each gossip message when a node sends it, even if it never arrives. */
@@ -32,8 +29,6 @@ export type Interceptor = (frame: Encoded, from: Address, to: Address) => readon
 export class SimulatedNetwork extends Links {
   /** Whether messages travel in their encoded form. Those of nodes with keys must. */
   encodes: boolean
-  /** @internal */
-  readonly connectTimeoutMs: number
   readonly #transports = new Map<string, SimulatedTransport>()
   readonly #names = new Map<string, readonly string[]>()
   #tap: Tap | undefined
@@ -42,7 +37,6 @@ export class SimulatedNetwork extends Links {
   constructor(options: SimulatedNetworkOptions = {}) {
     super(options)
     this.encodes = options.encode === true
-    this.connectTimeoutMs = options.connectTimeoutMs ?? nssocketDefaults.connectTimeoutMs
   }
 
   /** Creates a transport for a process. Bind it with `listen`, or synchronously with `bind`. */

@@ -15,7 +15,6 @@ type Protocol = 'gossip' | 'channel'
 
 /** What a transport needs of its network. */
 interface Network extends GossipNetwork {
-  readonly connectTimeoutMs: number
   readonly bind: (address: Address, transport: SimulatedTransport) => Address
   readonly unbind: (bound: Address) => void
   readonly transportAt: (address: Address) => SimulatedTransport | undefined
@@ -115,7 +114,7 @@ export class SimulatedTransport implements Transport {
       return transport === undefined ? undefined : transport.#listener(protocol)
     }
     if (this.#stage === 'crashed') socket.close()
-    else socket.dial(findListener, this.network.connectTimeoutMs, events)
+    else socket.dial(findListener, nssocketDefaults.connectTimeoutMs, events)
   }
 
   #listener(protocol: Protocol): Listener | undefined {

@@ -9,7 +9,6 @@ import { TypedValues } from '../../src/api/typed-values.js'
 import type { Effect } from '../../src/core/state/journal.js'
 import type { AnyValues, Gossip, Peer } from '../../src/index.js'
 import { TaskQueue } from '../../src/lib/in-order.js'
-import { jsonSizes } from '../../src/network/wire/sizes.js'
 import { SimulatedCluster, withCluster } from '../../src/testing/index.js'
 import { record } from '../support/virtual-cluster.js'
 
@@ -65,11 +64,7 @@ describe('the state streams emit before the events of the same step', () => {
 
 test.each(['restarted', 'forgotten'] as const)('a step emits no update of a peer before its event "%s"', (kind) => {
   const { right: config } = parseOptions({ cluster: 'test' }) as Right<Config>
-  const streams = new Streams(
-    new States(new TaskQueue(jest.fn())),
-    new TypedValues<AnyValues>(config, jsonSizes),
-    () => undefined,
-  )
+  const streams = new Streams(new States(new TaskQueue(jest.fn())), new TypedValues<AnyValues>(config), () => undefined)
   const update = (peer: string, key: string) =>
     ({ kind: 'update', update: { peer, key, kind: 'set', value: 1 } }) as Effect
   const seen = record(streams.events$('updates'), ({ key }) => key)

@@ -59,16 +59,13 @@ const line = t.tuple([
   ]),
 ])
 
-/** The input is not a valid message of the old protocol. */
-export class MalformedError extends Error {}
-
 /** The line for a message, with its newline. */
 export const encode = (message: Message): string => `${linePrefix}${JSON.stringify(message)}]\n`
 
-/** Reads a line; throws a `MalformedError` if it is not a valid message. */
+/** Reads a line; throws if it is not a valid message. */
 export const decode = (text: string): Message => {
   const decoded = line.decode(parse(text))
-  if (isLeft(decoded)) throw new MalformedError('a line that is no message of npm grapevine 1.x')
+  if (isLeft(decoded)) throw new Error('a line that is no message of npm grapevine 1.x')
   return decoded.right[1]
 }
 
