@@ -1,5 +1,4 @@
-import { EMPTY, filter, map, merge, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
-import { switchMapBy } from '../lib/operators.js'
+import { filter, map, merge, mergeMap, type Observable, type SchedulerLike, tap, timer } from 'rxjs'
 import type { Suspicion } from '../state/evidence/suspicion.js'
 import type { State } from '../state/node-state.js'
 import type { PeerGroup } from '../state/peers/peer-table.js'
@@ -17,8 +16,8 @@ import {
 import type { Evaluation } from './phi-evaluations.js'
 
 /**
- * Declares a suspect failed when its time to refute the suspicion is over, and emits it. Each report and each evaluation sets the timer
- * again, because the time depends on the confirmations, the size of the cluster and the round-trip times.
+ * Declares a suspect failed when its time to refute the suspicion is over, and emits it. Each report and each evaluation computes
+ * that time again, because it depends on the confirmations, the size of the cluster and the round-trip times.
  */
 export const failures = (
   suspects$: Observable<Replica>,
@@ -26,19 +25,18 @@ export const failures = (
   state: State<'own' | 'peers' | 'lossRate' | 'roundTrips'>,
   scheduler: SchedulerLike,
 ): Observable<Replica> => {
-  const { peers } = state
-  const expiry$ = (peer: Replica): Observable<Replica> => {
-    const { suspicion } = peer
-    if (suspicion === undefined) return EMPTY
-    return timer(expiresMs(state, suspicion) - scheduler.now(), scheduler).pipe(
-      map(() => peer),
-      filter(() => peers.isLive(peer) && peer.suspicion === suspicion),
-      // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
-      filter(() => isShared(peers.live, suspicion) || isSilent(state, peer)),
-    )
-  }
-  return merge(suspects$, evaluations$.pipe(map(({ peer }) => peer))).pipe(
-    switchMapBy(({ name }) => name, expiry$),
+  const { peers, settings } = state
+  const remainingMs = ({ suspicion }: Replica): number =>
+    suspicion === undefined ? Infinity : expiresMs(state, suspicion) - scheduler.now()
+  // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
+  const isCredible = (peer: Replica): boolean => isShared(peers.live, peer.suspicion as Suspicion) || isSilent(state, peer)
+  const expiringSoon$ = evaluations$.pipe(
+    map(({ peer }) => peer),
+    filter((peer) => remainingMs(peer) <= settings.evaluationIntervalMs),
+  )
+  return merge(suspects$, expiringSoon$).pipe(
+    mergeMap((peer) => timer(Math.ceil(remainingMs(peer)), scheduler).pipe(map(() => peer))),
+    filter((peer) => peers.isLive(peer) && remainingMs(peer) <= 0 && isCredible(peer)),
     tap((peer) => declareFailed(state, peer, phiOf(state, peer))),
   )
 }

@@ -1,5 +1,5 @@
-import { connect, interval, map, merge, type Observable, type SchedulerLike, takeWhile, identity } from 'rxjs'
-import { exhaustMapBy } from '../lib/operators.js'
+import { connect, map, merge, mergeMap, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { paced } from '../lib/operators.js'
 import type { State } from '../state/node-state.js'
 import { phiOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
@@ -13,7 +13,7 @@ export interface Evaluation {
 
 /**
  * Evaluates a peer at once when there is a new reason to doubt it. Repeats that every `evaluationIntervalMs` until the peer gives a sign of
- * life or is declared failed. Peers without doubts cost nothing.
+ * life or is declared failed. All peers in doubt share one timer, and a healthy cluster needs none.
  *
  * Completes when its source has completed and no peer is in doubt.
  */
@@ -22,13 +22,22 @@ export const phiEvaluations = (
   state: State<'own' | 'peers' | 'lossRate'>,
   scheduler: SchedulerLike,
 ): Observable<Evaluation> => {
-  const whileInDoubt$ = (peer: Replica): Observable<Replica> =>
-    interval(state.settings.evaluationIntervalMs, scheduler).pipe(
-      map(() => peer),
-      takeWhile(() => state.peers.isLive(peer) && (peer.failedProbes ?? peer.suspicion) !== undefined),
+  const { peers, settings } = state
+  const repetitions$ = (peers$: Observable<Replica>): Observable<Replica> => {
+    const doubted = new Set<Replica>()
+    const isAnyInDoubt = (): boolean => {
+      for (const peer of doubted) if (!peers.isLive(peer) || (peer.failedProbes ?? peer.suspicion) === undefined) doubted.delete(peer)
+      return doubted.size > 0
+    }
+    const intervalMs = settings.evaluationIntervalMs
+    return peers$.pipe(
+      tap((peer) => doubted.add(peer)),
+      paced({ delayMs: intervalMs, pauseMs: () => intervalMs, hasWork: isAnyInDoubt }, scheduler),
+      mergeMap(() => [...doubted]),
     )
+  }
   return doubts$.pipe(
-    connect((peers$) => merge(peers$, peers$.pipe(exhaustMapBy(identity, whileInDoubt$)))),
+    connect((peers$) => merge(peers$, repetitions$(peers$))),
     map((peer) => ({ peer, phi: phiOf(state, peer) })),
   )
 }

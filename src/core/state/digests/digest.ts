@@ -23,7 +23,8 @@ export const roundDigest = (state: DigestState): Digest => {
  * A digest with a row for each peer, or for as many as fit:
  *
  * 1. this node,
- * 2. requests for peers that this node knows by name only, and the peers that changed lately, in half of the bytes,
+ * 2. in half of the bytes: requests for peers that this node knows by name only, the peers that changed lately, and the live peers
+ *    whose heartbeats are oldest. The reply renews those heartbeats, which saves the probes of silent peers.
  * 3. a random subset of the others, so that each peer is listed before long.
  *
  * If names are so long that only one row may fit, every other digest leaves out this node.
@@ -37,13 +38,14 @@ export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest =
   const { gossiped } = peers
   const recentMs = now.monotonicMs - recentRounds * settings.roundIntervalMs
   const changed = gossiped.filter(({ changedMs }) => changedMs > recentMs).sort((a, b) => b.changedMs - a.changedMs)
+  const stalest = [...peers.live].sort((a, b) => a.intervals.lastMs - b.intervals.lastMs)
 
   const hasOwn = 2 * sizes.row(digestRowOf(own, now.monotonicMs)) <= bytes || gossiped.length === 0 || random() < 0.5
   if (hasOwn) add(own, Infinity)
   list.addAll(peers.takeRequested().map(requestRow), hasOwn ? bytes / 2 : bytes)
   const listed = new Set<Replica>()
-  for (const peer of changed) {
-    if (!add(peer, bytes / 2)) break
+  for (const peer of [...changed, ...stalest]) {
+    if (!listed.has(peer) && !add(peer, bytes / 2)) break
     listed.add(peer)
   }
   const shuffle = new Shuffle(random, gossiped.length)
