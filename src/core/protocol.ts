@@ -131,7 +131,7 @@ export const memberProtocol = (
     indirect$.pipe(ofKind('send', 'reply')),
     help(probeMessages$, outcomes$, ask, state, scheduler),
     refutations(heard$, state),
-    suspicionRumors(suspects$, state, scheduler),
+    suspicionRumors(suspects$, evaluations$, state),
     probes(toProbe$, ask, state),
     failures$.pipe(ignoreElements()),
     ownPauses(delays$, heartbeats$, state),
@@ -155,7 +155,7 @@ export const memberProtocol = (
     joinRequests(merged$, state),
     hearsayChecks(merged$, state),
     missedGoodbyeChecks(merged$, state, scheduler),
-    viewRefreshes(delays$, heartbeats$, merged$, state),
+    viewRefreshes(delays$, merged$, state, scheduler),
     rivalChecks(admitted$, state),
     moves(addresses$, outcomes$, state, scheduler),
   )

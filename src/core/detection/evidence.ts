@@ -80,7 +80,7 @@ const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: 
  * Whether a failed probe is evidence for this node. An indirect probe is evidence only for the node that requested it. After a false
  * alarm, a failed probe counts only if the peer is silent too.
  */
-const counts = (state: State, peer: Replica): boolean => {
+const counts = (state: State<'peers'>, peer: Replica): boolean => {
   const { awakeMs } = state.now
   if (peer.suspicion === undefined && awakeMs < peer.helpingUntilMs) return false
   return peer.falseAlarms?.isActive(awakeMs) !== true || isSilent(state, peer)

@@ -29,7 +29,8 @@ export const failures = (
   const remainingMs = ({ suspicion }: Replica): number =>
     suspicion === undefined ? Infinity : expiresMs(state, suspicion) - scheduler.now()
   // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
-  const isCredible = (peer: Replica): boolean => isShared(peers.live, peer.suspicion as Suspicion) || isSilent(state, peer)
+  const isCredible = (peer: Replica): boolean =>
+    isShared(peers.live, peer.suspicion as Suspicion) || isSilent(state, peer)
   const expiringSoon$ = evaluations$.pipe(
     map(({ peer }) => peer),
     filter((peer) => remainingMs(peer) <= settings.evaluationIntervalMs),

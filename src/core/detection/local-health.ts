@@ -7,10 +7,12 @@ import {
   merge,
   mergeMap,
   type Observable,
-  startWith,
+  type SchedulerLike,
   switchMap,
   takeUntil,
+  takeWhile,
   tap,
+  timer,
 } from 'rxjs'
 import type { Arrival, Merged } from '../replication/incoming-deltas.js'
 import type { Request } from '../rounds/exchange.js'
@@ -113,9 +115,9 @@ const askedPeers = 3
  */
 export const viewRefreshes = (
   delays$: Observable<Delay>,
-  heartbeats$: Observable<unknown>,
   merged$: Observable<Merged>,
   state: DigestState & State<'health' | 'requests'>,
+  scheduler: SchedulerLike,
 ): Observable<Request> => {
   const { peers, health, requests, random, journal } = state
   const setStale = (isStale: boolean): void => {
@@ -126,14 +128,13 @@ export const viewRefreshes = (
     const lastBefore = requests.last
     setStale(true)
     raiseHeartbeat(state)
-    const refreshed$ = merge(
-      merged$.pipe(
-        filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
-      ),
-      heartbeats$.pipe(filter(() => peers.live.size === 0)),
+    const refreshed$ = merged$.pipe(
+      filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),
     )
-    return heartbeats$.pipe(
-      startWith(undefined),
+    // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
+    return timer(0, state.settings.heartbeatIntervalMs, scheduler).pipe(
+      takeUntil(refreshed$),
+      takeWhile(() => peers.live.size > 0),
       mergeMap(() => {
         const digest = largestDigest(state)
         return peers.live

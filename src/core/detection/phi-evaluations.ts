@@ -26,7 +26,8 @@ export const phiEvaluations = (
   const repetitions$ = (peers$: Observable<Replica>): Observable<Replica> => {
     const doubted = new Set<Replica>()
     const isAnyInDoubt = (): boolean => {
-      for (const peer of doubted) if (!peers.isLive(peer) || (peer.failedProbes ?? peer.suspicion) === undefined) doubted.delete(peer)
+      for (const peer of doubted)
+        if (!peers.isLive(peer) || (peer.failedProbes ?? peer.suspicion) === undefined) doubted.delete(peer)
       return doubted.size > 0
     }
     const intervalMs = settings.evaluationIntervalMs

@@ -17,6 +17,7 @@ import type { Exchange, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
 import { silenceReaching } from '../state/evidence/phi.js'
 import type { State } from '../state/node-state.js'
+import { intervalsOf } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { maxProbesAtOnce, maxSilentProbes, redialDelayMs } from '../state/tuning.js'
 import { isConfirmed } from './failures.js'
@@ -50,13 +51,11 @@ export const probeOf = (state: State<'own' | 'budget'>, peer: Replica, route?: '
  * The live peers that are silent for longer than usual: phi of their silence is above `probePhi`. Together all nodes choose each of them
  * about `probers` times per heartbeat, so a peer that nobody contacts is noticed as well.
  */
-export const silentPeers = (
-  heartbeats$: Observable<unknown>,
-  { peers, random, settings }: State<'peers'>,
-): Observable<Replica> => {
+export const silentPeers = (heartbeats$: Observable<unknown>, state: State<'peers'>): Observable<Replica> => {
+  const { peers, random, settings } = state
   const suspiciousMs = silenceReaching(settings.probePhi, settings.phi)
   return heartbeats$.pipe(
-    map(() => peers.live.filter(({ silentMs, intervals }) => silentMs > suspiciousMs(intervals))),
+    map(() => peers.live.filter((peer) => peer.silentMs > suspiciousMs(intervalsOf(state, peer)))),
     mergeMap((silent) => {
       // Silent peers may be behind a partition, so only the others share the work with this node.
       const share = settings.probers / (peers.live.size - silent.length + 1)

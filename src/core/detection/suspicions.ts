@@ -1,17 +1,6 @@
-import {
-  defer,
-  filter,
-  identity,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  type SchedulerLike,
-  takeWhile,
-  timer,
-} from 'rxjs'
+import { defer, filter, identity, map, merge, mergeMap, type Observable } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { exhaustMapBy, filterMap } from '../lib/operators.js'
+import { filterMap } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Rumor } from '../replication/rumors.js'
 import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
@@ -69,7 +58,7 @@ export const suspectedByOthers = (heard$: Observable<HeardSuspicion>, state: Sta
 export const suspectedHere = (
   unreached$: Observable<Unreached>,
   evaluations$: Observable<Evaluation>,
-  state: State<'own' | 'lossRate'>,
+  state: State<'own' | 'peers' | 'lossRate'>,
 ): Observable<Replica> => {
   const confirmations$ = evaluations$.pipe(
     filter(({ peer }) => peer.suspicion !== undefined && probesPhi(state, peer) >= confirmPhi),
@@ -96,19 +85,20 @@ const suspect = (
 /** Spreads each new report, and repeats a suspicion while it is open. If this node has missed the refutation, a receiver replies with it. */
 export const suspicionRumors = (
   suspects$: Observable<Replica>,
-  { peers, roundTrips, settings }: State<'peers' | 'roundTrips'>,
-  scheduler: SchedulerLike,
+  evaluations$: Observable<Evaluation>,
+  { roundTrips, settings, now }: State<'roundTrips'>,
 ): Observable<Rumor> => {
-  const repetitions$ = (peer: Replica): Observable<Rumor> => {
-    const intervalMs = Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
-    return timer(intervalMs, intervalMs, scheduler).pipe(
-      takeWhile(() => peers.isLive(peer) && peer.suspicion !== undefined),
-      map(() => ({ kind: 'rumor', topic: 'status', peer, pushes: 1 })),
-    )
+  const intervalMs = (): number => Math.max(settings.evaluationIntervalMs, repeatRoundTrips * roundTrips.medianMs)
+  const spread = (peer: Replica, pushes?: number): Rumor => {
+    if (peer.suspicion !== undefined) peer.suspicion.spreadMs = now.awakeMs
+    return { kind: 'rumor', topic: 'status', peer, pushes }
   }
   return merge(
-    suspects$.pipe(map((peer): Rumor => ({ kind: 'rumor', topic: 'status', peer }))),
-    suspects$.pipe(exhaustMapBy(identity, repetitions$)),
+    suspects$.pipe(map((peer) => spread(peer))),
+    evaluations$.pipe(
+      filter(({ peer: { suspicion } }) => suspicion !== undefined && now.awakeMs - suspicion.spreadMs >= intervalMs()),
+      map(({ peer }) => spread(peer, 1)),
+    ),
   )
 }
 

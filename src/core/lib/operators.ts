@@ -8,13 +8,10 @@ import {
   type Observable,
   type OperatorFunction,
   type SchedulerLike,
-  takeUntil,
   takeWhile,
-  tap,
   timer,
   expand,
 } from 'rxjs'
-import { KeyedSubject } from './keyed-subject.js'
 
 /** Keeps the values of one kind. */
 export const ofKind = <T extends { readonly kind: string }, const K extends T['kind']>(
@@ -44,18 +41,6 @@ export const exhaustMapBy =
           busy.add(key)
           return project(value).pipe(finalize(() => busy.delete(key)))
         }),
-      )
-    })
-
-/** `switchMap` for each key: a value ends the inner stream of the earlier value with its key. */
-export const switchMapBy =
-  <T, R>(keyOf: (value: T) => string, project: (value: T) => Observable<R>): OperatorFunction<T, R> =>
-  (source$) =>
-    defer(() => {
-      const switches = new KeyedSubject<undefined>()
-      return source$.pipe(
-        tap((value) => switches.next(keyOf(value), undefined)),
-        mergeMap((value) => project(value).pipe(takeUntil(switches.of$(keyOf(value))))),
       )
     })
 

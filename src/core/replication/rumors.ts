@@ -28,7 +28,7 @@ export interface Rumor {
   readonly topic: 'urgent' | 'spare' | 'status'
   readonly peer: PeerState
   /** How many times to push the rumor; `transmitLimit` by default. */
-  readonly pushes?: number
+  readonly pushes?: number | undefined
 }
 
 /** The rumors with which this node passes on the news that it has merged. */

@@ -78,6 +78,9 @@ export const recentRounds = 8
 /** The size of a digest while no peer comes or goes. It holds about 45 peers. */
 export const restingDigestBytes = 2048
 
+/** With digests of that size, a node learns a newer heartbeat of about this many peers in each round. */
+export const heartbeatsPerRestingRound = 64
+
 /** If one message introduces this many peers, this node is new, or the cluster is. There may be more peers than fit into a message. */
 export const manyNewPeers = 4
 

@@ -17,6 +17,8 @@ export class Suspicion {
    * that one.
    */
   unreachableSinceMs = -Infinity
+  /** When this node last passed the suspicion on. */
+  spreadMs = -Infinity
 
   /** Nodes whose probes the peer did not answer. */
   get unansweredBy(): readonly PeerName[] {

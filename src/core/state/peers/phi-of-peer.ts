@@ -1,18 +1,27 @@
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
-import { maxPhi, phi } from '../evidence/phi.js'
+import { type IntervalEstimate, maxPhi, phi } from '../evidence/phi.js'
 import { FailedProbes } from '../evidence/probe-loss.js'
 import type { State } from '../node-state.js'
-import { maxBackoffRounds, minBackoffRounds } from '../tuning.js'
+import { heartbeatsPerRestingRound, maxBackoffRounds, minBackoffRounds } from '../tuning.js'
 import type { Replica } from './replica.js'
 
+/**
+ * The intervals at which the heartbeats of a peer arrive. Those of a large cluster get longer as soon as it comes to rest, because each
+ * digest then lists only some peers. The measured mean would take minutes to follow.
+ */
+export const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica): IntervalEstimate => {
+  const restingMs = (peers.live.size / heartbeatsPerRestingRound) * settings.roundIntervalMs
+  return restingMs > intervals.meanMs ? { meanMs: restingMs, deviationMs: intervals.deviationMs } : intervals
+}
+
 /** Phi of a peer's silence alone. */
-const silencePhi = ({ settings }: Environment, { intervals, silentMs }: Replica): number =>
-  phi(intervals, silentMs, settings.phi)
+const silencePhi = (state: State<'peers'>, replica: Replica): number =>
+  phi(intervalsOf(state, replica), replica.silentMs, state.settings.phi)
 
 /** Whether the silence of a peer alone is suspicious. */
-export const isSilent = (environment: Environment, replica: Replica): boolean =>
-  silencePhi(environment, replica) >= environment.settings.suspectPhi
+export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
+  silencePhi(state, replica) >= state.settings.suspectPhi
 
 /** Phi of this node's failed probes of a peer. */
 export const probesPhi = ({ lossRate }: State<'lossRate'>, { failedProbes }: Replica): number =>
@@ -23,7 +32,7 @@ export const probesPhi = ({ lossRate }: State<'lossRate'>, { failedProbes }: Rep
  * `suspectPhi` if another node suspects the peer or has declared it failed.
  */
 export const phiOf = (
-  state: State<'own' | 'lossRate'>,
+  state: State<'own' | 'peers' | 'lossRate'>,
   replica: Replica,
   silence = silencePhi(state, replica),
 ): number => {
@@ -41,14 +50,14 @@ const intervalsUnderWay = 3
  * A heartbeat that the peer cannot have reached by now, as far as this node knows. Heartbeats up to it may still be passed on after a
  * crash, so they neither refute a suspicion nor end a failure.
  */
-export const unreachedHeartbeat = ({ settings }: Environment, { heartbeat, intervals, silentMs }: Replica): number => {
-  const behindMs = silentMs + intervalsUnderWay * intervals.meanMs
-  return Math.min(Number.MAX_SAFE_INTEGER, heartbeat + Math.ceil(behindMs / settings.heartbeatIntervalMs))
+export const unreachedHeartbeat = (state: State<'peers'>, replica: Replica): number => {
+  const behindMs = replica.silentMs + intervalsUnderWay * intervalsOf(state, replica).meanMs
+  return Math.min(Number.MAX_SAFE_INTEGER, replica.heartbeat + Math.ceil(behindMs / state.settings.heartbeatIntervalMs))
 }
 
 /** The record of a peer's failed probes. The first call starts it. */
-export const failedProbesOf = (environment: Environment, replica: Replica): FailedProbes =>
-  (replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(environment, replica)))
+export const failedProbesOf = (state: State<'peers'>, replica: Replica): FailedProbes =>
+  (replica.failedProbes ??= new FailedProbes(unreachedHeartbeat(state, replica)))
 
 /**
  * Records that a peer failed a probe but is alive, as happens when a link is cut. Each false alarm costs several nodes a probe, so the
