@@ -105,17 +105,16 @@ test('after a long pause, a node cuts deltas before a lease for 250 ms, except i
   }))
 
 test('after a pause above pauseToleranceMs, the view is stale and the node asks its peers, until one replies to a new exchange', () =>
-  inFramesOf(250, ({ state, peers, hot, receive, see }) => {
+  inFramesOf(250, ({ state, scheduler, peers, hot, receive, see }) => {
     const request = requestTo(peers('p').p)
     const replied = (later: number) => ({ ...reply('p', { exchange: state.requests.last + later }), request })
     const pauses = '    t-l-----------'
-    const heartbeats = '-h---h---h---h'
     const replies = '   ---o------n---'
-    const requests = '  --p--p---p----'
+    const requests = '  --p---p-------'
     const staleness = ' --ssssssss----'
 
     const merged$ = receive(replies, { o: replied(0), n: replied(1) })
-    const requests$ = viewRefreshes(hot(pauses, { t: pause(4000), l: pause(4001) }), hot(heartbeats), merged$, state)
+    const requests$ = viewRefreshes(hot(pauses, { t: pause(4000), l: pause(4001) }), merged$, state, scheduler)
     see(requests$.pipe(map(({ peer }) => peer)), requests)
     see(hot('s'.repeat(14)).pipe(filter(() => state.health.isViewStale)), staleness)
   }))

@@ -1,4 +1,5 @@
 import { map, NEVER, share } from 'rxjs'
+import { phiEvaluations } from '../../../src/core/detection/phi-evaluations.js'
 import {
   heardSuspicions,
   refutations,
@@ -32,20 +33,25 @@ const hearing = ({ state, peers, receive }: Scene, marbles: string, s = suspicio
   return { merged$, heard$, suspects$: suspectedByOthers(heard$, state).pipe(share()) }
 }
 
+const rumorsOf = (scene: Scene, marbles: string) => {
+  const { suspects$ } = hearing(scene, marbles)
+  return suspicionRumors(suspects$, phiEvaluations(suspects$, scene.state, scene.scheduler), scene.state)
+}
+
 describe('the suspicion of a peer', () => {
   test('is spread with each new report, and repeated every 250 ms until a higher heartbeat refutes it', () =>
     inFramesOf(50, (scene) => {
       const messages = 's-s----c----o----r--s-----'
-      const expected = 'n----r-n--r----r----------'
+      const expected = 'n----r-n-------r----------'
 
-      const rumors$ = suspicionRumors(hearing(scene, messages).suspects$, scene.state, scene.scheduler)
+      const rumors$ = rumorsOf(scene, messages)
       scene.see(rumors$.pipe(map(({ pushes }) => pushes ?? 'all')), expected, { n: 'all', r: 1 })
     }))
 
   test('is repeated only every 8 round trips on a slow network', () =>
-    inFramesOf(200, (scene) => {
-      scene.state.roundTrips.measured(100)
-      const rumors$ = suspicionRumors(hearing(scene, 's').suspects$, scene.state, scene.scheduler)
+    inFramesOf(250, (scene) => {
+      scene.state.roundTrips.measured(125)
+      const rumors$ = rumorsOf(scene, 's')
       scene.see(rumors$.pipe(map(({ peer }) => peer)), 'p---p---p-')
     }))
 

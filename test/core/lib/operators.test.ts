@@ -1,5 +1,5 @@
 import { identity, map, tap } from 'rxjs'
-import { exhaustMapBy, paced, switchMapBy } from '../../../src/core/lib/operators.js'
+import { exhaustMapBy, paced } from '../../../src/core/lib/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
@@ -9,15 +9,6 @@ test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
     const expected = '-----a-b-----a--|'
     const project = (key: string) => cold(inner, { x: key })
     expectObservable(hot(source).pipe(exhaustMapBy(identity, project))).toBe(expected)
-  }))
-
-test('`switchMapBy` ends the stream of the earlier value with the same key', () =>
-  inVirtualTime(({ hot, cold, expectObservable }) => {
-    const source = '  a-b-a---a-------|'
-    const inner = '   -----(x|)        '
-    const expected = '-------b-----a--|'
-    const project = (key: string) => cold(inner, { x: key })
-    expectObservable(hot(source).pipe(switchMapBy(identity, project))).toBe(expected)
   }))
 
 // A digit adds so much work, and each turn does one unit of it.

@@ -206,7 +206,7 @@ describe('the checker of membership events reports', () => {
     const check = eventsInOrder()
     const { node, first, replica } = held()
     check(first)
-    replica.setStatus('failed', 0, 0)
+    node.peers.setStatus(replica, 'failed')
     expect(check(forged(node))).toMatch(/is failed, the events say alive/)
   })
 
@@ -323,7 +323,7 @@ describe('the checker of messages reports', () => {
   test('a message that cannot be decoded', () => {
     const input = { kind: 'undecodable', error: { kind: 'not-json', detail: 'oops' } } as const
     const channel = { from: 'b', reply: () => undefined }
-    expect(messagesFit(codec)({ ...forged(nodeNamed('a')), input: { ...input, channel } })).toMatch(
+    expect(messagesFit(codec)({ ...forged(nodeNamed('a')), input: { ...input, origin: channel } })).toMatch(
       /cannot decode: oops/,
     )
   })
