@@ -2,22 +2,22 @@ import type { SchedulerLike } from 'rxjs'
 import { TimerAction, type Timers, type Work } from './timer-action.js'
 
 /** Coalesced timers fire at multiples of this time. */
-export const slotMs = 50
+const slotMs = 50
 
 /** Delays shorter than this many slots are not changed. */
 const fewSlots = 8
 
 /**
- * Timer coalescing: changes a long delay by at most half a slot, so that the timers of this process fire together.
+ * Timer coalescing: extends a long delay to the next slot, so that the timers of this process fire together.
  *
- * For an idle node, waking up costs as much CPU as the work that follows.
+ * For an idle node, waking up costs as much CPU as the work that follows. A timer that fired early would have to wake it again.
  *
  * @example setTimeout(look, toSlot(6_000))
  */
 export const toSlot = (delayMs: number): number => {
   if (delayMs < fewSlots * slotMs) return Math.max(0, delayMs) // Node 22 and later warn about a negative delay
   const nowMs = performance.now()
-  return Math.round((nowMs + delayMs) / slotMs) * slotMs - nowMs
+  return Math.ceil((nowMs + delayMs) / slotMs) * slotMs - nowMs
 }
 
 /**

@@ -69,13 +69,12 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
   }
 
   schedule<T>(work: Work<T>, delayMs = 0, state?: T): Subscription {
-    const add = (action: Action<T>, state: T | undefined, delayMs: number): void =>
-      this.#timers.push({
-        dueMs: this.awakeMs + Math.max(0, delayMs),
-        order: this.#order++,
-        action,
-        run: () => work.call(action, state),
-      })
+    let dueMs = this.awakeMs
+    const add = (action: Action<T>, state: T | undefined, delayMs: number): void => {
+      // An interval counts from its last due time, so it does not drift if each tick is a little late.
+      dueMs = (dueMs + delayMs > this.awakeMs ? dueMs : this.awakeMs) + Math.max(0, delayMs)
+      this.#timers.push({ dueMs, order: this.#order++, action, run: () => work.call(action, state) })
+    }
     return new Action(add).schedule(state, delayMs)
   }
 }

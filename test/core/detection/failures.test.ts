@@ -50,7 +50,7 @@ test.each([
 
 test.each([
   ['6 s with one reporter', '1', 6000],
-  ['4.1 s with two reporters', '2', 4107],
+  ['4.1 s with two reporters', '2', 4108],
 ])('the suspicion of a peer that has been silent for 10 s expires after %s', (_, reporters, afterMs) =>
   inFramesOf(10_000, (scene) => {
     const waitedMs$ = failuresAfter(scene, `-${reporters}`).pipe(map(() => Math.round(scene.scheduler.now() - 10_000)))

@@ -20,14 +20,14 @@ test('phi of a peer in doubt rises with its silence and with each failed probe, 
     see(evaluations$.pipe(map(({ phi }) => Number(phi.toFixed(2)))), expected, phis)
   }))
 
-test('each peer is evaluated on its own schedule, until it answers or is declared failed', () =>
+test('a peer is evaluated at once and then with the others, until it answers or is declared failed', () =>
   inFramesOf(125, ({ state, scheduler, peers, act, hot, see }) => {
     const { p, q } = peers('p', 'q', 'healthy')
     failedProbesOf(state, p)
     q.suspicion = new Suspicion() // a failed peer keeps it
     const doubts = '  p--q-----------'
-    const events = '  -----a----f----'
-    const expected = 'p-pqpq-q-q-----'
+    const events = '  ---a------f----'
+    const expected = 'p-pqq-q-q------'
 
     act(events, { a: () => p.acknowledged(), f: () => declareFailed(state, q, 9) })
     see(phiEvaluations(hot(doubts, { p, q }), state, scheduler).pipe(map(({ peer }) => peer)), expected)

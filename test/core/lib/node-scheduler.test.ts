@@ -45,9 +45,15 @@ describe('the scheduler of a node', () => {
     expectOn((node) => merge(after(3, 'a', node), after(8, 'b', node)), inputs, expected)
   })
 
+  it('lets no interval drift if its ticks are late', () => {
+    const inputs = '  -----w--www-w'
+    const expected = '-----x--x---x'
+    expectOn((node) => interval(4, node).pipe(map(() => 'x')), inputs, expected)
+  })
+
   it('does not make up for the ticks that an interval has missed', () => {
     const inputs = '  ---w--------wwwwwww'
-    const expected = '---0--------1--2--3'
+    const expected = '---0--------12--3--'
     expectOn(
       (node) =>
         interval(3, node).pipe(
