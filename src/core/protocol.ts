@@ -38,18 +38,20 @@ import { answers } from './replication/answers.js'
 import { pullAnswers } from './replication/flow-control.js'
 import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
 import { hearsayChecks } from './replication/hearsay.js'
-import { incomingDeltas } from './replication/incoming-deltas.js'
+import { incomingDeltas, type Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
 import { pushes } from './replication/pushes.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { upkeep } from './replication/upkeep.js'
-import { askThrough, exchangeOver, type Outcome, type Request } from './rounds/exchange.js'
+import { askThrough, type Exchange, exchangeOver, type Outcome, type Request } from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import { heartbeatTicks } from './rounds/heartbeat-ticks.js'
 import { pendingExchanges } from './rounds/pending-exchanges.js'
+import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'
-import { phiOf } from './state/peers/phi-of-peer.js'
+import { phisOfLivePeers } from './state/peers/phi-of-peer.js'
+import type { Admitted } from './state/routing.js'
 import { counting } from './stats.js'
 
 /** The streams that drive a node. */
@@ -61,27 +63,33 @@ export interface Sources {
   readonly steps$: Observable<unknown>
 }
 
+/** The streams that connect the areas of the protocol. */
+interface Streams extends Sources {
+  readonly admitted$: Observable<Admitted>
+  readonly newSeeds$: Observable<unknown>
+  readonly heartbeats$: Observable<unknown>
+  /** Each message of this cluster, after it has been merged. */
+  readonly merged$: Observable<Merged>
+  /** The outcomes of all exchanges that this node has started. */
+  readonly outcomes$: Observable<Outcome>
+  readonly ask: Exchange
+}
+
 /**
  * The whole protocol of a member. Emits the messages to send, and the effects that concern the node as a whole.
  *
- * Streams flow from top to bottom, with one loop: any part may start an exchange, and the outcomes of all exchanges feed the parts.
+ * It has one loop: any part may start an exchange, and the outcomes of all exchanges feed the parts.
  */
-export const memberProtocol = (
-  { inputs, delays$, steps$ }: Sources,
-  state: NodeState,
-  scheduler: SchedulerLike,
-): Observable<Effect> => {
-  const { admitted$, exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
+export const memberProtocol = (sources: Sources, state: NodeState, scheduler: SchedulerLike): Observable<Effect> => {
+  const { admitted$, exchange, newSeeds$, basics$ } = connect(sources.inputs, state, scheduler)
   const asked = new Subject<Request>()
   const outcomes = new Subject<Outcome>()
   const outcomes$ = outcomes.asObservable()
-  const ask = askThrough(asked, outcomes$)
+
   const heartbeats$ = heartbeatTicks(state, scheduler).pipe(
     tap(() => upkeep(state)),
     share(),
   )
-
-  // Replication: merge each message, answer it, pull what is missing, and push own writes.
   const unrequested$ = admitted$.pipe(
     ofKind('message'),
     filter(({ message }) => message.type !== 'reply'),
@@ -94,39 +102,80 @@ export const memberProtocol = (
     tap((merged) => recordJoinProgress(state, merged)),
     share(),
   )
-  const commands$ = inputs('command').pipe(map(({ command }) => command))
-  const replication$ = merge(
+
+  const streams = {
+    ...sources,
+    admitted$,
+    newSeeds$,
+    heartbeats$,
+    merged$,
+    outcomes$,
+    ask: askThrough(asked, outcomes$),
+  }
+  const replicating = replication(streams, state, scheduler)
+  const detecting = detection(streams, state, scheduler)
+  const joiningCluster = membership(streams, detecting.failures$, state, scheduler)
+
+  const initiators$ = merged$.pipe(
+    filterMap(({ message }) => (message.type === 'digest' ? message.sender.name : undefined)),
+  )
+  const rounds$ = gossipRounds({ prompts$: joiningCluster.prompts$, initiators$ }, exchange, state, scheduler)
+  const requests$ = merge(asked, replicating.requests$, detecting.requests$, joiningCluster.requests$)
+  const unanswered$ = merge(requests$.pipe(mergeMap(exchange)), rounds$).pipe(
+    tap((outcome) => outcomes.next(outcome)),
+    ofKind('late', 'unreachable'),
+    map((): Effect => ({ kind: 'unanswered' })),
+  )
+
+  // Replication subscribes first, so all other parts see a reply after it has been merged.
+  const outputs$ = merge(replicating.outputs$, detecting.outputs$, joiningCluster.outputs$).pipe(share())
+  return merge(
+    outputs$.pipe(filter((output) => output.kind !== 'rumor')),
+    rumorPushes(outputs$.pipe(ofKind('rumor')), state, scheduler),
+    unanswered$,
+    counting(outcomes$, heartbeats$, state),
+    basics$,
+  )
+}
+
+/** Answers each message, pulls what is missing, and pushes this node's own writes. */
+const replication = ({ inputs, steps$, merged$ }: Streams, state: NodeState, scheduler: SchedulerLike) => {
+  const leaves$ = inputs('command').pipe(
+    tap(({ command }) => write(state, command)),
+    filter(({ command }) => command.kind === 'leave'),
+  )
+  const outputs$ = merge(
     answers(merged$, state),
     pullAnswers(merged$, state, scheduler),
     pulls(merged$, state, scheduler),
     pushes(steps$, state, scheduler),
     rumorsOfNews(merged$, state),
-    commands$.pipe(
-      tap((command) => write(state, command)),
-      ofKind('leave'),
-      (leaves$) => goodbyes(leaves$, merged$, state),
-    ),
+    goodbyes(leaves$, merged$, state),
   )
+  return { outputs$, requests$: merge(hearsayChecks(merged$, state), missedGoodbyeChecks(merged$, state, scheduler)) }
+}
 
-  // Detection: a doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure.
+/** A doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure. */
+const detection = (streams: Streams, state: NodeState, scheduler: SchedulerLike) => {
+  const { inputs, delays$, heartbeats$, merged$, outcomes$, ask } = streams
   const heard$ = heardSuspicions(merged$, state).pipe(share())
   const probeMessages$ = probeMessages(merged$, state).pipe(share())
   const reported$ = suspectedByOthers(heard$, state).pipe(share())
-  const evaluations$ = phiEvaluations(merge(doubts(outcomes$, merged$, state), reported$), state, scheduler).pipe(
-    share(),
-  )
+
+  const doubts$ = merge(doubts(outcomes$, merged$, state), reported$)
+  const evaluations$ = phiEvaluations(doubts$, state, scheduler).pipe(share())
   const indirect$ = indirectProbes(evaluations$, probeMessages$, ask, state, scheduler).pipe(share())
-  const suspects$ = merge(reported$, suspectedHere(indirect$.pipe(ofKind('unreached')), evaluations$, state)).pipe(
-    share(),
-  )
+  const unreached$ = indirect$.pipe(ofKind('unreached'))
+  const suspects$ = merge(reported$, suspectedHere(unreached$, evaluations$, state)).pipe(share())
   const failures$ = failures(suspects$, evaluations$, state, scheduler).pipe(share())
+
   const toProbe$ = merge(
     silentPeers(heartbeats$, state),
     doubtedPeers(evaluations$, state, scheduler),
     disconnectedPeers(inputs('disconnected').pipe(map(({ address }) => address)), state, scheduler),
     inputs('suspected').pipe(filterMap(({ peer }) => state.peers.get(peer))),
   )
-  const detection$ = merge(
+  const outputs$ = merge(
     suspectNotices(suspects$, merged$, state),
     indirect$.pipe(ofKind('send', 'reply')),
     help(probeMessages$, outcomes$, ask, state, scheduler),
@@ -135,71 +184,32 @@ export const memberProtocol = (
     probes(toProbe$, ask, state),
     failures$.pipe(ignoreElements()),
     ownPauses(delays$, heartbeats$, state),
+    reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$)), state),
+    inputs('sample').pipe(map((): Effect => ({ kind: 'phi', phis: phisOfLivePeers(state) }))),
   )
+  return { outputs$, failures$, requests$: viewRefreshes(delays$, merged$, state, scheduler) }
+}
 
-  // Joining: find a member through the seeds, and make sure that no other process has this node's name.
+/** Finds a member through the seeds, and makes sure that no other process has this node's name. */
+const membership = (streams: Streams, failures$: Observable<unknown>, state: NodeState, scheduler: SchedulerLike) => {
+  const { inputs, steps$, admitted$, newSeeds$, heartbeats$, merged$, outcomes$, ask } = streams
+  const addresses$ = inputs('moved').pipe(map(({ address }) => address))
   const firstRound$ = timer(state.settings.roundJitterMs, scheduler)
   const misses$ = outcomes$.pipe(ofKind('late', 'unreachable'))
-  const joining$ = merge(
+  const outputs$ = merge(
     seedSearch(merge(firstRound$, misses$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
+    reports(seedResults(outcomes$, state), state),
     joining(merged$, steps$, state, scheduler),
     establishment(merged$, state),
     nameRefusals(outcomes$, state),
     laterProcesses(merged$, ask, state, scheduler),
   )
-
-  // Exchanges: the rounds, and those that the parts request.
-  const addresses$ = inputs('moved').pipe(map(({ address }) => address))
   const requests$ = merge(
-    asked,
     joinRequests(merged$, state),
-    hearsayChecks(merged$, state),
-    missedGoodbyeChecks(merged$, state, scheduler),
-    viewRefreshes(delays$, merged$, state, scheduler),
     rivalChecks(admitted$, state),
     moves(addresses$, outcomes$, state, scheduler),
   )
-  const prompts$ = merge(addresses$, takeovers(merged$, ask, state, scheduler))
-  const initiators$ = merged$.pipe(
-    filterMap(({ message }) => (message.type === 'digest' ? message.sender.name : undefined)),
-  )
-  const exchanges$ = merge(
-    requests$.pipe(mergeMap(exchange)),
-    gossipRounds({ prompts$, initiators$ }, exchange, state, scheduler),
-  )
-
-  const diagnostics$ = merge(
-    seedResults(outcomes$, state),
-    addressFaults(merged$, heard$, heartbeats$, state),
-    stuckConnections(outcomes$),
-  )
-  const monitoring$ = merge(
-    diagnostics$.pipe(
-      tap((diagnostic) => state.journal.report(diagnostic)),
-      ignoreElements(),
-    ),
-    counting(outcomes$, heartbeats$, state),
-    inputs('sample').pipe(
-      map((): Effect => ({
-        kind: 'phi',
-        phis: new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer)])),
-      })),
-    ),
-  )
-
-  // Replication subscribes first, so all other parts see a reply after it has been merged.
-  const outputs$ = merge(replication$, detection$, joining$).pipe(share())
-  return merge(
-    outputs$.pipe(filter((output) => output.kind !== 'rumor')),
-    rumorPushes(outputs$.pipe(ofKind('rumor')), state, scheduler),
-    exchanges$.pipe(
-      tap((outcome) => outcomes.next(outcome)),
-      ofKind('late', 'unreachable'),
-      map((): Effect => ({ kind: 'unanswered' })),
-    ),
-    monitoring$,
-    basics$,
-  )
+  return { outputs$, requests$, prompts$: merge(addresses$, takeovers(merged$, ask, state, scheduler)) }
 }
 
 /** The protocol of a node that only watches the cluster. */
@@ -210,17 +220,19 @@ export const observerProtocol = (
 ): Observable<Effect> => {
   const { exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
   const rounds$ = merge(roundTimes(state, scheduler), newSeeds$.pipe(filter(() => state.peers.size === 0)))
+  const unreachable$ = inputs('unreachable').pipe(
+    map(({ address, detail }): Diagnostic => ({
+      kind: 'unreachable',
+      message: `cannot connect to ${address} (${detail})`,
+      address,
+    })),
+  )
   return merge(
     observe(rounds$, exchange, state),
     inputs('command').pipe(
       filterMap(({ command }): Effect | undefined => (command.kind === 'drain' ? { kind: 'draining' } : undefined)),
     ),
-    inputs('unreachable').pipe(
-      map(({ address, detail }): Effect => ({
-        kind: 'diagnostic',
-        diagnostic: { kind: 'unreachable', message: `cannot connect to ${address} (${detail})`, address },
-      })),
-    ),
+    reports(unreachable$, state),
     basics$,
   )
 }
@@ -239,3 +251,9 @@ const connect = (inputs: Inputs, state: NodeState, scheduler: SchedulerLike) => 
   const basics$ = merge(matching$, problems$).pipe(ignoreElements())
   return { admitted$, exchange: exchangeOver(sendDigest, state, scheduler), newSeeds$, basics$ }
 }
+
+const reports = (diagnostics$: Observable<Diagnostic>, { journal }: NodeState): Observable<never> =>
+  diagnostics$.pipe(
+    tap((diagnostic) => journal.report(diagnostic)),
+    ignoreElements(),
+  )

@@ -19,14 +19,16 @@ export const ofKind = <T extends { readonly kind: string }, const K extends T['k
 ): OperatorFunction<T, T & { readonly kind: K }> =>
   filter((value): value is T & { readonly kind: K } => kinds.includes(value.kind as K))
 
-/** Maps each value, and drops the results that are `undefined`. */
+/** Maps each value, and drops the results that are `undefined`. Most values are dropped, and these pass only one operator. */
 export const filterMap =
   <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
-  (source$) =>
-    source$.pipe(
-      map(project),
-      filter((result) => result !== undefined),
+  (source$) => {
+    let result: R | undefined
+    return source$.pipe(
+      filter((value) => (result = project(value)) !== undefined),
+      map(() => result as R),
     )
+  }
 
 /** `exhaustMap` for each key: ignores a value while the inner stream of an earlier value with its key still runs. */
 export const exhaustMapBy =

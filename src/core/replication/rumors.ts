@@ -39,7 +39,7 @@ export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>)
   )
 
 const rumorOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor | undefined => {
-  if (kind === 'refuted' || kind === 'recovered') return { kind: 'rumor', topic: 'status', peer }
+  if (kind === 'refuted') return { kind: 'rumor', topic: 'status', peer }
   // Each node decides itself whether a peer has failed.
   if (state.settings.rumorFanout === 0 || kind === 'reported-failed' || peer.status === 'failed') return undefined
   const isSpare = kind === 'written' && reachesAllPeers(state)

@@ -1,9 +1,10 @@
 import {
-  concat,
   defer,
   filter,
   map,
   merge,
+  mergeMap,
+  of,
   type Observable,
   type Observer,
   type SchedulerLike,
@@ -89,12 +90,18 @@ export const exchangeOver =
     defer(() => {
       const { roundTrips, settings } = state
       const sentMs = scheduler.now()
+      const { timeoutMs, maxMs } = roundTrips
       const silence$ = (kind: Silence['kind'], afterMs: number): Observable<Silence> =>
-        defer(() => timer(sentMs + afterMs - scheduler.now(), scheduler)).pipe(map(() => ({ kind })))
-      const silences$ = concat(
-        silence$('late', roundTrips.timeoutMs),
-        silence$('timed-out', Math.max(settings.exchangeTimeoutMs, roundTrips.timeoutMs)),
-        silence$('abandoned', roundTrips.maxMs),
+        timer(afterMs - timeoutMs, scheduler).pipe(map(() => ({ kind })))
+      // Most replies come in time, so the later timers are made only when they are needed.
+      const silences$ = timer(timeoutMs, scheduler).pipe(
+        mergeMap(() =>
+          merge(
+            of<Silence>({ kind: 'late' }),
+            silence$('timed-out', settings.exchangeTimeoutMs),
+            silence$('abandoned', maxMs),
+          ),
+        ),
       )
       let lastSilence: Silence['kind'] | undefined
       return merge(send(digestMessage(state, request), request), silences$).pipe(

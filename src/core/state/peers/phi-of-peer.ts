@@ -2,6 +2,7 @@ import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import { type IntervalEstimate, maxPhi, phi } from '../evidence/phi.js'
 import { FailedProbes } from '../evidence/probe-loss.js'
+import type { PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { heartbeatsPerRestingRound, maxBackoffRounds, minBackoffRounds } from '../tuning.js'
 import type { Replica } from './replica.js'
@@ -42,6 +43,10 @@ export const phiOf = (
   const isReported = isFailedElsewhere || suspicion?.isReportedByOthers(own.name) === true
   return Math.min(maxPhi, silence + probesPhi(state, replica) + (isReported ? settings.suspectPhi : 0))
 }
+
+/** The total phi of each live peer. */
+export const phisOfLivePeers = (state: State<'own' | 'peers' | 'lossRate'>): ReadonlyMap<PeerName, number> =>
+  new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer)]))
 
 /** A heartbeat may be this many average intervals old when it arrives. */
 const intervalsUnderWay = 3
