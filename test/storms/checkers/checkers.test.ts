@@ -1,3 +1,4 @@
+import type { GossipNode } from '../../../src/core/node.js'
 import type { Update } from '../../../src/core/state/events.js'
 import type { Effect } from '../../../src/core/state/journal.js'
 import { indexesMatch } from './indexes.js'
@@ -48,6 +49,12 @@ test('an honest exchange breaks no rule', () => {
   expect(check(stepOf(a, news(delta([entry(1, 'k')]))))).toEqual([])
 })
 
+/** Removes a peer as a faulty node would: old gossip can bring it back. */
+const dropWithoutRecord = ({ peers }: GossipNode, name: string): void => {
+  peers.forget(peers.get(name)!)
+  peers.forgotten.readmit(name)
+}
+
 describe('the checker of counters', () => {
   test('reports a max version that decreases', () => {
     const check = neverGoesBack()
@@ -78,7 +85,7 @@ describe('the checker of counters', () => {
     const check = neverGoesBack()
     const { node, first } = held('a', entry(2, 'k'))
     check(first)
-    node.peers.forget(node.peers.get('b')!)
+    dropWithoutRecord(node, 'b')
     check(forged(node))
     expect(check(stepOf(node, news(delta([entry(1, 'k')]))))).toBeUndefined()
   })
@@ -139,7 +146,7 @@ describe('a forgotten peer', () => {
     const check = theForgottenStayAway(() => 10)
     const { node, first } = held()
     expect(check(first)).toBeUndefined()
-    node.peers.forget(node.peers.get('b')!)
+    dropWithoutRecord(node, 'b')
     expect(check(forged(node))).toBeUndefined()
     expect(check(stepOf(node, news(delta([]))))).toMatch(/b returned without a newer heartbeat/)
   })
@@ -148,7 +155,7 @@ describe('a forgotten peer', () => {
     const check = theForgottenStayAway(() => 10)
     const { node, first } = held()
     check(first)
-    node.peers.forget(node.peers.get('b')!)
+    dropWithoutRecord(node, 'b')
     check(forged(node))
     const earlier = delta([], { generation: generation - 1, heartbeat: 9 })
     expect(check(stepOf(node, news(earlier)))).toMatch(/b returned without a newer heartbeat/)
@@ -158,7 +165,7 @@ describe('a forgotten peer', () => {
     const check = theForgottenStayAway(() => 10)
     const { node, first } = held()
     check(first)
-    node.peers.forget(node.peers.get('b')!)
+    dropWithoutRecord(node, 'b')
     check(forged(node))
     expect(check(stepOf(node, news(delta([], { heartbeat: 2 }))))).toBeUndefined()
   })
