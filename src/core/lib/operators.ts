@@ -50,7 +50,7 @@ export const exhaustMapBy =
 export interface Pace {
   /** The wait before the first emission. Even 0 waits until the current input has been handled. */
   readonly delayMs: number
-  /** The wait after an emission. */
+  /** The wait after an emission. It lasts at least a millisecond, because work that has to wait would otherwise stop the time. */
   readonly pauseMs: () => number
   /** Whether work is left. The subscriber does that work. */
   readonly hasWork: () => boolean
@@ -67,7 +67,7 @@ export interface Pace {
 export const paced = ({ delayMs, pauseMs, hasWork }: Pace, scheduler: SchedulerLike): OperatorFunction<unknown, 0> =>
   exhaustMap(() =>
     timer(delayMs, scheduler).pipe(
-      expand(() => timer(pauseMs(), scheduler)),
+      expand(() => timer(Math.max(1, pauseMs()), scheduler)),
       takeWhile(hasWork),
     ),
   )

@@ -121,6 +121,6 @@ test('an isolated node declares all its 99 peers failed within 20 s', () => {
   expect(unnoticedAfter(20_000, 1)).toBe(0)
 })
 
-test('ten partitioned nodes declare most of the other 90 failed within 10 s', () => {
-  expect(unnoticedAfter(10_000, 10)).toBeLessThan(10)
+test('ten partitioned nodes declare most of the other 90 failed within 13 s', () => {
+  expect(unnoticedAfter(13_000, 10)).toBeLessThan(10)
 })

@@ -1,4 +1,4 @@
-import { identity, map, tap } from 'rxjs'
+import { identity, map, tap, take } from 'rxjs'
 import { exhaustMapBy, paced } from '../../../src/core/lib/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
@@ -42,3 +42,9 @@ describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {
       expectObservable(turns$).toBe(turns)
     }))
 })
+
+test('`paced` lets time pass between two turns even if the pause is 0', () =>
+  inVirtualTime(({ hot, scheduler, expectObservable }) => {
+    const turns$ = hot('t').pipe(paced({ delayMs: 0, pauseMs: () => 0, hasWork: () => true }, scheduler))
+    expectObservable(turns$.pipe(take(3))).toBe('tt(t|)', { t: 0 })
+  }))
