@@ -9,6 +9,7 @@ import {
   type Observable,
   repeat,
   type SchedulerLike,
+  share,
   startWith,
   switchMap,
   take,
@@ -54,13 +55,15 @@ export const seedSearch = (
 ): Observable<never> =>
   defer(() => {
     const { seeds, random } = state
+    // Each attempt subscribes again, which must not restart a timer among the occasions.
+    const triggers$ = merge(occasions$, newSeeds$).pipe(share())
     let attempts = 0
     /** Emits when the next attempt is due. */
     const attempt$ = defer(() => {
       const seed = seeds.pick(random, scheduler.now())
       if (seed === undefined) {
         const waitMs = seeds.backoffEndsMs - scheduler.now()
-        return merge(waitMs < Infinity ? timer(waitMs, scheduler) : NEVER, newSeeds$, occasions$)
+        return merge(waitMs < Infinity ? timer(waitMs, scheduler) : NEVER, triggers$)
       }
       const isQuick = ++attempts < maxQuickAttempts
       const closedPort$ = ask(seedRequest(state, seed, largestDigest(state))).pipe(
@@ -68,7 +71,7 @@ export const seedSearch = (
       )
       return merge(timer(nextSeedMs, scheduler), closedPort$)
     }).pipe(take(1))
-    return merge(occasions$, newSeeds$).pipe(
+    return triggers$.pipe(
       filter(() => isSearching(state)),
       exhaustMap(() =>
         attempt$.pipe(
