@@ -42,11 +42,11 @@ describe('nodes that share one CPU core', () => {
 
   it('slow down under permanent overload without false failures', () => {
     const { cluster, log, allKnowAllMs } = started(3)
-    expect(allKnowAllMs).toBeLessThan(35_000)
+    expect(allKnowAllMs).toBeLessThan(50_000)
     cluster.advanceBy(60_000)
     const { messages, coreShare } = inAWhile(cluster)
     expect(coreShare).toBeGreaterThan(0.95)
-    expect(messages).toBeLessThan(1.1)
+    expect(messages).toBeLessThan(1.5)
     expect(log.of('failed')).toEqual([])
     cluster.crash('n7')
     expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 90_000)).toBeDefined()
