@@ -49,7 +49,7 @@ export const measure = ({ checkout, size, runs, keys }: Plan): Promise<Record<st
   const testing = createRequire(resolve(checkout, 'package.json'))('grapevine-rx/testing') as typeof Testing
   const setup: Setup = { Cluster: testing.SimulatedCluster, options: keys ? { encryptionKeys: [generateKey()] } : {} }
   // A small cluster is cheap, and its figures vary more.
-  const seeds = Array.from({ length: runs * (size < 30 ? 15 : size < 100 ? 5 : 3) }, (_, i) => i + 1)
+  const seeds = Array.from({ length: runs * (size < 30 ? 15 : size < 100 ? 5 : size < 300 ? 3 : 1) }, (_, i) => i + 1)
   const each = <T>(experiment: (scenarios: Scenarios) => T): T[] =>
     seeds.map((seed) => experiment(new Scenarios(size, seed, setup)))
   // These experiments leave the cluster whole, except for the last one.
