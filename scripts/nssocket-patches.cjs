@@ -1,5 +1,5 @@
-// The package bundles nssocket and its two dependencies, with four expressions changed that fail or warn in a bundle. The build and
-// Jest both load the three files through this module, so the tests run the code of the package.
+// The package bundles nssocket and its two dependencies, with four expressions changed that fail or warn in a bundle. The build, Jest
+// and the child processes of the tests load the three files through this module, so the tests run the code of the package.
 const patches = {
   // webpack offers AMD. In that branch eventemitter2 exports something else, and nssocket throws as it loads.
   'eventemitter2/lib/eventemitter2.js': { "typeof define === 'function' && define.amd": 'false' },

@@ -7,6 +7,7 @@ import { text } from 'node:stream/consumers'
 import { createGossip } from '../../src/index.js'
 import { read } from '../docs/support.js'
 import { cleanUp, closeAll, next } from '../network/transport/sockets.js'
+import { sourceFlags } from '../support/node-flags.js'
 
 const fixture = 'test/api/fixtures/server.ts'
 
@@ -20,7 +21,7 @@ test('a server with event streams, timers and a sink lets its last request use t
   peer.membership$.subscribe(({ kind }) => events.push(kind))
 
   const seed = `${peer.address.host}:${peer.address.port}`
-  const server = spawn(process.execPath, ['--import', 'tsx', fixture, seed], {
+  const server = spawn(process.execPath, [...sourceFlags, fixture, seed], {
     cwd: join(__dirname, '../..'),
     stdio: ['ignore', 'pipe', 'inherit'],
   })

@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
+import { sourceFlags } from '../support/node-flags.js'
 
 const root = join(__dirname, '../..')
 
@@ -11,7 +12,7 @@ interface Ended {
 /** Runs a script as a person would, in a process of its own. */
 const run = (script: string): Promise<Ended> =>
   new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, ['--import', 'tsx', script], { cwd: root, timeout: 150_000 })
+    const child = spawn(process.execPath, [...sourceFlags, script], { cwd: root, timeout: 150_000 })
     let output = ''
     const collect = (text: Buffer): void => void (output += text.toString())
     child.stdout.on('data', collect)

@@ -9,6 +9,7 @@ import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
 import { generateKey } from '../../src/network/security/key.js'
 import { cleanUp, closeAll } from '../network/transport/sockets.js'
 import { reservePorts } from '../support/ports.js'
+import { sourceFlags } from '../support/node-flags.js'
 import { blockWith, root } from './support.js'
 
 afterEach(closeAll)
@@ -17,7 +18,7 @@ const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEn
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
   const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
   writeFileSync(file, code)
-  const child = spawn(process.execPath, ['--import', 'tsx', file, ...args], {
+  const child = spawn(process.execPath, [...sourceFlags, file, ...args], {
     cwd: root,
     env: { ...process.env, ...env },
   })

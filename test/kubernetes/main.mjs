@@ -69,7 +69,8 @@ const startPod = ({ metadata: { name }, spec }) => {
   // "ip netns exec" also makes a mount namespace, so only this pod sees the mount.
   const secrets = '/var/run/secrets/kubernetes.io'
   const mount = `mount -t tmpfs none /var/run && mkdir -p ${secrets} && cp -r "$0" ${secrets}/serviceaccount && exec "$@"`
-  const command = ['sh', '-c', mount, account, process.execPath, '--import', 'tsx', 'test/kubernetes/pod.ts']
+  const flags = ['--require', './test/support/patch-nssocket.cjs', '--import', 'tsx']
+  const command = ['sh', '-c', mount, account, process.execPath, ...flags, 'test/kubernetes/pod.ts']
   const api = { KUBERNETES_SERVICE_HOST: controlHost.ip, KUBERNETES_SERVICE_PORT: String(apiPort) }
   const env = { PATH: process.env.PATH, ...api, GOSSIP_NAME: name, GOSSIP_ADVERTISE: host.ip }
   const options = { cwd: root, env, stdio: ['ignore', 'pipe', 'inherit'] }

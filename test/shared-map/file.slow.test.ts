@@ -7,6 +7,7 @@ import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
 import { ConfigError } from '../../src/index.js'
 import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
+import { sourceFlags } from '../support/node-flags.js'
 import { contentOf, MapCluster } from './support.js'
 
 let folder: string
@@ -117,7 +118,7 @@ describe('a shared map with a file', () => {
 })
 
 describe('a real process', () => {
-  const writer = (): string[] => ['--import', 'tsx', join(__dirname, 'fixtures/writer.ts'), fileOf('a').file]
+  const writer = (): string[] => [...sourceFlags, join(__dirname, 'fixtures/writer.ts'), fileOf('a').file]
 
   it('finds each confirmed write in an intact file after a SIGKILL during a save', async () => {
     let safe = 0

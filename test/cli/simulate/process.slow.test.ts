@@ -2,11 +2,12 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { text } from 'node:stream/consumers'
+import { sourceFlags } from '../../support/node-flags.js'
 
 const root = resolve(__dirname, '../../..')
 
 const run = (script: string, ...args: string[]): ChildProcess & { readonly stdout: NodeJS.ReadableStream } =>
-  spawn(process.execPath, ['--import', 'tsx', resolve(root, script), ...args], { cwd: root, stdio: 'pipe' })
+  spawn(process.execPath, [...sourceFlags, resolve(root, script), ...args], { cwd: root, stdio: 'pipe' })
 
 const statusOf = async (program: ChildProcess): Promise<unknown> => ((await once(program, 'close')) as unknown[])[0]
 
@@ -30,7 +31,7 @@ test('a closed pipe ends the program with one sentence', async () => {
 test.each(['SIGINT', 'SIGTERM'] as const)('%s ends a simulation, although it blocks the event loop', async (signal) => {
   const asTerminal = 'data:text/javascript,process.stderr.isTTY=true'
   const line = 'src/cli/grapevine-rx.ts simulate --nodes 10 --repeats 10000'.split(' ')
-  const program = spawn(process.execPath, ['--import', 'tsx', '--import', asTerminal, ...line], {
+  const program = spawn(process.execPath, [...sourceFlags, '--import', asTerminal, ...line], {
     cwd: root,
     timeout: 50_000,
     killSignal: 'SIGKILL',

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import type { ClusterFeedMessage } from '../../../src/index.js'
 import { install } from '../../support/install.js'
+import { nssocketFlags } from '../../support/node-flags.js'
 import type { Scenarios } from './scenarios/main.js'
 
 interface App {
@@ -21,7 +22,7 @@ const running: ChildProcess[] = []
 /** Starts the application in `app.ts` and waits until it listens. */
 const startApp = async (folder: string, name: string, seedPort: number): Promise<App> => {
   const script = join(folder, 'app.mjs')
-  const child = spawn(process.execPath, [script, name, String(seedPort)], { stdio: 'pipe' })
+  const child = spawn(process.execPath, [...nssocketFlags, script, name, String(seedPort)], { stdio: 'pipe' })
   running.push(child)
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
@@ -80,7 +81,8 @@ describe.each([11, 12])('NestJS %i', (major) => {
     name: K,
     ...parameters: Parameters<Scenarios[K]>
   ): Promise<unknown> => {
-    if (runner?.connected !== true) running.push((runner = fork(join(folder, 'scenarios/main.mjs'))))
+    if (runner?.connected !== true)
+      running.push((runner = fork(join(folder, 'scenarios/main.mjs'), { execArgv: nssocketFlags })))
     runner.send([name, ...parameters])
     // The first message answers. If the process ends before, the iteration ends without one.
     for await (const [answer] of on(runner, 'message', { close: ['exit'] })) return (answer as unknown[])[0]

@@ -10,6 +10,7 @@ import { toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { message } from '../transport/messages.js'
 import { cleanUp, closeAll } from '../transport/sockets.js'
+import { sourceFlags } from '../../support/node-flags.js'
 import type { Report } from './target-process.js'
 
 afterEach(closeAll)
@@ -44,7 +45,7 @@ const attack = (port: number, connections: readonly (readonly Encoded[])[]): Pro
 describe('processes with a key', () => {
   const start = async (options: object) => {
     const args = [JSON.stringify({ ...common, ...options })]
-    const child = fork('test/network/security/target-process.ts', args, { execArgv: ['--import', 'tsx'] })
+    const child = fork('test/network/security/target-process.ts', args, { execArgv: sourceFlags })
     cleanUp(() => child.kill('SIGKILL'))
     const report = async (): Promise<Report> => {
       child.send('report')

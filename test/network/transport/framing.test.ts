@@ -1,8 +1,10 @@
 import fc from 'fast-check'
 import { right } from 'fp-ts/lib/Either.js'
+import { execFileSync } from 'node:child_process'
 import nssocket from 'nssocket'
 import { binaryFrame, FrameReader } from '../../../src/network/transport/tcp/frame.js'
 import { fromLine, toLine } from '../../../src/network/transport/tcp/gossip-connection.js'
+import { sourceFlags } from '../../support/node-flags.js'
 import { lineOf, message } from './messages.js'
 import { closeAll, listening, rawClient, rawServer, several } from './sockets.js'
 
@@ -62,6 +64,12 @@ describe('the TCP transport', () => {
 
 test('the tests load nssocket with the patches of the package', () => {
   expect(String(Reflect.get(nssocket.NsSocket.prototype, 'send'))).toContain('message = Buffer.from(')
+})
+
+test('the child processes of the tests load nssocket with the same patches', () => {
+  const script = "import('nssocket').then(({ default: { NsSocket } }) => console.log(String(NsSocket.prototype.send)))"
+  const printed = execFileSync(process.execPath, [...sourceFlags, '--eval', script], { encoding: 'utf8' })
+  expect(printed).toContain('message = Buffer.from(')
 })
 
 const bytes = fc.uint8Array({ maxLength: 12 }).map((array) => Buffer.from(array))

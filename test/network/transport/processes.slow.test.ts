@@ -1,12 +1,16 @@
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
+import { sourceFlags } from '../../support/node-flags.js'
 
 /** What a script prints. It has to end by itself. */
 const printedBy = async (script: string, prelude = 'true'): Promise<string> => {
-  const command = `${prelude} && exec "${process.execPath}" --import tsx "${resolve(__dirname, 'fixtures', script)}"`
+  const node = [process.execPath, ...sourceFlags, resolve(__dirname, 'fixtures', script)]
   const cwd = resolve(__dirname, '../../..')
-  const { stdout } = await promisify(execFile)('/bin/sh', ['-c', command], { cwd, timeout: 150_000 })
+  const { stdout } = await promisify(execFile)('/bin/sh', ['-c', `${prelude} && exec "$@"`, 'sh', ...node], {
+    cwd,
+    timeout: 150_000,
+  })
   return stdout
 }
 

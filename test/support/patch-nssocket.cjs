@@ -1,0 +1,8 @@
+// Preloaded in each child process that runs the sources. Jest transforms only the files of its own processes.
+const Module = require('node:module')
+const patches = require('../../scripts/nssocket-patches.cjs')
+
+const compile = Module.prototype._compile
+Module.prototype._compile = function (code, path, ...others) {
+  return compile.call(this, patches.process(code, path)?.code ?? code, path, ...others)
+}
