@@ -3,9 +3,6 @@ import type { Address } from '../../lib/address.js'
 import type { DigestRow, PeerName, Sender, Status } from '../messages/message.js'
 import type { VersionedMap } from './versioned-map.js'
 
-/** One generation of a named node. A restart begins a later generation. */
-export type PeerGeneration = Pick<PeerState, 'name' | 'generation'>
-
 /** The state of one node as this node knows it. This node's own state has the same form. */
 export interface PeerState {
   readonly name: PeerName
