@@ -21,7 +21,7 @@ import type { Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { LifecycleError } from '../lib/errors.js'
-import { rankedByScore } from '../lib/rendezvous.js'
+import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
 import { Lifecycle } from './lifecycle.js'
 import { createNamespace, isReserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
@@ -122,7 +122,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   owner(key: string, options?: OwnerOptions): PeerName | undefined {
-    return this.owners(key, options)[0]
+    return highestScoring(key, this.#candidates(checkedRole(key, options)))
   }
 
   owners(key: string, options?: OwnerOptions): readonly PeerName[] {
@@ -132,7 +132,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   owner$(key: string, options?: OwnerOptions): Observable<PeerName | undefined> {
     const role = checkedRole(key, options)
     return this.states
-      .follow$([changes.peers, changes.status], () => rankedByScore(key, this.#candidates(role))[0])
+      .follow$([changes.peers, changes.status], () => highestScoring(key, this.#candidates(role)))
       .pipe(
         skipWhile((owner) => owner === undefined),
         distinctUntilChanged(),

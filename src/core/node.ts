@@ -2,7 +2,7 @@ import { Subject } from 'rxjs'
 import { type Delay, exceedsTolerance, timerToleranceMs } from './detection/local-health.js'
 import type { Input, Inputs } from './inputs.js'
 import { foundsAtOnce } from './joining/joining.js'
-import type { Address } from './lib/address.js'
+import { type Address, isSameAddress } from './lib/address.js'
 import { type Instant, SuspendedTime } from './lib/clock.js'
 import type { Json } from './lib/json.js'
 import { KeyedSubject } from './lib/keyed-subject.js'
@@ -127,6 +127,10 @@ export class GossipNode implements WatchedNode {
   isViewStale(now: Instant): boolean {
     const pausedMs = Math.max(now.monotonicMs - this.#scheduler.monotonicMs, this.#suspendedTime.since(now))
     return this.#state.health.isViewStale || exceedsTolerance(this.#state, pausedMs)
+  }
+
+  isSeed(address: Address): boolean {
+    return this.#state.seeds.others.some((seed) => isSameAddress(seed.address, address))
   }
 
   /** This node's own value of a key. Expiry accounts for a suspension of the machine since the last step. */

@@ -12,3 +12,16 @@ export const rankedByScore = (key: string, names: readonly string[]): string[] =
     .sort((a, b) => b.score - a.score || (a.name < b.name ? -1 : 1))
     .map(({ name }) => name)
 }
+
+/** The first name of `rankedByScore`, without sorting. An application may ask for an owner with each request. */
+export const highestScoring = (key: string, names: readonly string[]): string | undefined => {
+  const keyHash = fnv(key)
+  let [best, bestScore] = [undefined as string | undefined, -1]
+  for (const name of names) {
+    const score = mixed(fnv(name, keyHash))
+    if (score < bestScore || (score === bestScore && name > (best as string))) continue
+    best = name
+    bestScore = score
+  }
+  return best
+}

@@ -1,13 +1,6 @@
 import fc from 'fast-check'
 import { type AssumedIntervals, HeartbeatIntervals } from '../../src/core/state/evidence/heartbeat-intervals.js'
-import {
-  exponentialPhi,
-  maxPhi,
-  normalPhi,
-  phi,
-  type PhiSettings,
-  silenceReaching,
-} from '../../src/core/state/evidence/phi.js'
+import { exponentialPhi, maxPhi, normalPhi, phi, type PhiSettings } from '../../src/core/state/evidence/phi.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }
@@ -95,23 +88,5 @@ describe('phi of a peer', () => {
   it.each([settings, exponential])('stays between 0 and `maxPhi`: $distribution', (base) => {
     expect(phi(beating(100, 1000), 1e9, base)).toBe(maxPhi)
     expect(phi(beating(100, 1000), 0, base)).toBeGreaterThanOrEqual(0)
-  })
-})
-
-describe.each(['normal', 'exponential'] as const)('silenceReaching with the %s distribution', (distribution) => {
-  const ms = (max: number): fc.Arbitrary<number> => fc.double({ min: 1, max, noNaN: true })
-
-  it('is the inverse of phi', () => {
-    const rhythm = fc.record({ meanMs: ms(20_000), deviationMs: ms(20_000) })
-    const some = fc.record({ minDeviationMs: ms(2000) })
-    const threshold = fc.double({ min: 0.01, max: 99, noNaN: true })
-    fc.assert(
-      fc.property(rhythm, some, threshold, ms(200_000), (of, more, above, silentMs) => {
-        const law = { distribution, ...more }
-        const reachedMs = silenceReaching(above, law)(of)
-        fc.pre(Math.abs(silentMs - reachedMs) > 1e-6 * reachedMs)
-        expect(silentMs > reachedMs).toBe(phi(of, silentMs, law) > above)
-      }),
-    )
   })
 })

@@ -18,7 +18,11 @@ export const nodeSessions = (
   sessionsOf({
     codec: jsonCodec(),
     keyring,
-    isPeerAt: (address) => [...(node()?.peers.all() ?? [])].some((peer) => isSameAddress(peer.address, address)),
+    isPeerAt: (address) =>
+      [...(node()?.peers.all() ?? [])].some(
+        (peer) =>
+          isSameAddress(peer.address, address) && (peer.status === 'alive' || node()?.isSeed(address) === false),
+      ),
     isOwnAddress: (address) => {
       const own = node()?.own
       return own !== undefined && formatAddress(own.address) === address

@@ -15,9 +15,8 @@ import { exhaustMapBy, filterMap, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
-import { silenceReaching } from '../state/evidence/phi.js'
 import type { State } from '../state/node-state.js'
-import { intervalsOf } from '../state/peers/phi-of-peer.js'
+import { silencePhi } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { maxProbesAtOnce, maxSilentProbes, redialDelayMs } from '../state/tuning.js'
 import { isConfirmed } from './failures.js'
@@ -53,9 +52,8 @@ export const probeOf = (state: State<'own' | 'budget'>, peer: Replica, route?: '
  */
 export const silentPeers = (heartbeats$: Observable<unknown>, state: State<'peers'>): Observable<Replica> => {
   const { peers, random, settings } = state
-  const suspiciousMs = silenceReaching(settings.probePhi, settings.phi)
   return heartbeats$.pipe(
-    map(() => peers.live.filter((peer) => peer.silentMs > suspiciousMs(intervalsOf(state, peer)))),
+    map(() => peers.live.filter((peer) => silencePhi(state, peer) > settings.probePhi)),
     mergeMap((silent) => {
       // Silent peers may be behind a partition, so only the others share the work with this node.
       const share = settings.probers / (peers.live.size - silent.length + 1)

@@ -50,7 +50,7 @@ export interface Session {
 export interface SessionContext {
   readonly codec: Codec
   readonly keyring: Keyring | undefined
-  /** Whether a peer advertises this address, or did so until it failed or left. */
+  /** Whether a peer advertises this address, or did so until it failed or left. A seed may then lead to any node. */
   readonly isPeerAt: (address: Address) => boolean
   /** Whether this node advertises this `host:port`. */
   readonly isOwnAddress: (address: string) => boolean

@@ -92,3 +92,12 @@ describe.each([
     expect(separate.peers.size > 0).toBe(isReached)
   })
 })
+
+test('the name of a seed that has failed may lead to a new node with another address', () => {
+  const { cluster } = new Scene([key])
+  cluster.crash('a')
+  cluster.advanceBy(20_000)
+  const replacement = cluster.start('z', { seeds: [] })
+  cluster.network.setDns('a', ['z'])
+  expect(cluster.runUntil(() => replacement.peers.size > 0, 20_000)).toBeDefined()
+})

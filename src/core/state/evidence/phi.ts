@@ -41,29 +41,6 @@ export const phi = (intervals: IntervalEstimate, silentMs: number, settings: Phi
 }
 
 /**
- * Returns how long a peer must be silent for phi to reach `threshold`, as a function of its intervals. So hundreds of peers are compared
- * without a logarithm for each.
- */
-export const silenceReaching = (
-  threshold: number,
-  { distribution, minDeviationMs }: PhiSettings,
-): ((intervals: IntervalEstimate) => number) => {
-  if (distribution === 'exponential') {
-    const means = threshold * Math.LN10
-    return ({ meanMs }) => means * meanMs
-  }
-  const deviations = deviationsReaching(threshold)
-  return (intervals) => intervals.meanMs + deviations * deviationOf(intervals, minDeviationMs)
-}
-
-/** The number of standard deviations at which phi reaches `threshold`. Uses bisection, because the tail has no simple inverse. */
-const deviationsReaching = (threshold: number): number => {
-  let deviations = -64
-  for (let step = 128; step > 1e-12; step /= 2) if (normalPhi(deviations + step, 0, 1) <= threshold) deviations += step
-  return deviations
-}
-
-/**
  * Phi from the logistic approximation of the normal distribution (Bowling et al. 2009). It stays finite far out in the
  * tail, where 1 - CDF rounds to 0, but is only a rough estimate there.
  */

@@ -11,13 +11,13 @@ import type { Replica } from './replica.js'
  * The intervals at which the heartbeats of a peer arrive. Those of a large cluster get longer as soon as it comes to rest, because each
  * digest then lists only some peers. The measured mean would take minutes to follow.
  */
-export const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica): IntervalEstimate => {
+const intervalsOf = ({ peers, settings }: State<'peers'>, { intervals }: Replica): IntervalEstimate => {
   const restingMs = (peers.live.size / heartbeatsPerRestingRound) * settings.roundIntervalMs
   return restingMs > intervals.meanMs ? { meanMs: restingMs, deviationMs: intervals.deviationMs } : intervals
 }
 
 /** Phi of a peer's silence alone. */
-const silencePhi = (state: State<'peers'>, replica: Replica): number =>
+export const silencePhi = (state: State<'peers'>, replica: Replica): number =>
   phi(intervalsOf(state, replica), replica.silentMs, state.settings.phi)
 
 /** Whether the silence of a peer alone is suspicious. */
