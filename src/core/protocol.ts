@@ -184,7 +184,7 @@ const detection = (streams: Streams, state: NodeState, scheduler: SchedulerLike)
     probes(toProbe$, ask, state),
     failures$.pipe(ignoreElements()),
     ownPauses(delays$, heartbeats$, state),
-    reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$)), state),
+    reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$, state)), state),
     inputs('sample').pipe(map((): Effect => ({ kind: 'phi', phis: phisOfLivePeers(state) }))),
   )
   return { outputs$, failures$, requests$: viewRefreshes(delays$, merged$, state, scheduler) }

@@ -60,17 +60,26 @@ export const addressFaults = (
   )
 }
 
+/** A probe over a new connection takes at most this many round trips, with all handshakes. */
+const newConnectionRoundTrips = 5
+
 /**
  * Notices that a large message is stuck on the way to a live peer, as it is on a link with a wrong MTU. The sign is an exchange that never
  * gets its reply, although the peer answers the next probe over a new connection at once.
  */
-export const stuckConnections = (outcomes$: Observable<Outcome>): Observable<Diagnostic> => {
+export const stuckConnections = (
+  outcomes$: Observable<Outcome>,
+  { settings, roundTrips }: State<'roundTrips'>,
+): Observable<Diagnostic> => {
+  // A slower probe may have waited for the end of a partition or a pause. The ack timeout is no measure, because such faults raise it.
+  const isPrompt = ({ elapsedMs }: Outcome): boolean =>
+    elapsedMs <= Math.max(settings.probeTimeoutMs, newConnectionRoundTrips * roundTrips.medianMs)
   const watch$ = ({ request }: Outcome): Observable<Diagnostic> => {
     const later$ = outcomes$.pipe(filter((outcome) => outcome.request.peer === request.peer))
     const isBypassed$ = later$.pipe(
       filter(({ kind, request: { route } }) => kind === 'replied' || route === 'new'),
       take(1),
-      map((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack'),
+      map((outcome) => outcome.request.route === 'new' && resultOf(outcome) === 'ack' && isPrompt(outcome)),
     )
     return later$.pipe(
       filter((outcome) => outcome.request === request && !isOpen(outcome)),

@@ -32,7 +32,7 @@ test.each([
       requests.next(probeOf(state, p, 'new'))
     }
     act('xp', { x: () => requests.next(requestTo(p)), p: probe })
-    see(stuckConnections(outcomes$), expected, {
+    see(stuckConnections(outcomes$, state), expected, {
       s: report('transport', /^p answers .* stuck for 16 s: check the MTU/),
     })
   }),
