@@ -16,7 +16,7 @@ import { failures } from './detection/failures.js'
 import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
 import { type Delay, ownPauses, viewRefreshes, withoutStaleLeases } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
-import { disconnectedPeers, doubtedPeers, probes, silentPeers } from './detection/probes.js'
+import { disconnectedPeers, doubtedPeers, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { addressFaults, stuckConnections } from './detection/reachability.js'
 import {
   heardSuspicions,
@@ -51,7 +51,7 @@ import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'
 import { phisOfLivePeers } from './state/peers/phi-of-peer.js'
-import type { Admitted } from './state/routing.js'
+import type { Admitted, Outgoing } from './state/routing.js'
 import { counting } from './stats.js'
 
 /** The streams that drive a node. */
@@ -113,7 +113,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     ask: askThrough(asked, outcomes$),
   }
   const replicating = replication(streams, state, scheduler)
-  const detecting = detection(streams, state, scheduler)
+  const detecting = detection(streams, replicating.pushes$, state, scheduler)
   const joiningCluster = membership(streams, detecting.failures$, state, scheduler)
 
   const initiators$ = merged$.pipe(
@@ -144,19 +144,21 @@ const replication = ({ inputs, steps$, merged$ }: Streams, state: NodeState, sch
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
   )
+  const pushes$ = pushes(steps$, state, scheduler).pipe(share())
   const outputs$ = merge(
     answers(merged$, state),
     pullAnswers(merged$, state, scheduler),
     pulls(merged$, state, scheduler),
-    pushes(steps$, state, scheduler),
+    pushes$,
     rumorsOfNews(merged$, state),
     goodbyes(leaves$, merged$, state),
   )
-  return { outputs$, requests$: merge(hearsayChecks(merged$, state), missedGoodbyeChecks(merged$, state, scheduler)) }
+  const requests$ = merge(hearsayChecks(merged$, state), missedGoodbyeChecks(merged$, state, scheduler))
+  return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }
 }
 
 /** A doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure. */
-const detection = (streams: Streams, state: NodeState, scheduler: SchedulerLike) => {
+const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeState, scheduler: SchedulerLike) => {
   const { inputs, delays$, heartbeats$, merged$, outcomes$, ask } = streams
   const heard$ = heardSuspicions(merged$, state).pipe(share())
   const probeMessages$ = probeMessages(merged$, state).pipe(share())
@@ -173,6 +175,7 @@ const detection = (streams: Streams, state: NodeState, scheduler: SchedulerLike)
     silentPeers(heartbeats$, state),
     doubtedPeers(evaluations$, state, scheduler),
     disconnectedPeers(inputs('disconnected').pipe(map(({ address }) => address)), state, scheduler),
+    largePushTargets(pushes$, state, scheduler),
     inputs('suspected').pipe(filterMap(({ peer }) => state.peers.get(peer))),
   )
   const outputs$ = merge(

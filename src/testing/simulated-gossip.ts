@@ -115,8 +115,8 @@ export class SimulatedGossip implements SocketEvents {
 
   #writeFrame(frame: Frame, bytes: number): void {
     if (this.#stage === 'ended') return
+    if (this.#timer === undefined || !this.#awaitsAnswer) this.#postponeTimeout()
     this.#awaitsAnswer = true
-    if (this.#timer === undefined) this.#postponeTimeout()
     this.socket.write(frame, bytes)
   }
 

@@ -22,7 +22,7 @@ import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/me
 import type { State } from '../state/node-state.js'
 import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { envelopeOf, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
+import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
 import { indirectFailureRate, indirectTimeouts, maxHelpers, minHelpers } from '../state/tuning.js'
 import { resultOf } from './evidence.js'
 import type { Evaluation } from './phi-evaluations.js'
@@ -161,15 +161,5 @@ const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>,
     .slice(0, count)
 }
 
-/** There is no message if long names would make it too large. */
-const probeMessage = (
-  state: State<'own'>,
-  { name, generation }: Replica,
-  result: IndirectProbe['result'],
-): RumorMessage[] => {
-  const { settings, sizes } = state
-  const { cluster, sender } = envelopeOf(state)
-  const probe = { name, generation, result }
-  const fits = sizes.envelope(cluster, sender, '') + sizes.indirectProbe(probe) <= settings.maxMessageBytes
-  return fits ? [{ type: 'rumor', cluster, sender, deltas: [], probes: [probe] }] : []
-}
+const probeMessage = (state: State<'own'>, { name, generation }: Replica, result: IndirectProbe['result']) =>
+  smallRumor(state, { probes: [{ name, generation, result }] })

@@ -11,14 +11,18 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { exhaustMapBy, filterMap, paced } from '../lib/operators.js'
+import { formatAddress } from '../lib/address.js'
+import { exhaustMapBy, filterMap, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import type { Exchange, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import type { RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { silencePhi } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { maxProbesAtOnce, maxSilentProbes, redialDelayMs } from '../state/tuning.js'
+import type { Outgoing } from '../state/routing.js'
+import { maxProbesAtOnce, maxSilentProbes, packetBytes, pushCheckMs, redialDelayMs } from '../state/tuning.js'
 import { isConfirmed } from './failures.js'
 import type { Evaluation } from './phi-evaluations.js'
 
@@ -72,6 +76,19 @@ export const disconnectedPeers = (
   addresses$.pipe(
     filterMap((address) => peers.at(address)),
     exhaustMapBy(identity, (peer) => timer(redialDelayMs, scheduler).pipe(map(() => peer))),
+  )
+
+/** A push has no answer, so only a probe that follows it shows whether it is stuck. Emits the target of a large push, a while later. */
+export const largePushTargets = (
+  pushes$: Observable<Outgoing>,
+  { peers }: State<'peers'>,
+  scheduler: SchedulerLike,
+): Observable<Replica> =>
+  pushes$.pipe(
+    ofKind('send'),
+    filter(({ message }) => entryBytesOf((message as RumorMessage).deltas) > packetBytes),
+    filterMap(({ to }) => peers.at(formatAddress(to))),
+    exhaustMapBy(identity, (peer) => timer(pushCheckMs, scheduler).pipe(map(() => peer))),
   )
 
 /**

@@ -11,7 +11,7 @@ import type { PeerName, RumorMessage, SuspicionReport } from '../state/messages/
 import type { State } from '../state/node-state.js'
 import { probesPhi, unreachedHeartbeat } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo } from '../state/routing.js'
+import { keptOrigin, type Origin, type Outgoing, replyTo, smallRumor } from '../state/routing.js'
 import { confirmPhi, maxHeartbeatsAhead, maxOrigins, refutationPushes, repeatRoundTrips } from '../state/tuning.js'
 import type { Unreached } from './indirect-probes.js'
 import type { Evaluation } from './phi-evaluations.js'
@@ -105,7 +105,7 @@ export const suspicionRumors = (
 /** Refutes suspicions of this node. The sender of any refuted suspicion gets the refutation, because it may have missed the rumor. */
 export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'own'>): Observable<Outgoing | Rumor> =>
   defer(() => {
-    const { own, now, settings, sizes } = state
+    const { own, now, settings } = state
     let spreadMs = -Infinity
     return heard$.pipe(
       mergeMap(({ suspect, report, origin }) => {
@@ -113,12 +113,8 @@ export const refutations = (heard$: Observable<HeardSuspicion>, state: State<'ow
         if (isNew) raiseHeartbeat(state, report.heartbeat)
         // During a resync the replica is outdated and must not be sent.
         if (suspect.heartbeat <= report.heartbeat || suspect.resync !== undefined) return []
-        const reply = rumorTo(
-          state,
-          origin,
-          { deltas: [announcementOf(suspect, now.monotonicMs)] },
-          sizes.deltaHeader(suspect),
-        )
+        const deltas = [announcementOf(suspect, now.monotonicMs)]
+        const reply = smallRumor(state, { deltas }).map((message) => replyTo(origin, message))
         const isBeingSpread = !isNew && now.awakeMs - spreadMs < refutationPushes * settings.rumorDelayMs
         if (suspect !== own || isBeingSpread) return reply
         spreadMs = now.awakeMs
@@ -137,19 +133,16 @@ export const suspectNotices = (
   state: State<'own' | 'peers'>,
 ): Observable<Outgoing> =>
   defer(() => {
-    const { peers, sizes } = state
     const origins = new BoundedMap<PeerName, Origin>(maxOrigins)
     const notified = new WeakSet<Suspicion>()
     const notice = ({ suspicionReport: report }: Replica, origin: Origin | undefined): Outgoing[] =>
-      report && origin
-        ? rumorTo(state, origin, { deltas: [], suspicions: [report] }, sizes.suspicions + sizes.suspicion(report))
-        : []
+      report && origin ? smallRumor(state, { suspicions: [report] }).map((message) => replyTo(origin, message)) : []
     const inExchanges$ = merged$.pipe(
       filterMap(({ message: { type, sender }, origin }) => {
         // The connection to a seed ends with its exchange. The rumors that follow arrive over one that lasts.
         const isNewer = type === 'digest' || (type === 'rumor' && origins.has(sender.name))
         if (isNewer) origins.set(sender.name, keptOrigin(origin))
-        const peer = type === 'digest' || type === 'reply' ? peers.get(sender.name) : undefined
+        const peer = type === 'digest' || type === 'reply' ? state.peers.get(sender.name) : undefined
         return peer?.generation === sender.generation ? notice(peer, origin)[0] : undefined
       }),
     )
@@ -161,15 +154,3 @@ export const suspectNotices = (
     )
     return merge(inExchanges$, atOnce$)
   })
-
-/** There is no message if long names would make it too large. */
-const rumorTo = (
-  state: State<'own'>,
-  origin: Origin,
-  content: Pick<RumorMessage, 'deltas' | 'suspicions'>,
-  bytes: number,
-): Outgoing[] => {
-  const { cluster, sender } = envelopeOf(state)
-  const fits = state.sizes.envelope(cluster, sender, '') + bytes <= state.settings.maxMessageBytes
-  return fits ? [replyTo(origin, { type: 'rumor', cluster, sender, ...content })] : []
-}

@@ -13,24 +13,12 @@ export const pickOne = <T>(random: Random, items: readonly T[]): T | undefined =
  *
  * A map holds only the swapped numbers, so the cost depends on how many numbers are drawn and not on `size`.
  */
-export class Shuffle {
-  readonly #swapped = new Map<number, number>()
-  #drawn = 0
-
-  constructor(
-    private readonly random: Random,
-    private readonly size: number,
-  ) {}
-
-  /** The next number; `undefined` after the last. */
-  next(): number | undefined {
-    const i = this.#drawn
-    if (i >= this.size) return undefined
-    this.#drawn += 1
-    const j = i + randomBelow(this.random, this.size - i)
-    const drawn = this.#swapped.get(j) ?? j
-    if (j !== i) this.#swapped.set(j, this.#swapped.get(i) ?? i)
-    return drawn
+export function* shuffled(random: Random, size: number): Generator<number> {
+  const swapped = new Map<number, number>()
+  for (let i = 0; i < size; i++) {
+    const j = i + randomBelow(random, size - i)
+    yield swapped.get(j) ?? j
+    swapped.set(j, swapped.get(i) ?? i)
   }
 }
 
@@ -41,15 +29,10 @@ export class Shuffle {
  * other candidate.
  */
 export const pickIndexes = (random: Random, size: number, count: number): number[] => {
-  if (size === 0) return []
+  if (size === 0 || count <= 0) return []
   if (count === 1) return [randomBelow(random, size)] // the most frequent case
-  const shuffle = new Shuffle(random, size)
   const picked: number[] = []
-  while (picked.length < count) {
-    const index = shuffle.next()
-    if (index === undefined) break
-    picked.push(index)
-  }
+  for (const index of shuffled(random, size)) if (picked.push(index) >= count) break
   return picked
 }
 

@@ -15,6 +15,7 @@ import {
 } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
 import { RowList } from '../state/digests/message-budget.js'
+import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
 import type { Delta, DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
 import type { Offer, State } from '../state/node-state.js'
@@ -204,6 +205,4 @@ const settle = (
 
 /** A cut answer has used the whole window. */
 const usedBytes = (window: Window, deltas: readonly Delta[]): number =>
-  deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion)
-    ? window.bytes
-    : deltas.flatMap(({ entries }) => entries).reduce((sum, { bytes }) => sum + bytes, 0)
+  deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion) ? window.bytes : entryBytesOf(deltas)

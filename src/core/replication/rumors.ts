@@ -6,16 +6,10 @@ import type { PeerState } from '../state/maps/peer-state.js'
 import type { Delta, PeerName, RumorMessage, SuspicionReport } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import {
-  maxStatusPauses,
-  ordinaryNodes,
-  pausesPerRumor,
-  repeatedLastWrites,
-  smallClusterPauses,
-} from '../state/tuning.js'
+import { maxStatusPauses, pausesPerRumor, repeatedLastWrites, smallClusterPauses } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
-import { fanoutOf, reachesAllPeers, RumorTargets } from './targets.js'
+import { reachesAllPeers, RumorTargets } from './targets.js'
 
 /** A peer, or this node, about which other nodes should hear. */
 export interface Rumor {
@@ -27,7 +21,7 @@ export interface Rumor {
    */
   readonly topic: 'urgent' | 'spare' | 'status'
   readonly peer: PeerState
-  /** How many times to push the rumor; `transmitLimit` by default. */
+  /** How many times to push the rumor; `rumorRepeats` by default. */
   readonly pushes?: number | undefined
 }
 
@@ -62,16 +56,14 @@ export const rumorPushes = (
   scheduler: SchedulerLike,
 ): Observable<Outgoing> =>
   defer(() => {
-    const { rumorDelayMs } = state.settings
+    const { rumorDelayMs, rumorRepeats } = state.settings
     const targets = new RumorTargets(state)
     const spread$ = (topic: Rumor['topic'], delayMs: number, pauses: (waiting: number) => number) => {
       const queue: Queue = new Map()
       const pace = { delayMs, pauseMs: () => pauses(queue.size) * rumorDelayMs, hasWork: () => queue.size > 0 }
       return rumors$.pipe(
         filter((rumor) => rumor.topic === topic),
-        tap(({ peer: { name }, pushes = transmitLimit(state) }) =>
-          queue.set(name, Math.max(pushes, queue.get(name) ?? 0)),
-        ),
+        tap(({ peer: { name }, pushes = rumorRepeats }) => queue.set(name, Math.max(pushes, queue.get(name) ?? 0))),
         paced(pace, scheduler),
         filter(() => mayAnnounce(state)),
         mergeMap(() => pushQueue(state, queue, topic, targets)),
@@ -83,15 +75,6 @@ export const rumorPushes = (
       spread$('status', rumorDelayMs, (waiting) => Math.max(1, Math.min(maxStatusPauses, pausesPerRumor * waiting))),
     )
   })
-
-/**
- * How many times a node pushes a rumor (the transmit limit of SWIM's and memberlist's dissemination).
- *
- * If p pushes arrive at an average node, about n * e^(-p) of n nodes get none, and have to wait for a round. To keep this number as
- * low as among 100 nodes, p grows with the logarithm of n.
- */
-const transmitLimit = ({ settings, peers }: State<'peers'>): number =>
-  Math.round(settings.rumorRepeats + Math.max(0, Math.log((peers.live.size + 1) / ordinaryNodes)) / fanoutOf(settings))
 
 /** Pushes the rumors that fit into one message. The others stay first in the queue. */
 const pushQueue = (

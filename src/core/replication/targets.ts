@@ -9,7 +9,7 @@ import { maxDirectPeers, pushesWithoutRepetition } from '../state/tuning.js'
 const minFanout = 3
 
 /** How many live peers get each push. */
-export const fanoutOf = ({ rumorFanout }: Pick<Settings, 'rumorFanout'>): number =>
+const fanoutOf = ({ rumorFanout }: Pick<Settings, 'rumorFanout'>): number =>
   rumorFanout === 0 ? minFanout : rumorFanout
 
 /** Whether the cluster is so small that each writer pushes to all of its peers. */

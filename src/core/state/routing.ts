@@ -1,6 +1,8 @@
 import type { Address } from '../lib/address.js'
 import { type PeerState, senderOf } from './maps/peer-state.js'
-import type { DigestMessage, InnerMessage, Message, RefusalMessage, Sender } from './messages/message.js'
+import type { DigestMessage, InnerMessage, Message, RefusalMessage, RumorMessage, Sender } from './messages/message.js'
+import type { Sizes } from './messages/sizes.js'
+import type { Settings } from './settings.js'
 
 /** The connection over which a message arrived. */
 export interface Origin {
@@ -49,8 +51,21 @@ export const replyTo = (origin: Origin, message: Message): Outgoing => ({ kind: 
 /** A copy of an origin that may be kept: it does not hold the message that came with it in memory. */
 export const keptOrigin = ({ from, reply }: Origin): Origin => ({ from, reply })
 
+type SenderState = { readonly settings: Settings; readonly sizes: Sizes; readonly own: PeerState }
+
 /** The properties that each message of this node has. */
-export const envelopeOf = (state: {
-  readonly settings: { readonly cluster: string }
-  readonly own: PeerState
-}): Pick<Message, 'cluster' | 'sender'> => ({ cluster: state.settings.cluster, sender: senderOf(state.own) })
+export const envelopeOf = ({ settings, own }: SenderState) => ({ cluster: settings.cluster, sender: senderOf(own) })
+
+/** A rumor with one announcement, suspicion or indirect probe. There is none if long names would make it too large. */
+export const smallRumor = (state: SenderState, content: Partial<RumorMessage>): RumorMessage[] => {
+  const { sizes, settings } = state
+  const message: RumorMessage = { type: 'rumor', ...envelopeOf(state), deltas: [], ...content }
+  const { cluster, sender, deltas, suspicions = [], probes = [] } = message
+  const parts = [
+    ...deltas.map(sizes.deltaHeader),
+    ...suspicions.map(sizes.suspicion),
+    ...probes.map(sizes.indirectProbe),
+  ]
+  const bytes = parts.reduce((sum, part) => sum + part, sizes.envelope(cluster, sender, '') + sizes.suspicions)
+  return bytes <= settings.maxMessageBytes ? [message] : []
+}

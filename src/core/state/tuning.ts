@@ -134,9 +134,6 @@ export const maxLastPushes = 8
 /** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */
 export const pausesPerRumor = 4
 
-/** `rumorRepeats` applies unchanged to clusters of up to this many nodes. */
-export const ordinaryNodes = 100
-
 // Failure detection
 
 /** A node confirms a suspicion when its own failed probes reach this phi. On a good network, one probe is enough. */
@@ -163,6 +160,12 @@ export const maxSilentProbes = 32
  * enough for two hops of gossip.
  */
 export const redialDelayMs = 40
+
+/** Writes up to this size fit into one packet on any link, so a wrong MTU does not stop their push. */
+export const packetBytes = 1000
+
+/** A probe follows a larger push after this time. The transport closes a connection that has been silent for 6 s. */
+export const pushCheckMs = 3000
 
 /**
  * The time that a peer has to refute a suspicion: the longest of so many rounds, median round trips and push intervals (`rumorDelayMs`).

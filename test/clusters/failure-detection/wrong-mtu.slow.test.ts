@@ -32,6 +32,15 @@ test.each([
   expect(of('failed')).toEqual([])
 })
 
+test.each([1, 2, 3])('one push that is stuck on one link is reported within 30 s (seed %i)', (seed) => {
+  const { cluster, of, reports, settlesWithin } = settled(8, seed)
+  cluster.network.setLink('n0', 'n1', { mtuBytes: 1400 })
+  cluster.gossip('n0').set('k', 'x'.repeat(4000))
+  cluster.advanceBy(30_000)
+  expect(reports[0]).toMatchObject({ peer: 'n1:7000', message: expect.stringMatching(/check the MTU/) as unknown })
+  expect([settlesWithin(0), of('failed')]).toEqual([0, []])
+})
+
 // The late replies after each partition raise the ack timeout, so a probe that has waited for the end of the next one is not overdue.
 test.each([1, 2, 3])('a series of short partitions is not reported as a wrong MTU (seed %i)', (seed) => {
   const { cluster, reports } = settled(2, seed)

@@ -1,4 +1,4 @@
-import { pickSome, Shuffle } from '../../lib/random.js'
+import { pickSome, shuffled } from '../../lib/random.js'
 import { digestRowOf, type PeerState } from '../maps/peer-state.js'
 import type { DigestMessage, DigestRow, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
@@ -48,8 +48,7 @@ export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest =
     if (!listed.has(peer) && !add(peer, bytes / 2)) break
     listed.add(peer)
   }
-  const shuffle = new Shuffle(random, gossiped.length)
-  for (let i = shuffle.next(); i !== undefined; i = shuffle.next()) {
+  for (const i of shuffled(random, gossiped.length)) {
     const peer = gossiped[i] as Replica
     if (!listed.has(peer) && !add(peer, bytes)) return { complete: false, rows: list.rows, declined: declined.names }
   }

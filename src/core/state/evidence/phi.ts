@@ -24,19 +24,16 @@ const minDeviationShare = 0.75
 /** Phi is capped so that dashboards can plot it. */
 export const maxPhi = 100
 
-const deviationOf = ({ meanMs, deviationMs }: IntervalEstimate, minDeviationMs: number): number =>
-  Math.max(deviationMs, minDeviationMs, minDeviationShare * meanMs)
-
 /**
  * Phi of a peer that has been silent for `silentMs`: -log10 of the probability that a live peer is silent for so long. 1 means one error
  * in ten, 8 one in a hundred million.
  */
-export const phi = (intervals: IntervalEstimate, silentMs: number, settings: PhiSettings): number => {
+export const phi = ({ meanMs, deviationMs }: IntervalEstimate, silentMs: number, settings: PhiSettings): number => {
   const { distribution, minDeviationMs } = settings
   const value =
     distribution === 'normal'
-      ? normalPhi(silentMs, intervals.meanMs, deviationOf(intervals, minDeviationMs))
-      : exponentialPhi(silentMs, intervals.meanMs)
+      ? normalPhi(silentMs, meanMs, Math.max(deviationMs, minDeviationMs, minDeviationShare * meanMs))
+      : exponentialPhi(silentMs, meanMs)
   return Math.min(maxPhi, value)
 }
 

@@ -1,5 +1,5 @@
 import type { Json } from '../../lib/json.js'
-import type { DeltaEntry } from '../messages/message.js'
+import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
 
 /** The newest state of one key: a value or a tombstone. Immutable. */
@@ -39,6 +39,10 @@ export const expired = (entry: Entry, sizes: Sizes): Entry => {
   const bytes = Math.min(entry.bytes, sizes.entry(entry.key, null))
   return { ...entry, kind: 'expired', value: null, deadlineMs: Infinity, bytes }
 }
+
+/** An upper bound of the encoded bytes of the entries of these deltas. */
+export const entryBytesOf = (deltas: readonly Delta[]): number =>
+  deltas.flatMap(({ entries }) => entries).reduce((sum, { bytes }) => sum + bytes, 0)
 
 /** A change of one key that subscribers see. */
 export interface Change {

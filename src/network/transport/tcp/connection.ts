@@ -105,8 +105,10 @@ export class Connection implements Watched {
   /** Sends a frame unless the connection is closing. Returns whether there is room for more. */
   write(frame: Buffer | string): boolean {
     if (this.#stage !== 'open') return false
+    // The other end gets the whole timeout for its answer.
+    if (this.dueMs === Infinity || (!this.#awaitsAnswer && this.#reader.pendingBytes === 0))
+      this.#dueIn(this.#handler.idleTimeoutMs)
     this.#awaitsAnswer = true
-    if (this.dueMs === Infinity) this.#dueIn(this.#handler.idleTimeoutMs)
     const { stream } = this.socket
     const { maxQueuedBytes = this.context.options.maxQueuedBytes } = this.#handler
     if (stream.writableLength <= maxQueuedBytes) return stream.write(frame)
