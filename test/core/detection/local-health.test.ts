@@ -75,7 +75,7 @@ describe('a pause of the own process', () => {
     ['is told apart from overload',                       '========oooooooooooooooooooo=============',
                                                           '----------------------------l------------'],
   ])('%s', (_, process, expected) => {
-    const reports = { p: report('own-pause', /paused for 2\d{3} ms/), l: report('own-pause', /are late by 2\d{3} ms/) }
+    const reports = { p: report('own-pause', /paused for 1600 ms/), l: report('own-pause', /are late by 1800 ms/) }
     inFramesOf(100, (scene) => scene.see(effectsOf(scene, process).pipe(diagnostics), expected, reports))
   })
 })

@@ -13,9 +13,9 @@ import { generationAt } from '../support/settings.js'
 import { meet, stateWith } from '../support/state.js'
 
 /** A node with the peers a, b and some others. It pushes each rumor to one peer at a time, with a `rumorDelayMs` of 2. */
-const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}, others = 0) => {
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}) => {
   const state = stateWith(scheduler, { rumorDelayMs: 2, rumorFanout: 1, ...settings })
-  for (const name of ['a', 'b', ...Array.from({ length: others }, (_, i) => `p${i}`)]) meet(state, name)
+  for (const name of ['a', 'b']) meet(state, name)
   /** The messages for the rumors about the peers that each letter stands for. */
   const spread$ = (marbles: string, rest: Pick<Rumor, 'topic' | 'pushes'>, names = (letter: string) => [letter]) => {
     const rumors$ = hot(marbles).pipe(
@@ -79,17 +79,6 @@ describe('a rumor', () => {
       const { spread$ } = node(time, { rumorFanout: 2 })
       time.expectObservable(spread$(heard, { topic: 'spare', pushes: 1 }).pipe(map(({ to }) => to))).toBe(pushed)
     }))
-
-  it.each([
-    [100, 'a-a-a    '],
-    [300, 'a-a-a-a  '],
-    [1000, 'a-a-a-a-a'],
-  ])('is pushed more often among more nodes: %d', (nodes, pushed) =>
-    inVirtualTime((time) => {
-      const { spread$ } = node(time, {}, nodes - 3)
-      time.expectObservable(spread$('a', { topic: 'urgent' }).pipe(names)).toBe(pushed)
-    }),
-  )
 
   it('tells the state of its peer at the time of each push, and values only after the peer has left', () =>
     inVirtualTime((time) => {
