@@ -31,7 +31,12 @@ const bytes = (deltas: readonly Delta[]): number =>
   deltas.reduce((sum, each) => sum + header(each.name) + each.entries.reduce((all, { bytes }) => all + bytes, 0), 0)
 const byDepth = (): number => 0.99
 const pack = (lacks: readonly MissingDelta[], budget: number, random = byDepth, monotonicMs = 0): Delta[] =>
-  packDepthFirst(lacks, budget, { sizes: jsonSizes, settings: testSettings, random, now: { monotonicMs, awakeMs: monotonicMs, wallMs: 0 } })
+  packDepthFirst(lacks, budget, {
+    sizes: jsonSizes,
+    settings: testSettings,
+    random,
+    now: { monotonicMs, awakeMs: monotonicMs, wallMs: 0 },
+  })
 const shown = (deltas: readonly Delta[]): unknown => deltas.map(({ name, entries }) => [name, entries.length])
 
 describe('scuttle-depth (Scuttlebutt, section 3.2): packing', () => {

@@ -6,7 +6,11 @@ import type { Settings } from '../../../src/core/state/settings.js'
 /** The wall clock when every test's monotonic clock stands at 0. */
 export const wallStartMs = 1_700_000_000_000
 
-export const at = (monotonicMs: number): NodeTime => ({ monotonicMs, awakeMs: monotonicMs, wallMs: wallStartMs + monotonicMs })
+export const at = (monotonicMs: number): NodeTime => ({
+  monotonicMs,
+  awakeMs: monotonicMs,
+  wallMs: wallStartMs + monotonicMs,
+})
 
 /** A generation that started `ms` after `wallStartMs`. */
 export const generationAt = (ms: number): number => (wallStartMs + ms) * 1024
