@@ -85,7 +85,8 @@ export class Links {
   #groups: ReadonlyMap<string, number> | undefined
   #rule: LinkRule
 
-  constructor({ scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name) => name }: LinksOptions) {
+  constructor(options: LinksOptions) {
+    const { scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name) => name } = options
     this.scheduler = scheduler
     this.random = random
     this.hostOf = hostOf

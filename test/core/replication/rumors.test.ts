@@ -13,9 +13,9 @@ import { generationAt } from '../support/settings.js'
 import { meet, stateWith } from '../support/state.js'
 
 /** A node with the peers a, b and some others. It pushes each rumor to one peer at a time, with a `rumorDelayMs` of 2. */
-const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}) => {
+const node = ({ hot, scheduler }: VirtualTime, settings: Partial<Settings> = {}, others = 0) => {
   const state = stateWith(scheduler, { rumorDelayMs: 2, rumorFanout: 1, ...settings })
-  for (const name of ['a', 'b']) meet(state, name)
+  for (const name of ['a', 'b', ...Array.from({ length: others }, (_, i) => `p${i}`)]) meet(state, name)
   /** The messages for the rumors about the peers that each letter stands for. */
   const spread$ = (marbles: string, rest: Pick<Rumor, 'topic' | 'pushes'>, names = (letter: string) => [letter]) => {
     const rumors$ = hot(marbles).pipe(

@@ -16,7 +16,7 @@ interface Values {
 }
 
 @Injectable()
-class Journal {
+class Recorder {
   readonly lines: string[] = []
 
   @OnUpdate('load')
@@ -35,7 +35,7 @@ class Journal {
 class AppController {
   constructor(
     @Inject(GossipService) private readonly gossip: GossipService<Values>,
-    @Inject(Journal) private readonly journal: Journal,
+    @Inject(Recorder) private readonly journal: Recorder,
     @Inject(HealthCheckService) private readonly health: HealthCheckService,
     @Inject(GossipHealthIndicator) private readonly cluster: GossipHealthIndicator,
   ) {}
@@ -75,7 +75,7 @@ class AppController {
     }),
   ],
   controllers: [AppController],
-  providers: [Journal],
+  providers: [Recorder],
 })
 class AppModule {}
 

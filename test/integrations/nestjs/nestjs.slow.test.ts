@@ -204,7 +204,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
     await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
     const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>
     expect(await until(journal, (lines) => lines.length === 2)).toEqual(['bob joined', 'bob load 13'])
-    while (!ada.output().includes('the handler Journal.onLoad failed')) await delay(20)
+    while (!ada.output().includes('the handler Recorder.onLoad failed')) await delay(20)
     await fetch(`${bob.url}/load/0.5`, { method: 'PUT' })
     expect(await until(journal, (lines) => lines.length === 3)).toContain('bob load 0.5')
 
