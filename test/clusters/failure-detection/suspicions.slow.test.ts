@@ -35,6 +35,19 @@ describe('a crash', () => {
     expect(log.of('recovered')).toEqual([])
   })
 
+  it('among 200 idle nodes cannot be refuted by any heartbeat that is still on its way', () => {
+    const { cluster } = settled(200, {}, 30_000)
+    const { heartbeat } = cluster.node('n7').own
+    const suspected = new Set<number>()
+    cluster.network.tap((message) => {
+      if (message.type === 'rumor') for (const report of message.suspicions ?? []) suspected.add(report.heartbeat)
+    })
+    cluster.crash('n7')
+    const isSeen = () => cluster.names.every((name) => statusOf(cluster, name, 'n7') === 'failed')
+    expect(cluster.runUntil(isSeen, 1500)).toBeDefined()
+    expect(Math.min(...suspected)).toBeGreaterThanOrEqual(heartbeat)
+  })
+
   it('has evidence that names the nodes whose probes failed', () => {
     const { cluster, log } = settled(50, { settings: small })
     cluster.crash('n7')

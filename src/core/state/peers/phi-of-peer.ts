@@ -48,15 +48,15 @@ export const phiOf = (
 export const phisOfLivePeers = (state: State<'own' | 'peers' | 'lossRate'>): ReadonlyMap<PeerName, number> =>
   new Map(Array.from(state.peers.live, (peer) => [peer.name, phiOf(state, peer)]))
 
-/** A heartbeat may be this many average intervals old when it arrives. */
-const intervalsUnderWay = 3
+/** A heartbeat may be this many average intervals old when it arrives. In a larger cluster it has passed more nodes. */
+const intervalsUnderWay = ({ peers }: State<'peers'>): number => Math.max(3, Math.log2(peers.live.size) - 1)
 
 /**
  * A heartbeat that the peer cannot have reached by now, as far as this node knows. Heartbeats up to it may still be passed on after a
  * crash, so they neither refute a suspicion nor end a failure.
  */
 export const unreachedHeartbeat = (state: State<'peers'>, replica: Replica): number => {
-  const behindMs = replica.silentMs + intervalsUnderWay * intervalsOf(state, replica).meanMs
+  const behindMs = replica.silentMs + intervalsUnderWay(state) * intervalsOf(state, replica).meanMs
   return Math.min(Number.MAX_SAFE_INTEGER, replica.heartbeat + Math.ceil(behindMs / state.settings.heartbeatIntervalMs))
 }
 
