@@ -6,8 +6,9 @@ import type { State } from '../state/node-state.js'
 import { failedProbesOf, isSilent } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { recover } from '../state/peers/status-changes.js'
+import { indirectTimeouts } from '../state/tuning.js'
 
-type EvidenceState = State<'peers' | 'lossRate'>
+type EvidenceState = State<'peers' | 'lossRate' | 'roundTrips'>
 
 /**
  * Records the outcome of each exchange as evidence about its peer. Emits the live peers that there is a new reason to doubt: they have
@@ -80,8 +81,15 @@ const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: 
  * Whether a failed probe is evidence for this node. An indirect probe is evidence only for the node that requested it. After a false
  * alarm, a failed probe counts only if the peer is silent too.
  */
-const counts = (state: State<'peers'>, peer: Replica): boolean => {
-  const { awakeMs } = state.now
-  if (peer.suspicion === undefined && awakeMs < peer.helpingUntilMs) return false
-  return peer.falseAlarms?.isActive(awakeMs) !== true || isSilent(state, peer)
+const counts = (state: EvidenceState, peer: Replica): boolean => {
+  if (peer.suspicion === undefined && isHelping(state, peer)) return false
+  return peer.falseAlarms?.isActive(state.now.awakeMs) !== true || isSilent(state, peer)
 }
+
+/** How long a node waits for its helpers. */
+export const indirectTimeoutMs = ({ roundTrips }: State<'roundTrips'>): number =>
+  indirectTimeouts * roundTrips.timeoutMs
+
+/** Whether this node probes the peer for other nodes. */
+export const isHelping = (state: State<'roundTrips'>, peer: Replica): boolean =>
+  state.now.awakeMs - peer.helpedMs < 2 * indirectTimeoutMs(state)

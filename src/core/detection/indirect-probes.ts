@@ -23,8 +23,8 @@ import type { State } from '../state/node-state.js'
 import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
-import { indirectFailureRate, indirectTimeouts, maxHelpers, minHelpers } from '../state/tuning.js'
-import { resultOf } from './evidence.js'
+import { indirectFailureRate, maxHelpers, minHelpers } from '../state/tuning.js'
+import { indirectTimeoutMs, isHelping, resultOf } from './evidence.js'
 import type { Evaluation } from './phi-evaluations.js'
 import { probeOf } from './probes.js'
 
@@ -69,13 +69,12 @@ export const indirectProbes = (
   state: ProbeState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing | Unreached> => {
-  const isDue = ({ peer: { suspicion, failedProbes, helpingUntilMs }, phi }: Evaluation): boolean =>
+  const isDue = ({ peer, phi }: Evaluation): boolean =>
     phi >= state.settings.suspectPhi &&
-    suspicion === undefined &&
-    failedProbes !== undefined &&
-    failedProbes.count > 0 &&
+    peer.suspicion === undefined &&
+    (peer.failedProbes?.count ?? 0) > 0 &&
     // A helper starts no indirect probes itself, or they would multiply.
-    scheduler.now() >= helpingUntilMs
+    !isHelping(state, peer)
 
   const probeIndirectly$ = ({ peer }: Evaluation): Observable<Outgoing | Unreached> => {
     const failedProbes = peer.failedProbes as NonNullable<Replica['failedProbes']>
@@ -96,9 +95,12 @@ export const indirectProbes = (
     const isInDoubt = (): boolean => peer.failedProbes === failedProbes && state.peers.isLive(peer)
     const isUnreachable = (): boolean =>
       failedProbes.unreachable > 0 && unreachableFrom.size >= Math.min(minHelpers, helpers.length)
+    // The timeout shrinks with the round-trip times, which a stall that has just ended has raised.
+    const startMs = scheduler.now()
+    const overdue$ = evaluations$.pipe(filter(() => scheduler.now() - startMs > indirectTimeoutMs(state)))
     const unreached$ = merge(results$, ownAttempt$).pipe(
       takeWhile(() => isInDoubt() && !isUnreachable()),
-      takeUntil(timer(indirectTimeouts * state.roundTrips.timeoutMs, scheduler)),
+      takeUntil(merge(timer(indirectTimeoutMs(state), scheduler), overdue$)),
       ignoreElements(),
       endWith(peer),
       filter(isInDoubt),
@@ -127,10 +129,9 @@ export const help = (
   state: ProbeState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing> => {
-  const timeoutMs = (): number => indirectTimeouts * state.roundTrips.timeoutMs
   const requests$ = messages$.pipe(filter(({ peer, result }) => result === undefined && peer.status !== 'left'))
   const probes$ = requests$.pipe(
-    tap(({ peer }) => (peer.helpingUntilMs = scheduler.now() + 2 * timeoutMs())),
+    tap(({ peer }) => (peer.helpedMs = scheduler.now())),
     exhaustMapBy(
       ({ peer }) => peer,
       ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(take(1)),
@@ -143,7 +144,7 @@ export const help = (
       filter((result) => result === 'ack' || result === 'unreachable'),
       take(1),
       mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
-      takeUntil(timer(timeoutMs(), scheduler)),
+      takeUntil(timer(indirectTimeoutMs(state), scheduler)),
     )
   return merge(
     probes$.pipe(ignoreElements()),

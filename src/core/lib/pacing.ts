@@ -2,35 +2,31 @@ import { BoundedMap } from './bounded-map.js'
 
 /** Exponential backoff: each failure in a row doubles the wait, from `firstMs` up to `maxMs`. */
 export class Backoff {
+  /** When the current wait ends. */
+  endsMs = -Infinity
   #waitMs = 0
-  #endsMs = -Infinity
 
   constructor(
     private readonly firstMs: number,
     private readonly maxMs: number,
   ) {}
 
-  /** When the current wait ends. */
-  get endsMs(): number {
-    return this.#endsMs
-  }
-
   /** Whether to wait before the next attempt. */
   isActive(nowMs: number): boolean {
-    return nowMs < this.#endsMs
+    return nowMs < this.endsMs
   }
 
   /** An attempt failed. Returns the wait before the next one, in milliseconds. `limitMs` lowers the longest wait this time. */
   failed(nowMs: number, limitMs = Infinity): number {
     this.#waitMs = Math.min(this.maxMs, limitMs, Math.max(this.firstMs, 2 * this.#waitMs))
-    this.#endsMs = nowMs + this.#waitMs
+    this.endsMs = nowMs + this.#waitMs
     return this.#waitMs
   }
 
   /** Resets the wait to `firstMs`. */
   succeeded(): void {
     this.#waitMs = 0
-    this.#endsMs = -Infinity
+    this.endsMs = -Infinity
   }
 }
 

@@ -64,6 +64,19 @@ describe('a node whose probe of p has failed', () => {
     }),
   )
 
+  test('gives up sooner if the round-trip times fall meanwhile', () =>
+    inFramesOf(500, (scene) => {
+      const { roundTrips } = scene.state
+      const evaluations = 'h-l-l-l-l'
+      const roundTrip = '  -----f---'
+      const expected = '   ------n--'
+
+      roundTrips.measured(5000)
+      scene.act(roundTrip, { f: () => [1, 1, 1].forEach((ms) => roundTrips.measured(ms)) })
+      const unreached$ = probing(scene, 'abc', 'unanswered', evaluations).pipe(ofKind('unreached'))
+      scene.see(unreached$.pipe(map(helpersOf)), expected, { n: '' })
+    }))
+
   test('gives up at once if it cannot connect and has no helper', () =>
     inFramesOf(125, (scene) =>
       scene.see(probing(scene, '', 'unreachable', '-h').pipe(map(({ kind }) => kind)), '-u-', { u: 'unreached' }),

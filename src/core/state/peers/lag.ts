@@ -5,7 +5,8 @@
  * that the node waits for one version. When that version arrives, the node waits for the highest one that it has heard of.
  */
 export class Lag {
-  #heardVersion: number
+  /** The highest version that any node is known to have. */
+  heardVersion: number
   #heardMs: number
   #awaitedVersion: number
   #awaitedSinceMs: number
@@ -13,24 +14,19 @@ export class Lag {
   #waitedMs = 0
 
   constructor(heardVersion: number, nowMs: number) {
-    this.#heardVersion = this.#awaitedVersion = heardVersion
+    this.heardVersion = this.#awaitedVersion = heardVersion
     this.#heardMs = this.#awaitedSinceMs = nowMs
-  }
-
-  /** The highest version that any node is known to have. */
-  get heardVersion(): number {
-    return this.#heardVersion
   }
 
   /** Records that another node has `heardVersion`, and that the replica has `heldVersion`. */
   update(heardVersion: number, heldVersion: number, nowMs: number): void {
-    if (heardVersion > this.#heardVersion) {
-      this.#heardVersion = heardVersion
+    if (heardVersion > this.heardVersion) {
+      this.heardVersion = heardVersion
       this.#heardMs = nowMs
     }
     if (heldVersion < this.#awaitedVersion) return
     this.#waitedMs = nowMs - this.#awaitedSinceMs
-    this.#awaitedVersion = this.#heardVersion
+    this.#awaitedVersion = this.heardVersion
     this.#awaitedSinceMs = this.#heardMs
   }
 

@@ -70,8 +70,8 @@ export class Replica implements PeerState {
   suspicion: Suspicion | undefined
   /** Set after a false alarm: for a while, failed probes count only if the heartbeats of the peer stop, too. */
   falseAlarms: Backoff | undefined
-  /** Until this awake time, this node probes the peer for other nodes. */
-  helpingUntilMs = -Infinity
+  /** When another node last asked this one to probe the peer, in awake time. */
+  helpedMs = -Infinity
   /** The last failure of the peer. It outlasts a recovery and a restart. */
   lastFailure: Failure | undefined
   lag: Lag | undefined
