@@ -48,7 +48,7 @@ const start = async (port: number, options: Partial<GossipOptions> = {}) => {
   const problem = firstValueFrom(node.diagnostics$.pipe(filter(({ kind }) => kind === 'seeds')), {
     defaultValue: undefined,
   }).then((diagnostic) => diagnostic?.message)
-  const contact = firstValueFrom(node.rounds$.pipe(filter(({ contacts }) => contacts.length > 0)), {
+  const contact = firstValueFrom(node.rounds$.pipe(filter(() => node.stats.exchanges.unreachable > 0)), {
     defaultValue: undefined,
   })
   await node.start()

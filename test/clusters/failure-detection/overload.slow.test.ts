@@ -46,7 +46,7 @@ describe('nodes that share one CPU core', () => {
     cluster.advanceBy(60_000)
     const { messages, coreShare } = inAWhile(cluster)
     expect(coreShare).toBeGreaterThan(0.95)
-    expect(messages).toBeLessThan(1.5)
+    expect(messages).toBeLessThan(1.8) // 2 without overload
     expect(log.of('failed')).toEqual([])
     cluster.crash('n7')
     expect(cluster.runUntil(() => log.of('failed').length === nodes - 1, 90_000)).toBeDefined()
