@@ -90,7 +90,9 @@ const runStorm = async (seed: number, isHarsh: boolean) => {
     if (!isHarsh || cluster.random() > 0.3) continue
     cluster[pick(['crash', 'leave'] as const)]('d')
     cluster.advanceBy(1000)
-    await running[3]!.close()
+    const closed = running[3]!.close()
+    cluster.advanceBy(500) // a node that still drains waits this long for its last confirmations
+    await closed
     cluster.restart('d')
     all.push((running[3] = await start('d')))
   }
