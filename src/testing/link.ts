@@ -86,7 +86,7 @@ export class Links {
   #rule: LinkRule
 
   constructor(options: LinksOptions) {
-    const { scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name) => name } = options
+    const { scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name: string) => name } = options
     this.scheduler = scheduler
     this.random = random
     this.hostOf = hostOf
