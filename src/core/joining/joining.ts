@@ -45,7 +45,7 @@ const maxReportedSeeds = 3
  * It **finds** the cluster: a member that has joined replies, the reply leaves no peer unknown, and this node has all values that
  * existed then. Nodes that are joining themselves do not count, because two new nodes may meet beside a running cluster.
  *
- * It **founds** a cluster, if nobody else can have done so:
+ * It **founds** a cluster, if no other node can have done so:
  *
  * 1. The node is one of its seeds, or its fixed list is empty. Any other node leaves the founding to its seeds.
  * 2. It has tried each other address. There it met a joining node, a closed port of this machine, or silence for `silentSeedMs`.
@@ -55,7 +55,7 @@ const maxReportedSeeds = 3
  * Of two nodes that start together, the later one always reaches the earlier one in step 2. So both found the same cluster.
  * `aloneAfterMs` replaces steps 1 and 4, and the wait in step 2.
  *
- * Emits `joined` once, and completes. A node that has nobody to wait for has joined from the start: see `foundsAtOnce`.
+ * Emits `joined` once, and completes. A node that has no seed to wait for has joined from the start: see `foundsAtOnce`.
  *
  * @param steps$ Emits after each input, which may have changed the seeds or the peers.
  */

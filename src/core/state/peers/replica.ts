@@ -34,7 +34,7 @@ export interface Pushed {
   sentVersion: number
   /** The peer was told that the writes up to this version exist. */
   toldVersion: number
-  /** What is left of the window of its last pull. */
+  /** This node may send the peer this many more bytes before the peer pulls again. */
   creditBytes: number
   /** Paces the announcements while the credit does not suffice. */
   readonly announcements: Backoff
