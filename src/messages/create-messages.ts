@@ -94,7 +94,7 @@ const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Prom
   const losses = new Losses(report, scheduler)
   const startup = new Startup(settings.startupEnd, report)
   const node = new MessageNode({ ...settings, gossip, directory, losses, startup, report, connect, scheduler })
-  const channels = await openChannels(gossip, { maxFrameBytes, accept })
+  const channels = await openChannels(gossip, { service: 'messages', maxFrameBytes, accept })
 
   const closed = new Promise<void>((resolve) => {
     // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.

@@ -14,7 +14,7 @@ const startRawPeer = async (clusterOptions?: SimulatedClusterOptions) => {
   const gossip = cluster.start('d')
   if (!(gossip instanceof GossipInstance)) throw new Error('a simulated node is a GossipInstance')
   const accept = jest.fn(() => ignored)
-  const channels = await openChannels(gossip, { maxFrameBytes: 4096, accept })
+  const channels = await openChannels(gossip, { service: 'messages', maxFrameBytes: 4096, accept })
   const { address } = cluster.gossip('a')
   const hello = ['hello', 'raw', cluster.gossip('a').namespace('messages').get('endpoint'), 1, 'd', address.port]
   /** Writes the frames on a new channel. Returns the replies, which continue to arrive. */

@@ -34,16 +34,18 @@ export interface DialledChannelEvents extends ChannelEvents {
 }
 
 export interface ChannelOptions {
+  /** Names the user of the channels. A channel connects the same service of two nodes. */
+  readonly service: string
   /** A longer frame from a peer is a fault. */
   readonly maxFrameBytes: number
   /** Takes a channel that a peer has opened. It can be written to at once. */
   readonly accept: (channel: Channel) => ChannelEvents
 }
 
-/** The channels of one node. */
+/** The channels of one service of a node. */
 export interface Channels {
   /** Makes one attempt to reach a peer at its gossip address. Either `opened` or `closed` follows within seconds. */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
-  /** Stops accepting, and ends all channels without further events. */
+  /** Stops accepting, and ends the channels of this service without further events. */
   readonly close: () => Promise<void>
 }

@@ -18,21 +18,28 @@ import {
 } from '../security/records.js'
 
 /** What all channels of a node share. */
-export interface ChannelContext extends ChannelOptions {
+export interface ChannelContext {
   readonly cluster: string
   readonly name: PeerName
   readonly keyring: Keyring | undefined
   readonly scheduler: SchedulerLike
   /** The channels that have not closed yet. Each adds and removes itself. */
-  readonly channels: Set<Channel>
+  readonly channels: Set<PeerChannel>
+  readonly services: Map<string, ChannelOptions>
   /** Why the peer may not take part, by its certificate or by the option `admit`. */
   readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
   readonly count: (direction: 'sent' | 'received', bytes: number) => void
   readonly report: (diagnostic: Diagnostic) => void
 }
 
-/** Later versions may add properties. */
-const Hello = t.type({ cluster: t.string, from: t.string, to: t.string, versions: t.tuple([t.number, t.number]) })
+/** An acceptor that lacks the dialler's service answers with `null`. Later versions may add properties. */
+const Hello = t.type({
+  cluster: t.string,
+  from: t.string,
+  to: t.string,
+  service: t.union([t.string, t.null]),
+  versions: t.tuple([t.number, t.number]),
+})
 type Hello = t.TypeOf<typeof Hello>
 
 /** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. */
@@ -49,6 +56,7 @@ const handshakeTimeoutMs = 5000
 export class PeerChannel implements Channel {
   /** The acceptor learns it from the hello. */
   peer: PeerName
+  service: ChannelOptions | undefined
   readonly #records: Records
   readonly #timeout: Subscription
   #stage: 'salt' | 'hello' | 'open' | 'closed' = 'salt'
@@ -59,9 +67,14 @@ export class PeerChannel implements Channel {
   /** @param dialled Left out at the end that accepts. */
   constructor(
     private readonly context: ChannelContext,
-    private readonly dialled?: { readonly peer: PeerName; readonly events: DialledChannelEvents },
+    private readonly dialled?: {
+      readonly peer: PeerName
+      readonly service: ChannelOptions
+      readonly events: DialledChannelEvents
+    },
   ) {
     this.peer = dialled?.peer ?? ''
+    this.service = dialled?.service
     this.#events = dialled?.events
     this.#records = new Records(context.keyring, 'channel', dialled !== undefined)
     this.#timeout = context.scheduler.schedule(
@@ -107,7 +120,7 @@ export class PeerChannel implements Channel {
       this.#report('transport', `the peer refused it: ${reason}`)
       return this.#fail(`the peer refused the connection: ${reason}`)
     }
-    const maxBytes = this.#stage === 'open' ? this.context.maxFrameBytes + recordOverheadBytes : maxHandshakeBytes
+    const maxBytes = this.#maxRecordBytes
     if (record.length > maxBytes) throw new Refusal('refused-message', `a record is longer than ${maxBytes} bytes`)
     if (this.#stage === 'salt') return this.#receiveSalt(record)
     const frame = this.#records.unwrap(record)
@@ -124,7 +137,7 @@ export class PeerChannel implements Channel {
     else this.#sendHello()
   }
 
-  #receiveHello({ cluster, from, to, versions }: Hello, connection: FrameConnection): void {
+  #receiveHello({ cluster, from, to, service, versions }: Hello, connection: FrameConnection): void {
     const { context, dialled } = this
     this.#admit(from, connection)
     if (cluster !== context.cluster) throw new Refusal('refused-message', 'the nodes belong to different clusters')
@@ -134,21 +147,37 @@ export class PeerChannel implements Channel {
     }
     if (dialled === undefined) {
       this.peer = from
+      this.service = context.services.get(service ?? '')
       this.#sendHello()
     }
-    // Addresses are reused during a deploy, so this is not worth a diagnostic.
+    // Neither is worth a diagnostic: during a deploy, addresses are reused, and services open and close.
     if (from !== this.peer || to !== context.name)
       return dialled === undefined ? this.end() : this.#fail(`${from} has that address now`)
+    if (service !== this.service?.service)
+      return dialled === undefined ? this.end() : this.#fail(`${from} has not opened "${dialled.service.service}"`)
     this.#stage = 'open'
     this.#timeout.unsubscribe()
-    connection.prove(context.maxFrameBytes + recordOverheadBytes)
-    if (dialled === undefined) this.#events = context.accept(this)
+    connection.prove(this.#maxRecordBytes)
+    if (dialled === undefined) this.#events = this.service.accept(this)
     else dialled.events.opened()
+  }
+
+  get #maxRecordBytes(): number {
+    const { service } = this
+    return this.#stage === 'open' && service !== undefined
+      ? service.maxFrameBytes + recordOverheadBytes
+      : maxHandshakeBytes
   }
 
   #sendHello(): void {
     const { cluster, name } = this.context
-    const hello: Hello = { cluster, from: name, to: this.peer, versions: [...protocolVersions] }
+    const hello: Hello = {
+      cluster,
+      from: name,
+      to: this.peer,
+      service: this.service?.service ?? null,
+      versions: [...protocolVersions],
+    }
     this.#send(this.#records.wrap(Buffer.from(JSON.stringify(hello))))
   }
 

@@ -13,7 +13,7 @@ import {
   type TlsCredentials,
   type Transport,
 } from '../../../src/index.js'
-import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
+import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/key.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
 import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
@@ -47,11 +47,15 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
     }
     return { received, drained: () => undefined, closed: (detail) => closings.next(detail) }
   }
-  const channels = await openChannels(gossip as unknown as GossipInstance<object>, { maxFrameBytes, accept })
-  cleanUp(channels.close)
+  const open = async (service: string): Promise<Channels> => {
+    const channels = await openChannels(gossip as unknown as GossipInstance<object>, { service, maxFrameBytes, accept })
+    cleanUp(channels.close)
+    return channels
+  }
+  const channels = await open('echo')
   const reported = async (kind: Diagnostic['kind']): Promise<string> =>
     (await next(diagnostics, (one) => one.kind === kind)).message
-  return { name, address: gossip.address, gossip, channels, accepted, closings, reported }
+  return { name, address: gossip.address, gossip, channels, open, accepted, closings, reported }
 }
 
 /** `outcome` is `opened` or why the channel closed. `ask` resolves to the echo, or to why the channel closed. */
@@ -158,6 +162,19 @@ test('"admit" gets the address of the dialler, and also closes an open channel',
   expect(await ask('hello')).toContain('refused by the option "admit"')
 })
 
+test('the services of a node share its port, and each opens and closes by itself', async () => {
+  const [a, b] = [await start('a'), await start('b')]
+  const other = { ...a, channels: await a.open('other') }
+  await expect(a.open('other')).rejects.toThrow('has opened "other" already')
+  expect((await dial(other, b)).outcome).toBe('closed: b has not opened "other"')
+  const atB = await b.open('other')
+  const [first, second] = [await dial(a, b), await dial(other, b)]
+  expect(await second.ask('hello')).toBe('hello')
+  void atB.close()
+  expect(await next(second.events)).toMatch(/^closed/)
+  expect(await first.ask('hello')).toBe('hello')
+})
+
 test('a node does not accept a channel that is meant for the former owner of its address', async () => {
   const [a, c] = [await start('a'), await start('c')]
   expect((await dial(a, { name: 'b', address: c.address })).outcome).toBe('closed: c has that address now')
@@ -170,7 +187,7 @@ test.each([
 ])('a hello with the versions %j and an unknown property opens the channels %j', async (versions, accepted) => {
   const b = await start('b')
   const { socket, closed } = await rawClient(b.address)
-  const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', versions, later: true })
+  const hello = JSON.stringify({ cluster: 'test', from: 'a', to: 'b', service: 'echo', versions, later: true })
   socket.write(binaryFrame([Buffer.alloc(17)]))
   socket.end(binaryFrame([Buffer.of(1), Buffer.from(hello)]))
   await closed
