@@ -1,0 +1,72 @@
+import { seededRandom } from 'grapevine-rx/testing'
+import { Dice } from '../storms/storm/dice.js'
+
+/** The fault that happens during the deploy, with the shortest and the longest time for which it lasts. */
+const durationsMs = {
+  /** A calm deploy, as a control. */
+  none: [0, 0],
+  /** A process is killed, and its machine refuses connections. */
+  crash: [0, 0],
+  /** A process is killed, and its machine never answers again. */
+  vanish: [0, 0],
+  /** A process is killed, and the next one starts under its name after this time. */
+  restart: [0, 1000],
+  pause: [5000, 25_000],
+  /** No packet passes between two hosts. */
+  cut: [5000, 40_000],
+  /** The packets from one host to another are lost. */
+  'one-way cut': [5000, 40_000],
+  /** One or two hosts lose all others. New processes start among the others. */
+  partition: [5000, 40_000],
+  /** The wall clock of a process is a day ahead or behind. */
+  'clock step': [5000, 40_000],
+} as const
+
+export type FaultKind = keyof typeof durationsMs
+
+export const faultKinds = Object.keys(durationsMs) as readonly FaultKind[]
+
+/** What a seed decides before its history begins. */
+export interface Plan {
+  readonly seed: number
+  /** How many processes serve before and after the deploy. */
+  readonly size: number
+  /** The time that a packet takes in one direction. */
+  readonly latencyMs: number
+  readonly isEncrypted: boolean
+  /**
+   * - `surge`: a new process gets a new name, and the old one leaves when it is ready, as in a Deployment of Kubernetes.
+   * - `in place`: the old process leaves first, and the new one takes its name, as in a StatefulSet.
+   */
+  readonly deploy: 'surge' | 'in place'
+  readonly fault: {
+    readonly kind: FaultKind
+    /** The fault begins `delayMs` after the deploy has begun to replace this process, counted from 0. */
+    readonly step: number
+    readonly delayMs: number
+    readonly durationMs: number
+  }
+}
+
+/** Consecutive seeds take the faults in turn, so a few seeds cover all of them. */
+export const drawPlan = (seed: number): Plan => {
+  const dice = new Dice(seededRandom(seed))
+  const kind = faultKinds[seed % faultKinds.length]!
+  const [shortestMs, longestMs] = durationsMs[kind]
+  const deploy = dice.chance(0.75) ? 'surge' : 'in place'
+  // Three processes remain while one is replaced, so a cut link leaves a way through the third.
+  const size = deploy === 'surge' ? dice.between(3, 4) : 4
+  return {
+    seed,
+    size,
+    latencyMs: dice.one([1, 1, 80, 80, 300]),
+    isEncrypted: dice.chance(0.2),
+    deploy,
+    fault: {
+      kind,
+      step: dice.between(0, size - 1),
+      delayMs: dice.between(0, dice.one([300, 4000])),
+      durationMs: dice.between(shortestMs, longestMs),
+    },
+  }
+}

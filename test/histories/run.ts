@@ -1,0 +1,49 @@
+import { setTimeout as afterTimers } from 'node:timers/promises'
+import { config } from 'rxjs'
+import { History } from './history.js'
+import { drawPlan } from './plan.js'
+import { Platform } from './platform.js'
+import { runScenario } from './scenario.js'
+import type { Workload } from './workload.js'
+
+/** The longest fault lasts 40 s, so a deploy that takes this long is stuck. */
+const deployWithinMs = 180_000
+
+/** Runs the history of a seed. The same seed and workload always give the same history. */
+export const runHistory = async (workload: Workload, seed: number): Promise<History> => {
+  const history = new History(drawPlan(seed))
+  const { onUnhandledError } = config
+  const thrown = (cause: unknown): void => history.violate('nothing throws', (cause as Error).stack ?? String(cause))
+  config.onUnhandledError = thrown
+  await runWorkload(history, workload).catch(thrown)
+  await afterTimers() // RxJS reports an unhandled error from a timer
+  config.onUnhandledError = onUnhandledError
+  return history
+}
+
+const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Workload): Promise<void> => {
+  const { cluster } = history
+  const run = begin(history)
+  const scenario = runScenario(history, new Platform(history, run, actEveryMs)).finally(
+    () => (history.quietMs = history.nowMs),
+  )
+  if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
+    const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
+    return history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)
+  }
+  await scenario
+  history.note('the applications stop acting')
+  await cluster.advanceByAsync(settleMs)
+  run.check()
+  checkDiagnostics(history)
+}
+
+const checkDiagnostics = (history: History): void => {
+  for (const { id, diagnostics } of history.processes) {
+    for (const { kind, severity, message } of diagnostics) {
+      if (kind === 'internal-error') history.violate('nothing throws', `${id}: ${message}`)
+      if (history.fault === undefined && severity !== 'info')
+        history.violate('a calm deploy causes no warning', `${id} reports ${kind}: ${message}`)
+    }
+  }
+}

@@ -1,0 +1,29 @@
+import type { History, Process } from './history.js'
+
+/** An application that runs on each process of a history, and the promises that the library makes to it. */
+export interface Workload {
+  /** The value of `--workload`. */
+  readonly name: string
+  /** The mean time between two calls of `act` on one process. */
+  readonly actEveryMs: number
+  /** The time between the last call of `act` and the call of `check`. No fault lasts into it. */
+  readonly settleMs: number
+  /** Called once for each history, before the first process starts. */
+  readonly begin: (history: History) => Run
+}
+
+/** A workload in one history. It uses only the public API, and reports with `history.violate`, at any time. */
+export interface Run {
+  /** The main function of a process. The node has just started, and has not joined yet. */
+  readonly start: (process: Process) => Application
+  /** Compares what the processes have recorded. It observes, and repairs nothing. */
+  readonly check: () => void
+}
+
+/** A workload in one process. */
+export interface Application {
+  /** The deploy goes on when this has resolved. It may reject if the process ends before. */
+  readonly ready: Promise<unknown>
+  /** Called at random times from then on, also while the process drains, but not while it is paused. */
+  readonly act: () => void
+}
