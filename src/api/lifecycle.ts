@@ -15,8 +15,9 @@ import type { Address } from '../core/lib/address.js'
 import type { GossipNode } from '../core/node.js'
 import { rolesKey } from '../core/state/maps/member-entries.js'
 import type { Effect } from '../core/state/journal.js'
+import { inEmptyContext } from '../lib/async-context.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'
-import { TaskQueue } from '../lib/in-order.js'
+import { SharedTaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
@@ -62,7 +63,7 @@ const transportOwners = new WeakMap<Transport, object>()
 
 /** The part of `GossipInstance` that puts a node together, starts it and stops it. `Gossip` documents the public members. */
 export abstract class Lifecycle<V extends object> {
-  readonly #queue = new TaskQueue((cause) => this.#abort(cause))
+  readonly #queue = new SharedTaskQueue((cause) => this.#abort(cause))
   protected readonly states = new States(this.#queue)
   protected readonly trafficCounter = new TrafficCounter()
   protected readonly values: TypedValues<V>
@@ -132,7 +133,8 @@ export abstract class Lifecycle<V extends object> {
       const message = 'this node has been stopped, or failed to start: make a new one with createGossip()'
       return Promise.reject(new LifecycleError(message))
     }
-    this.#starting ??= this.#startOnce().catch(async (cause: unknown) => {
+    // A request may start the node, but the port and the lookups outlive it.
+    this.#starting ??= inEmptyContext(() => this.#startOnce()).catch(async (cause: unknown) => {
       await this.#stopBecause(cause)
       throw cause
     })

@@ -3,20 +3,44 @@
  * application, so a callback would otherwise see the store of whichever request started a timer or a connection.
  */
 import { AsyncResource } from 'node:async_hooks'
-import type { Observer } from 'rxjs'
+import { type MonoTypeOperatorFunction, Observable, type Observer } from 'rxjs'
 
-/** It has the context in which this module was loaded, which precedes the requests of an application. */
-const emptyContext = new AsyncResource('grapevine-rx')
+const resourceType = 'grapevine-rx'
+
+/**
+ * A resource inherits the stores of the code that creates it, and a framework may load this module during a request. Node has no API
+ * that leaves all stores, so this clears the properties that hold them: `kResourceStore` up to Node 22, and `context_frame` since.
+ */
+const createEmptyContext = (): AsyncResource => {
+  const resource = new AsyncResource(resourceType)
+  for (const key of Object.getOwnPropertySymbols(resource)) {
+    if (key.description === 'kResourceStore' || key.description === 'context_frame')
+      Reflect.set(resource, key, undefined)
+  }
+  return resource
+}
+
+const emptyContext = createEmptyContext()
+
+/** Up to Node 22, `enterWith` changes the current resource for good. With a resource for each call, its store ends with the call. */
+const inNewResource = <T>(action: () => T): T => new AsyncResource(resourceType).runInAsyncScope(action)
 
 /** Calls a function outside the context of the current request. The timers, sockets and promises that it creates stay outside, too. */
-export const inEmptyContext = <T>(action: () => T): T => emptyContext.runInAsyncScope(action)
+export const inEmptyContext = <T>(action: () => T): T =>
+  emptyContext.runInAsyncScope(inNewResource<T>, undefined, action)
 
 /** An observer that always runs in the context of this call. */
 export const boundToContext = <T>(observer: Observer<T>): Observer<T> => {
-  const context = new AsyncResource('grapevine-rx')
+  const context = new AsyncResource(resourceType)
   return {
     next: (value) => context.runInAsyncScope(() => observer.next(value)),
     error: (error: unknown) => context.runInAsyncScope(() => observer.error(error)),
     complete: () => context.runInAsyncScope(() => observer.complete()),
   }
 }
+
+/** Runs the later operators and the subscriber in the context in which they subscribed. */
+export const inContextOfSubscriber =
+  <T>(): MonoTypeOperatorFunction<T> =>
+  (source$) =>
+    new Observable((subscriber) => source$.subscribe(boundToContext(subscriber)))

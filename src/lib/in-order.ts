@@ -1,4 +1,5 @@
 import { type MonoTypeOperatorFunction, Observable, ReplaySubject, takeUntil } from 'rxjs'
+import { inEmptyContext } from './async-context.js'
 
 type Task = () => void
 
@@ -41,6 +42,16 @@ export class TaskQueue {
     } catch (cause) {
       this.failed(cause)
     }
+  }
+}
+
+/**
+ * A queue whose tasks serve all requests of an application, so none runs in the asynchronous context of the request that added it.
+ * Only the task of `runNow` stays in the context of its caller.
+ */
+export class SharedTaskQueue extends TaskQueue {
+  override run(task: Task): void {
+    super.run(() => inEmptyContext(task))
   }
 }
 

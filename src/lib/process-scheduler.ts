@@ -1,4 +1,5 @@
 import type { SchedulerLike } from 'rxjs'
+import { inEmptyContext } from './async-context.js'
 import { TimerAction, type Timers, type Work } from './timer-action.js'
 
 /** Coalesced timers fire at multiples of this time. */
@@ -23,11 +24,15 @@ export const toSlot = (delayMs: number): number => {
 /**
  * A real-time scheduler. Work without a delay runs at the end of this turn of the event loop: `asyncScheduler` would wait for a
  * millisecond, and `asapScheduler` for the current callback alone. `now` returns the monotonic clock in milliseconds.
+ *
+ * Work runs in an empty asynchronous context, because one timer often serves many requests.
  */
 const realTime = (adjust: (delayMs: number) => number): SchedulerLike => {
   const timers: Timers<{ readonly timeout?: NodeJS.Timeout; readonly immediate?: NodeJS.Immediate }> = {
     start: (run, delayMs) =>
-      delayMs === 0 ? { immediate: setImmediate(run) } : { timeout: setTimeout(run, adjust(delayMs)) },
+      inEmptyContext(() =>
+        delayMs === 0 ? { immediate: setImmediate(run) } : { timeout: setTimeout(run, adjust(delayMs)) },
+      ),
     cancel: ({ timeout, immediate }) => (timeout === undefined ? clearImmediate(immediate) : clearTimeout(timeout)),
   }
   return {

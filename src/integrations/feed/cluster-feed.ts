@@ -11,6 +11,7 @@ import {
   switchMap,
   takeUntil,
 } from 'rxjs'
+import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { ConfigError } from '../../lib/errors.js'
 import type { Gossip } from '../../api/types.js'
 import { type MapFeedOptions, mapsPart } from './maps.js'
@@ -46,7 +47,8 @@ const collectMs = 100
  * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. The value of a member
  * is the JSON that travels between nodes, because a decoded value such as a bigint or a `Set` has no JSON form.
  *
- * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events.
+ * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events. The subscriber
+ * and the functions in the options run in the `AsyncLocalStorage` context of the subscription.
  *
  * @throws `ConfigError` if `presence` has no `allow`.
  * @see docs/guides/browsers.md
@@ -81,6 +83,7 @@ export function clusterFeed<V extends object, M = unknown>(
       )
     }),
     takeUntil(end$),
+    inContextOfSubscriber(),
   )
 }
 
@@ -92,6 +95,7 @@ const messagesOf$ = (parts: readonly FeedPart[], scheduler: SchedulerLike): Obse
   return merge(
     merge(...parts.map(({ changes$ }) => changes$)).pipe(
       auditTime(collectMs, scheduler),
+      inContextOfSubscriber(),
       map(() => take('changes')),
       filter((message) => Object.keys(message).length > 1),
     ),

@@ -1,4 +1,5 @@
 import { filter, map, merge, type Observable, tap } from 'rxjs'
+import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { ChangedKeys, entriesOf, type FeedPart, type MapReader } from './part.js'
 
 /** A shared map in a feed. Its values must be JSON. */
@@ -44,6 +45,7 @@ const visibleMap = ({ from, keys = () => true }: MapFeedOptions): VisibleMap =>
     ? {
         entries: () => [...from.entries()].filter(([key]) => keys(key)),
         changes$: from.changes$.pipe(
+          inContextOfSubscriber(),
           map(({ key }) => key),
           filter((key) => keys(key)),
         ),

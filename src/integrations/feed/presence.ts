@@ -1,4 +1,5 @@
 import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, tap } from 'rxjs'
+import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { topicParameter } from './message.js'
 import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
 
@@ -72,6 +73,7 @@ const presencePart = <M>(
   }
   const changesOf$ = (topic: string): Observable<unknown> =>
     from.changes$(topic).pipe(
+      inContextOfSubscriber(),
       filter((change) => isVisible(topic, change)),
       tap(({ id }) => changed.add(topic, id)),
     )

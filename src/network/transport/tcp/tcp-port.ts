@@ -1,6 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { type Address, formatAddress } from '../../../core/lib/address.js'
+import { inEmptyContext } from '../../../lib/async-context.js'
 import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
@@ -89,7 +90,8 @@ export class TcpPort {
     const attempt = new AbortController()
     this.#dials.add(attempt)
     if (this.#stage === 'closed') attempt.abort()
-    void dial(to, this.names, this.options, attempt.signal, this.tls).then((result) => {
+    const connect = async (): Promise<void> => {
+      const result = await dial(to, this.names, this.options, attempt.signal, this.tls)
       if (attempt.signal.aborted) {
         if (!isLeft(result)) result.right.stream.destroy()
         failed({ kind: 'cancelled', refused: false, detail: 'the attempt was cancelled' })
@@ -97,7 +99,8 @@ export class TcpPort {
       else this.#add(result.right, connected)
       this.#dials.delete(attempt)
       this.#checkEmpty()
-    })
+    }
+    void inEmptyContext(connect) // the socket outlives the request that needs it first
     return () => attempt.abort()
   }
 

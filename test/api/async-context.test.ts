@@ -1,0 +1,134 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { clusterFeed, createGossip, type Gossip } from 'grapevine-rx'
+import { filter, firstValueFrom, merge, type Observable, of, Subject, take, tap, timer } from 'rxjs'
+import { openChannels } from '../../src/api/channels.js'
+import type { GossipInstance } from '../../src/api/gossip.js'
+import type * as AsyncContext from '../../src/lib/async-context.js'
+
+const request = new AsyncLocalStorage<string>()
+
+const nodes: Gossip[] = []
+afterEach(() => Promise.all(nodes.splice(0).map((node) => node.stop())))
+afterAll(() => request.disable())
+
+const createNode = (name: string, seed?: Gossip): Gossip => {
+  const node = createGossip({ cluster: 'context', name, seeds: seed ? [`127.0.0.1:${seed.address.port}`] : [] })
+  nodes.push(node)
+  return node
+}
+
+const startNode = async (name: string, seed?: Gossip): Promise<Gossip> => {
+  const node = createNode(name, seed)
+  await node.start()
+  return node
+}
+
+/** The stores that a subscriber sees, each once. */
+const storesOf = (...streams: Observable<unknown>[]): Set<string | undefined> => {
+  const stores = new Set<string | undefined>()
+  merge(...streams).subscribe(() => stores.add(request.getStore()))
+  return stores
+}
+
+const none = new Set([undefined])
+
+test('no subscriber sees the store of a request that starts a node, writes to it, or makes it leave', async () => {
+  const ada = await request.run('start of ada', () => startNode('ada'))
+  const bob = createNode('bob', ada)
+  const stores = storesOf(
+    ...[ada, bob].flatMap((node) => [
+      ...[node.updates$, node.values$('load'), node.peers$, node.members$, node.status$],
+      ...[node.membership$, node.diagnostics$, node.rounds$, node.heartbeats$],
+    ]),
+  )
+  await request.run('start of bob', () => bob.start())
+
+  const arrived = firstValueFrom(ada.updates$)
+  request.run('write', () => bob.set('load', 1))
+  await arrived
+  const left = firstValueFrom(ada.membership$.pipe(filter(({ kind }) => kind === 'left')))
+  await request.run('leave', () => bob.leave())
+  await left
+  request.run('late write', () => bob.set('load', 2))
+
+  expect(stores).toEqual(none)
+})
+
+test('a subscriber gets the current state in its own context, and the others get its write outside of it', async () => {
+  const ada = await startNode('ada')
+  const others = storesOf(ada.members$, ada.status$)
+  const write$ = ada.peers$.pipe(
+    take(1),
+    tap(() => void ada.drain()),
+  )
+
+  expect(request.run('mine', () => storesOf(write$))).toEqual(new Set(['mine']))
+  expect(ada.status.kind).toBe('draining')
+  expect(others).toEqual(none)
+})
+
+test('the timers of a namespace run outside the request that set them', async () => {
+  const { scheduler } = createNode('ada').namespace('test')
+  const storeAfter = (delayMs: number): Promise<unknown> =>
+    new Promise((resolve) => timer(delayMs, scheduler).subscribe(() => resolve(request.getStore())))
+
+  expect(await request.run('timer', () => Promise.all([0, 1].map(storeAfter)))).toEqual([undefined, undefined])
+})
+
+test('a connection runs outside the request that opened it', async () => {
+  const ada = await startNode('ada')
+  const bob = await startNode('bob', ada)
+  const ignore = (): void => undefined
+  const events = { opened: ignore, received: ignore, drained: ignore, closed: ignore }
+  const open = (node: Gossip) =>
+    openChannels(node as GossipInstance<object>, { service: 'test', maxFrameBytes: 100, accept: () => events })
+  const [channels] = await Promise.all([open(ada), open(bob)])
+
+  const store = await new Promise((resolve) =>
+    request.run('dial', () =>
+      channels.connect('bob', bob.address, { ...events, opened: () => resolve(request.getStore()) }),
+    ),
+  )
+  expect(store).toBeUndefined()
+})
+
+test('the functions and the subscriber of a feed run in the context of the subscription, not of a writer', async () => {
+  const ada = await startNode('ada')
+  const changes = new Subject<{ kind: 'joined'; key: string; id: string; meta: number }>()
+  const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
+  const record = (name: keyof typeof stores) => (): true => (stores[name].add(request.getStore()), true)
+  const map = { get: () => 1, value$: () => of(1), entries: () => new Map(), changes$: changes }
+  const presence = { list: () => new Map([['ada', [1]]]), changes$: () => changes }
+  const feed$ = clusterFeed(ada, {
+    maps: { flags: { from: map, keys: record('keys') } },
+    presence: { from: presence, url: '/?topic=lobby', allow: () => true, select: record('select') },
+  })
+  const messages = new Subject<unknown>()
+  const observer = { next: record('subscriber'), complete: record('subscriber') }
+  request.run('browser', () => feed$.pipe(tap(observer)).subscribe(messages))
+
+  request.run('writer', () => changes.next({ kind: 'joined', key: 'beta', id: 'ada', meta: 1 }))
+  await firstValueFrom(messages)
+  await request.run('leave', () => ada.leave())
+
+  const browser = new Set(['browser'])
+  expect(stores).toEqual({ keys: browser, select: browser, subscriber: browser })
+})
+
+describe('the empty context', () => {
+  const load = (): typeof AsyncContext => {
+    jest.resetModules()
+    return jest.requireActual('../../src/lib/async-context.js')
+  }
+
+  it('is empty although a request has loaded the package', () => {
+    const { inEmptyContext } = request.run('first request', load)
+    expect(inEmptyContext(() => request.getStore())).toBeUndefined()
+  })
+
+  it('does not keep a store that a callback has entered', () => {
+    const { inEmptyContext } = load()
+    inEmptyContext(() => request.enterWith('earlier request'))
+    expect(inEmptyContext(() => request.getStore())).toBeUndefined()
+  })
+})
