@@ -23,7 +23,8 @@ const connectionTexts = {
 const statusTexts = {
   idle: 'This node has not been started.',
   joining: 'This node has not joined the cluster yet, so it may not know all members.',
-  joined: '',
+  starting: 'This node has joined, but its application has not started yet.',
+  ready: '',
   draining: 'This node drains, and may stop soon. Its history ends with it.',
   stopped: 'This node has stopped.',
 }

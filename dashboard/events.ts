@@ -12,7 +12,8 @@ const rowsPerPage = 50
 
 const statusTexts: Readonly<Record<string, string>> = {
   joining: 'This node started',
-  joined: 'This node joined',
+  starting: 'This node joined',
+  ready: 'This node became ready',
   draining: 'This node began to drain',
   stopped: 'This node stopped',
 }

@@ -9,14 +9,19 @@ export { createGossip } from './api/create-gossip.js'
 export type { Diagnostic } from './api/diagnostic.js'
 export type { GossipEnvironment } from './api/environment.js'
 export type {
+  DelayLeaveOptions,
+  DrainOptions,
+  GossipLifecycle,
+  LeaveOptions,
+  NodeStatus,
+  Work,
+} from './api/lifecycle-types.js'
+export type {
   AnyValues,
   Expiry,
   GoneUpdate,
   Gossip,
-  DrainOptions,
-  LeaveOptions,
   Namespace,
-  NodeStatus,
   OwnerOptions,
   Peer,
   PhiSample,

@@ -22,6 +22,8 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   seeds: 'warning',
   unencrypted: 'warning',
   'not-joined': 'warning',
+  'not-ready': 'warning',
+  'start-failed': 'error',
   unreachable: 'warning',
   transport: 'warning',
   'self-as-seed': 'info',

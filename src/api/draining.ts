@@ -1,38 +1,55 @@
 import {
+  catchError,
+  connect,
+  defer,
   EMPTY,
-  map,
+  endWith,
+  filter,
+  ignoreElements,
+  isObservable,
+  merge,
+  mergeMap,
   type Observable,
   type SchedulerLike,
-  startWith,
+  share,
+  Subject,
   Subscription,
+  take,
   takeUntil,
   takeWhile,
+  tap,
   timer,
 } from 'rxjs'
 import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
+import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
+import { endOf$ } from './work.js'
 
-/** How often `leave` asks whether the work has ended. Asking costs nothing before then, so busy code needs no events for it. */
-const checkIntervalMs = 10
+/** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
+const workShare = 0.75
+
+/** One day. Node's timers overflow after 24 days. */
+const maxTimeoutMs = 86_400_000
 
 export const isTimeout = (timeoutMs: unknown): boolean => typeof timeoutMs === 'number' && timeoutMs >= 0
 
 export const invalidTimeout = (timeoutMs: unknown): ValueError =>
   new ValueError(`"timeoutMs" must be 0 or more milliseconds, not ${show(timeoutMs)}`)
 
-interface Work {
+/** One call of `delayLeave`. */
+interface Delay {
   readonly name: string
-  readonly isRunning: (isLeaving: boolean) => boolean
+  readonly isHandover: boolean
+  /** Never errors. Waits that overlap share one subscription. */
+  readonly end$: Observable<never>
 }
 
-/**
- * Waits for the peers and the running work of a node that drains.
- *
- * All work must be at rest at the same moment, because one piece may start another: a job that ends may send a message.
- */
+/** Waits for the peers and the running work of a node that drains. */
 export class Draining {
-  readonly #all = new Set<Work>()
+  readonly #delays = new Set<Delay>()
+  readonly #awaited = new Set<Delay>()
+  readonly #added = new Subject<Delay>()
   #noticed: Promise<void> | undefined
 
   constructor(
@@ -41,13 +58,28 @@ export class Draining {
     private readonly scheduler: SchedulerLike,
   ) {}
 
-  addWork(name: string, isRunning: Work['isRunning']): Subscription {
-    if (typeof name !== 'string' || typeof isRunning !== 'function') {
-      throw new ValueError(`delayLeave takes a name and a function, like delayLeave('uploads', () => uploads.size > 0)`)
-    }
-    const work = { name, isRunning }
-    this.#all.add(work)
-    return new Subscription(() => this.#all.delete(work))
+  add(name: string, work: Work, { isHandover = false }: DelayLeaveOptions = {}): Subscription {
+    const withdrawn = new Subject<void>()
+    const end$ = endOf$('delayLeave', name, work).pipe(
+      catchError((cause: unknown) => {
+        const message = `the work ${show(name)} of delayLeave failed: ${messageOf(cause)}`
+        this.driver.report({ kind: 'handler-failed', message })
+        this.#delays.delete(delay)
+        return EMPTY
+      }),
+      takeUntil(withdrawn),
+      tap({ subscribe: () => this.#awaited.add(delay), finalize: () => this.#awaited.delete(delay) }),
+      share(),
+    )
+    const delay: Delay = { name, isHandover, end$: defer(() => (this.#delays.has(delay) ? end$ : EMPTY)) }
+    const registration = new Subscription(() => {
+      this.#delays.delete(delay)
+      withdrawn.next()
+    })
+    this.#delays.add(delay)
+    if (!isObservable(work)) end$.subscribe({ complete: () => registration.unsubscribe() })
+    this.#added.next(delay)
+    return registration
   }
 
   /** Resolves when the peers know that the node drains. No peer confirms a rumor, but it usually reaches all within one reply timeout. */
@@ -58,31 +90,41 @@ export class Draining {
     return (this.#noticed ??= noticed$.pipe(takeUntil(this.stopped$)).forEach(() => undefined))
   }
 
-  /** Completes when no work runs, at once if none does. After `timeoutMs` it reports the work that still runs, and completes, too. */
-  untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<unknown> {
-    const deadlineMs = this.scheduler.now() + timeoutMs
-    return timer(checkIntervalMs, checkIntervalMs, this.scheduler).pipe(
-      startWith(0),
-      map(() => [...this.#all].filter((work) => this.#isRunning(work, isLeaving)).map(({ name }) => name)),
-      takeWhile((names) => {
-        if (names.length === 0) return false
-        if (this.scheduler.now() < deadlineMs) return true
-        const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${names.join(', ')}; end it when the node drains, or raise "timeoutMs"`
-        this.driver.report({ kind: 'leave-timeout', message })
-        return false
-      }),
-      takeUntil(this.stopped$),
-    )
+  /** Completes when the work has ended, at once if there is none. After `timeoutMs` it reports the rest, and completes, too. */
+  untilAtRest$(timeoutMs: number, isLeaving: boolean): Observable<never> {
+    const { scheduler } = this
+    const limitMs = Math.min(timeoutMs, maxTimeoutMs)
+    const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
+    const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
+    const withHandovers = (shared$: Observable<never>): Observable<never> => {
+      const due$ = merge(shared$.pipe(endWith(0)), timer(workShare * limitMs, scheduler)).pipe(take(1))
+      return merge(shared$, due$.pipe(mergeMap(() => handovers$)))
+    }
+    const timeout$ = timer(limitMs, scheduler).pipe(tap(() => this.#reportTimeout(timeoutMs)))
+    return (isLeaving ? work$.pipe(connect(withHandovers)) : work$).pipe(takeUntil(merge(this.stopped$, timeout$)))
   }
 
-  #isRunning(work: Work, isLeaving: boolean): boolean {
-    try {
-      return work.isRunning(isLeaving)
-    } catch (cause) {
-      this.#all.delete(work)
-      const message = `leave does not wait for ${show(work.name)}, because its function threw: ${messageOf(cause)}`
-      this.driver.report({ kind: 'handler-failed', message })
-      return false
-    }
+  /** Completes when the chosen work has ended, including the pieces that are added meanwhile. */
+  #untilEnded$(isChosen: (delay: Delay, isNew: boolean) => boolean): Observable<never> {
+    return defer(() => {
+      const present = [...this.#delays].filter((delay) => isChosen(delay, false))
+      let running = present.length
+      if (running === 0) return EMPTY
+      const added$ = this.#added.pipe(
+        filter((delay) => isChosen(delay, true)),
+        tap(() => (running += 1)),
+      )
+      return merge(added$, present).pipe(
+        mergeMap(({ end$ }) => end$.pipe(endWith(0))),
+        takeWhile(() => --running > 0),
+        ignoreElements(),
+      )
+    })
+  }
+
+  #reportTimeout(timeoutMs: number): void {
+    const names = new Set([...this.#awaited].map(({ name }) => name))
+    const message = `this node stops waiting after ${timeoutMs} ms although work still runs: ${[...names].join(', ')}; end it when the node drains, or raise "timeoutMs"`
+    this.driver.report({ kind: 'leave-timeout', message })
   }
 }

@@ -23,6 +23,7 @@ import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { LifecycleError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
 import { Lifecycle } from './lifecycle.js'
+import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
 import { createNamespace, isReserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
 import { candidates, checkedRole } from './ownership.js'
@@ -69,8 +70,12 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     return this.node?.stats ?? statsBeforeStart
   }
 
-  delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable {
-    return this.draining.addWork(name, isRunning)
+  delayReady(name: string, work: Work): void {
+    this.starting.add(name, work)
+  }
+
+  delayLeave(name: string, work: Work, options?: DelayLeaveOptions): Unsubscribable {
+    return this.draining.add(name, work, options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -177,7 +182,8 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   #candidates(role: string | undefined): readonly PeerName[] {
     const { node } = this
     if (node === undefined || !this.streams.hasJoined || this.isStopping) return []
-    const takesWork = !this.isDraining && !node.isObserver && !node.isViewStale(this.environment.clock())
+    const isReady = this.status.kind === 'ready' && !this.isDraining
+    const takesWork = isReady && !node.isObserver && !node.isViewStale(this.environment.clock())
     return candidates(node, takesWork, role)
   }
 

@@ -27,6 +27,7 @@ import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencr
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { createNode, Driver } from './driver.js'
 import type { GossipEnvironment } from './environment.js'
+import type { DrainOptions, LeaveOptions, NodeStatus } from './lifecycle-types.js'
 import { addressMoves$, advertisedAddress, isDiscovered, type Place } from './local-address.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
@@ -34,11 +35,11 @@ import { problemInput } from './problem-input.js'
 import { nodeSessions } from './security/node-sessions.js'
 import { NodeKeys } from './security/node-keys.js'
 import { seedLists } from './seed-lookup.js'
+import { Starting } from './starting.js'
 import { changes, States } from './states.js'
-import { Streams } from './streams.js'
+import { isAtLeast, Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
 import { TypedValues } from './typed-values.js'
-import type { DrainOptions, LeaveOptions, NodeStatus } from './types.js'
 
 /** How long `stop` waits for a goodbye and other messages that are still being sent. */
 const flushMs = 500
@@ -52,7 +53,7 @@ const nameCheckMs = 1000
 /** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
 const leaveTimeoutMs = 8000
 
-const isSettled = ({ kind }: NodeStatus): boolean => kind !== 'idle' && kind !== 'joining'
+const isSettled = ({ kind }: NodeStatus): boolean => isAtLeast(kind, 'starting')
 
 const asError = (cause: unknown): Error => (cause instanceof Error ? cause : new Error(messageOf(cause), { cause }))
 
@@ -71,6 +72,7 @@ export abstract class Lifecycle<V extends object> {
   protected readonly driver: Driver
   protected readonly own: OwnValues<V>
   protected readonly keys: NodeKeys
+  protected readonly starting: Starting
   protected readonly draining: Draining
   /** True from the first call of `drain` or `leave` on. The status follows when the node has handled its earlier inputs. */
   protected isDraining = false
@@ -82,7 +84,7 @@ export abstract class Lifecycle<V extends object> {
   /** Emits once, also to later subscribers, and also if the node joins while it drains. */
   readonly #joined$ = this.states.follow$([changes.status], () => this.streams.hasJoined).pipe(filter(Boolean), take(1))
   #bound: Address | undefined
-  #starting: Promise<void> | undefined
+  #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
   #reason: Error | undefined
   #close: (() => void) | undefined
@@ -103,6 +105,7 @@ export abstract class Lifecycle<V extends object> {
     })
     this.own = new OwnValues(this.values, this.driver, config.settings.maxKeysPerPeer, environment.clock)
     this.keys = new NodeKeys(config, this.driver, this.states, environment.clock)
+    this.starting = new Starting(this.driver, this.#stopped$, (state) => this.streams.delayReady(state))
     this.draining = new Draining(this.driver, this.#stopped$, environment.scheduler)
   }
 
@@ -134,17 +137,24 @@ export abstract class Lifecycle<V extends object> {
       return Promise.reject(new LifecycleError(message))
     }
     // A request may start the node, but the port and the lookups outlive it.
-    this.#starting ??= inEmptyContext(() => this.#startOnce()).catch(async (cause: unknown) => {
+    this.#started ??= inEmptyContext(() => this.#startOnce()).catch(async (cause: unknown) => {
       await this.#stopBecause(cause)
       throw cause
     })
-    return this.#starting
+    return this.#started
   }
 
   async joined(): Promise<void> {
     await firstValueFrom(this.#joined$, { defaultValue: undefined })
     const { kind, reason } = this.status
     if (kind === 'stopped') throw reason ?? new LifecycleError('this node has been stopped')
+  }
+
+  async ready(): Promise<void> {
+    const isDecided = ({ kind, reason }: NodeStatus): boolean => reason !== undefined || isAtLeast(kind, 'ready')
+    const { kind, reason } = await firstValueFrom(this.status$.pipe(filter(isDecided)), { defaultValue: this.status })
+    if (kind === 'ready') return
+    throw reason ?? new LifecycleError(`this node ${kind === 'draining' ? 'drains' : 'has been stopped'}`)
   }
 
   async drain({ timeoutMs }: DrainOptions = {}): Promise<void> {
@@ -189,19 +199,21 @@ export abstract class Lifecycle<V extends object> {
     const place = { advertised: address, bound }
     const node = createNode(config, place, environment.random, now)
     this.#bound = bound
-    this.#starting ??= Promise.resolve() // `start` has nothing left to do
+    this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.
     this.#queue.runNow(() => {
       driver.start(node, config)
-      // The roles are the first write, so that peers learn them together with the node.
+      // These are the first writes, so that peers learn them together with the node.
+      if (this.starting.isPending) driver.command({ kind: 'starting', isOver: false })
       const { roles } = config
       if (roles.length > 0) driver.command({ kind: 'set', key: rolesKey, value: roles, expiresInMs: Infinity })
       if (this.isDraining) driver.command({ kind: 'drain' })
-      this.#reach(node.hasJoined ? 'joined' : 'joining')
+      this.#reach(node.hasJoined ? 'starting' : 'joining')
       this.keys.publish()
       this.own.start(now)
     })
     if (this.isStopping) return
+    if (this.starting.isPending) driver.follow(this.starting.reports$(environment.scheduler), driver.report)
     this.#followSeeds(node, place)
     if (isDiscovered(config, bound)) this.#followAddress(node, bound)
     for (const found of [selfAsOnlySeed(config, address), unencrypted(config, place, environment.transport)]) {

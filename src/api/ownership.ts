@@ -1,6 +1,6 @@
 import type { GossipNode } from '../core/node.js'
 import type { PeerName } from '../core/state/messages/message.js'
-import { isDraining, rolesOf } from '../core/state/maps/member-entries.js'
+import { isReady, rolesOf } from '../core/state/maps/member-entries.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'
@@ -14,7 +14,7 @@ export const toolRole = 'tool'
  * @param takesWork Whether this node is a candidate itself.
  */
 export const candidates = (node: GossipNode, takesWork: boolean, role: string | undefined): readonly PeerName[] => {
-  const members: PeerState[] = [...node.peers.live].filter((peer) => peer.announced && !isDraining(peer))
+  const members: PeerState[] = [...node.peers.live].filter((peer) => peer.announced && isReady(peer))
   if (takesWork) members.push(node.own)
   return members.filter((member) => serves(member, role)).map(({ name }) => name)
 }

@@ -2,7 +2,7 @@ import type { Clock } from '../core/lib/clock.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import type { GossipNode } from '../core/node.js'
-import { isDraining, rolesOf } from '../core/state/maps/member-entries.js'
+import { isDraining, isReady, rolesOf } from '../core/state/maps/member-entries.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
 import { isReserved } from './namespace.js'
 import type { TypedValues } from './typed-values.js'
@@ -41,7 +41,7 @@ export class PeerViews<V extends object> {
     const { name, address, generation, status, statusSinceMs } = state
     const { monotonicMs, wallMs } = this.clock()
     const since = Math.round(wallMs - (monotonicMs - statusSinceMs))
-    const work = { roles: rolesOf(state), isDraining: status === 'alive' && isDraining(state) }
+    const work = { roles: rolesOf(state), isReady: isReady(state), isDraining: status === 'alive' && isDraining(state) }
     const peer = { name, address, generation, status, since, ...work }
     const lastFailure = this.node()?.peers.get(name)?.lastFailure
     return lastFailure === undefined ? peer : { ...peer, lastFailure }

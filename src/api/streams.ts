@@ -6,9 +6,10 @@ import type { PeerState } from '../core/state/maps/peer-state.js'
 import type { Effect } from '../core/state/journal.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { type Diagnostic, withSeverity } from './diagnostic.js'
+import type { NodeStatus } from './lifecycle-types.js'
 import { changes, type States } from './states.js'
 import type { TypedValues } from './typed-values.js'
-import type { NodeStatus, PhiSample, Update } from './types.js'
+import type { PhiSample, Update } from './types.js'
 
 /** A published value has changed. */
 export interface KeyChange {
@@ -29,7 +30,10 @@ interface Events<V extends object> {
 }
 
 /** A node may skip a status, but never returns to one. */
-const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined', 'draining', 'stopped']
+const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'starting', 'ready', 'draining', 'stopped']
+
+export const isAtLeast = (kind: NodeStatus['kind'], other: NodeStatus['kind']): boolean =>
+  statusOrder.indexOf(kind) >= statusOrder.indexOf(other)
 
 /**
  * Turns the effects of each step into the streams of the application. This class alone decides their order:
@@ -37,7 +41,7 @@ const statusOrder: readonly NodeStatus['kind'][] = ['idle', 'joining', 'joined',
  * 1. The step has changed the state already, so all getters show its result.
  * 2. Each stream of a changed state emits once.
  * 3. The events follow, in the order in which they happened.
- * 4. If the node has joined, its status changes last, so that `joined` follows the events that brought the cluster's state.
+ * 4. If the node has joined, its status changes last, so that it follows the events that brought the cluster's state.
  *
  * Call the methods that emit only from a task of the node's queue.
  */
@@ -80,13 +84,20 @@ export class Streams<V extends object> {
     for (const effect of effects) this.#noteChange(effect)
     this.#emitStates()
     for (const effect of withoutVoidUpdates(effects)) this.#emitEvent(effect)
-    if (effects.some(({ kind }) => kind === 'joined')) this.reach({ kind: 'joined' })
+    if (effects.some(({ kind }) => kind === 'joined')) this.reach({ kind: 'starting' })
   }
 
-  /** Changes the status outside of a step. */
+  /** Changes the status outside of a step. `starting` becomes `ready` unless the node waits for work. */
   reach(status: NodeStatus): void {
     this.#setStatus(status)
     this.#emitStates()
+  }
+
+  /** Shows the work that keeps the node from becoming ready. */
+  delayReady(state: Omit<NodeStatus, 'kind'>): void {
+    if (isAtLeast(this.status.kind, 'ready')) return
+    this.status = { kind: this.status.kind, ...state }
+    this.reach(this.status)
   }
 
   report(reported: Reported): void {
@@ -101,8 +112,12 @@ export class Streams<V extends object> {
   }
 
   #setStatus(status: NodeStatus): void {
-    if (statusOrder.indexOf(status.kind) > statusOrder.indexOf(this.status.kind)) this.status = status
-    this.hasJoined ||= status.kind === 'joined'
+    const { kind, waitsFor } = this.status
+    if (!isAtLeast(kind, status.kind)) {
+      this.status = isAtLeast(status.kind, 'ready') ? status : { ...this.status, ...status }
+    }
+    if (this.status.kind === 'starting' && waitsFor === undefined) this.status = { kind: 'ready' }
+    this.hasJoined ||= status.kind === 'starting'
     this.states.change(changes.status)
   }
 

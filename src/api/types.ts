@@ -1,4 +1,4 @@
-import type { Observable, Observer, SchedulerLike, Unsubscribable } from 'rxjs'
+import type { Observable, Observer, SchedulerLike } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { Clock } from '../core/lib/clock.js'
 import type { Failure, Heartbeat, MembershipEvent, Pressure, Round } from '../core/state/events.js'
@@ -6,6 +6,7 @@ import type { Json } from '../core/lib/json.js'
 import type { PeerName, Status } from '../core/state/messages/message.js'
 import type { Stats } from '../core/stats.js'
 import type { Diagnostic } from './diagnostic.js'
+import type { GossipLifecycle } from './lifecycle-types.js'
 import type { Traffic } from './traffic.js'
 
 /** A node of the cluster, as this node sees it. */
@@ -21,24 +22,12 @@ export interface Peer {
   readonly since: number
   /** Its option `roles`. */
   readonly roles: readonly string[]
+  /** Whether it takes work: it is alive, does not wait for `delayReady`, and does not drain. */
+  readonly isReady: boolean
   /** Whether it is alive and has called `drain` or `leave`. It still communicates, but should get no new work. */
   readonly isDraining: boolean
   /** The last failure of this peer that this node reported, with its evidence. It stays after the peer has recovered. */
   readonly lastFailure?: Failure
-}
-
-/** The lifecycle state of a node. */
-export interface NodeStatus {
-  /**
-   * - `idle`: `start` has not been called.
-   * - `joining`: the node looks for the cluster.
-   * - `joined`: the node has found the cluster and holds its state, or has founded one.
-   * - `draining`: the node takes no new work, and still communicates. It may follow any status above.
-   * - `stopped`: the application stopped the node, the start failed, or the node stopped on its own.
-   */
-  readonly kind: 'idle' | 'joining' | 'joined' | 'draining' | 'stopped'
-  /** Why the node could not start, or stopped on its own. Absent if the application stopped it. */
-  readonly reason?: Error
 }
 
 /** Restricts the candidates for the owner of a key. */
@@ -49,28 +38,6 @@ export interface OwnerOptions {
    * @defaultValue All members except those with the role `'tool'`.
    */
   readonly role?: string | undefined
-}
-
-/** How a node drains. */
-export interface DrainOptions {
-  /**
-   * Makes `drain` also wait for running work, as `leave` does, for at most this long. In milliseconds, 0 or more. Use it before you
-   * close something that the work needs, such as a database.
-   *
-   * @defaultValue `drain` does not wait for work.
-   */
-  readonly timeoutMs?: number | undefined
-}
-
-/** How a node leaves. */
-export interface LeaveOptions {
-  /**
-   * How long to wait for running work. In milliseconds, 0 or more. Keep it below the time after which the platform kills the
-   * process: 10 s in Docker, 30 s in Kubernetes.
-   *
-   * @defaultValue `8000`
-   */
-  readonly timeoutMs?: number | undefined
 }
 
 /** When a value expires: Unix ms, a `Date`, or the time from now on in milliseconds. */
@@ -135,72 +102,15 @@ export type PhiSample = ReadonlyMap<PeerName, number>
  *
  * The node freezes the values that it returns. To change one, `set` a copy.
  */
-export interface Gossip<V extends object = AnyValues> {
+export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
   /** The name under which other nodes know this node. Throws a `LifecycleError` before `start`, unless the options set a name. */
   readonly name: PeerName
   /** The address at which other nodes reach this node. Throws a `LifecycleError` before `start`. */
   readonly address: Address
-  /** The lifecycle state of this node. */
-  readonly status: NodeStatus
   /** How many messages and bytes this node has sent and received so far. */
   readonly traffic: Traffic
   /** Exchanges, round-trip times, pauses, staleness and the size of the state. */
   readonly stats: Stats
-
-  /**
-   * Binds the port and begins to gossip. Idempotent.
-   *
-   * Rejects with a `BindError` or `ConfigError`, and with a `LifecycleError` if the node has been stopped.
-   */
-  start(): Promise<void>
-  /**
-   * Resolves when the node has found the cluster and holds its peers and values, or has founded a cluster. May be called before `start`.
-   *
-   * It stays pending while the seeds refuse the node, or do not answer a node that is none of them. `diagnostics$` then reports
-   * `not-joined` with the reason. Rejects if the node stops before, with the reason.
-   *
-   * @see docs/guides/deploys.md
-   */
-  joined(): Promise<void>
-  /**
-   * Gives up ownership and readiness for good. The node keeps all communication: values, messages and requests. Its status becomes
-   * `draining`, and its peers see `isDraining`. Idempotent.
-   *
-   * Resolves when the peers have had time to learn of it: after 250 ms, later on a slow network, and at once without a live peer.
-   *
-   * @example
-   * await gossip.drain()
-   * await closeHttpServer() // running requests can still use the cluster
-   * await gossip.leave()
-   */
-  drain(options?: DrainOptions): Promise<void>
-  /**
-   * Drains, waits for running work, sends the latest values and a goodbye, and stops. The other nodes see `left`, not `failed`.
-   *
-   * The entry points of this package register their work, and `delayLeave` adds yours. Work that outlasts the timeout is reported as
-   * `leave-timeout` on `diagnostics$`. Of several calls, the one whose timeout ends first counts.
-   *
-   * Rejects with a `ValueError` for an invalid timeout.
-   */
-  leave(options?: LeaveOptions): Promise<void>
-  /**
-   * Makes `leave` wait while `isRunning` returns true. Unsubscribing removes the condition.
-   *
-   * `leave` first emits `draining` on `status$`, which is the moment to begin a handover. Then it calls all these functions every
-   * 10 ms, until all return false at once. `drain({ timeoutMs })` does the same with the argument `false`, so that a handover can
-   * wait for the real end.
-   *
-   * @param name Names the work in the diagnostic after a timeout.
-   * @example gossip.delayLeave('uploads', () => uploads.size > 0)
-   */
-  delayLeave(name: string, isRunning: (isLeaving: boolean) => boolean): Unsubscribable
-  /**
-   * Stops without a goodbye, so the other nodes see a failure. Values that were `set` just before may not be sent. Nothing keeps the
-   * process alive afterwards. Idempotent.
-   */
-  stop(): Promise<void>
-  /** Calls `leave` at the end of an `await using` block. */
-  [Symbol.asyncDispose](): Promise<void>
 
   /**
    * Publishes a value to the cluster. `get` returns it at once. Before `start`, the value waits for the start. Setting an equal value
@@ -248,7 +158,7 @@ export interface Gossip<V extends object = AnyValues> {
 
   /**
    * The member that is responsible for a key: this node or a peer. Nodes that see the same members give the same answer, without a
-   * message. A node that joins takes over its share of the keys. A node that drains, leaves or fails gives up its keys, and no other
+   * message. A node that becomes ready takes over its share of the keys. A node that drains, leaves or fails gives up its keys, and no other
    * key moves. After a pause above `pauseToleranceMs`, a node owns nothing until it has heard from a peer.
    *
    * `undefined` if there is no candidate, before this node has joined, and after it has stopped.
@@ -277,8 +187,6 @@ export interface Gossip<V extends object = AnyValues> {
    */
   suspect(peer: PeerName): void
 
-  /** `status`: the current one to a new subscriber, then each change. `joined` follows the events of the join. Ends with `stopped`. */
-  readonly status$: Observable<NodeStatus>
   /** Changes of the keys of all other nodes, in the order in which their owner made them, each once. `peers` lists their peer. No replay. */
   readonly updates$: Observable<Update<V>>
   /** `peers`: the current map to a new subscriber, then one for each change. */

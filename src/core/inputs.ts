@@ -2,7 +2,7 @@ import type { Observable } from 'rxjs'
 import type { Address, SeedAddress } from './lib/address.js'
 import type { Json } from './lib/json.js'
 import type { Diagnostic } from './state/events.js'
-import { drainingKey } from './state/maps/member-entries.js'
+import { drainingKey, startingKey } from './state/maps/member-entries.js'
 import type { WireError } from './state/messages/codec.js'
 import type { Message, PeerName } from './state/messages/message.js'
 import type { State } from './state/node-state.js'
@@ -19,6 +19,8 @@ export type Command =
       readonly bytes?: number
     }
   | { readonly kind: 'delete'; readonly key: string }
+  /** The application is starting, or has started. */
+  | { readonly kind: 'starting'; readonly isOver: boolean }
   | { readonly kind: 'drain' }
   | { readonly kind: 'leave' }
 
@@ -59,6 +61,9 @@ export const write = ({ writes, now, sizes, journal }: State<'writes'>, command:
   } else if (command.kind === 'delete') {
     const { key } = command
     writes.write({ key, value: undefined, deadlineMs: Infinity, bytes: sizes.entry(key, null) })
+  } else if (command.kind === 'starting') {
+    const value = command.isOver ? undefined : true
+    writes.writeAtOnce({ key: startingKey, value, deadlineMs: Infinity, bytes: sizes.entry(startingKey, true) })
   } else if (command.kind === 'drain') {
     journal.emit({ kind: 'draining' })
     writes.writeAtOnce({ key: drainingKey, value: true, deadlineMs: Infinity, bytes: sizes.entry(drainingKey, true) })

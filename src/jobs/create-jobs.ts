@@ -1,4 +1,5 @@
 import { Subject, Subscription } from 'rxjs'
+import { pollWhile$ } from '../lib/polling.js'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { show } from '../lib/show.js'
@@ -34,7 +35,10 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
   const jobs = new Map<string, Job>()
   const pendingOnce = new Map<string, Promise<void>>()
 
-  gossip.delayLeave('jobs', () => [...jobs.values()].some((job) => job.hasClaim))
+  gossip.delayLeave(
+    'jobs',
+    pollWhile$(() => [...jobs.values()].some((job) => job.hasClaim), context.flags.scheduler),
+  )
   gossip.status$.subscribe({
     complete: () => {
       for (const job of jobs.values()) job.stop()

@@ -103,9 +103,9 @@ export class Directory {
     if (cached !== undefined) return cached
     const key = topicKey(topic)
     const names = [...this.#live.value].filter(
-      (peer) => this.keys.value(peer, key) === true && this.#peers.get(peer)?.isDraining !== true,
+      (peer) => this.keys.value(peer, key) === true && this.#peers.get(peer)?.isReady !== false,
     )
-    const takesOwn = this.gossip.status.kind !== 'draining' || names.length === 0
+    const takesOwn = !['starting', 'draining'].includes(this.gossip.status.kind) || names.length === 0
     if (takesOwn && this.keys.get(key) === true) names.push(this.gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names

@@ -1,4 +1,5 @@
 import { filter, Observable, race, Subject, Subscription, timer } from 'rxjs'
+import { pollWhile$ } from '../lib/polling.js'
 import type { PeerName } from '../index.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { messageOf } from '../lib/show.js'
@@ -66,8 +67,14 @@ export class MessageNode {
     const { gossip, scheduler } = this.context
     const draining$ = gossip.status$.pipe(filter(({ kind }) => kind === 'draining'))
     this.#subscriptions.add(draining$.subscribe(() => (this.#noticedMs = scheduler.now() + drainNoticeMs)))
-    this.#subscriptions.add(gossip.delayLeave('requests', () => this.#hasRequests()))
-    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', () => this.#hasUnconfirmed()))
+    this.#subscriptions.add(
+      gossip.delayLeave(
+        'requests',
+        pollWhile$(() => this.#hasRequests(), scheduler),
+      ),
+    )
+    const unconfirmed$ = pollWhile$(() => this.#hasUnconfirmed() || this.#hasRequests(), scheduler)
+    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', unconfirmed$, { isHandover: true }))
   }
 
   get isOpen(): boolean {

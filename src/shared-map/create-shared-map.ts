@@ -10,6 +10,7 @@ import {
   throwIfEmpty,
   timeout,
 } from 'rxjs'
+import { pollWhile$ } from '../lib/polling.js'
 import { isCodec } from '../api/options/schema.js'
 import { expiresInMs } from '../api/own-values.js'
 import {
@@ -96,10 +97,11 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
   const file = path === undefined ? undefined : new MapFile(path, name, space, () => copy.snapshot(), stopped$)
   copy.start(file?.load())
   stopped$.subscribe(() => values.complete())
-  gossip.delayLeave(`the shared map "${name}"`, () => {
+  const isHandingOver = (): boolean => {
     if (file?.isBehind === true) file.save().catch(() => undefined) // the file reports its errors
     return !copy.handOver() || file?.isBehind === true
-  })
+  }
+  gossip.delayLeave(`the shared map "${name}"`, pollWhile$(isHandingOver, space.scheduler), { isHandover: true })
 
   /** Emits now, and whenever the readiness or the holders may have changed. */
   const progress$ = merge(progress, gossip.peers$)

@@ -80,8 +80,9 @@ export class MapCopy {
     for (const [name, peer] of peers) this.#followSummary(name, peer, true)
     space.updates$.subscribe(({ peer, key, value }) => this.#receive(peer, key, value))
     node.status$.subscribe(({ kind }) => {
-      this.#hasJoined ||= kind === 'joined'
-      if (kind === 'joined') this.#markRequests.next()
+      const hasJoined = kind === 'starting' || kind === 'ready'
+      this.#hasJoined ||= hasJoined
+      if (hasJoined) this.#markRequests.next()
       if (this.#hasJoined && this.#orphans.size > 0) this.#takeoverRequests.next()
       this.#progress()
     })

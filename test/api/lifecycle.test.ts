@@ -278,7 +278,7 @@ describe('a transport that cannot close', () => {
     const unhandled = await unhandledDuring(async () => {
       await expect(twins.until(second.start())).rejects.toThrow(NameConflictError)
     })
-    expect([unhandled, first.status.kind]).toEqual([[], 'joined'])
+    expect([unhandled, first.status.kind]).toEqual([[], 'ready'])
     await expect(second.stop()).rejects.toBe(stuck)
   })
 })

@@ -38,7 +38,7 @@ test('the second process that starts under a name fails to start, and the first 
   expect(await reported).toMatchObject({ kind: 'name-conflict', severity: 'error', peer: 'api-1' })
   if (told.length === 0) await next(other.diagnostics$, ({ kind }) => kind === 'name-conflict')
   expect(told).toMatchObject([{ kind: 'name-conflict', peer: 'api-1' }])
-  expect([first.status.kind, events]).toEqual(['joined', []])
+  expect([first.status.kind, events]).toEqual(['ready', []])
 })
 
 test('a process that comes back at a new address takes its name over', async () => {
@@ -51,5 +51,5 @@ test('a process that comes back at a new address takes its name over', async () 
   const again = make('api-1', [addressOf(seed)])
   await again.start()
   await next(seed.peers$, (peers) => peers.get('api-1')?.address.port === again.address.port)
-  expect(again.status.kind).toBe('joined')
+  expect(again.status.kind).toBe('ready')
 })

@@ -22,17 +22,17 @@ const eventsWithStatus$ = ({ updates$, membership$, peers$ }: Gossip): Observabl
   )
 
 describe('the state streams emit before the events of the same step', () => {
-  test('a node that joins lists each peer before its values, and reaches "joined" and an owner after them', () =>
+  test('a node that joins lists each peer before its values, and reaches "ready" and an owner after them', () =>
     withCluster(pair, ({ cluster, timeline, set, expectStream }) => {
       const node = cluster.prepare('new', { seeds: ['a'] })
-      const joined$ = node.status$.pipe(filter(({ kind }) => kind === 'joined'))
+      const joined$ = node.status$.pipe(filter(({ kind }) => kind === 'ready'))
       const discovered$ = node.updates$.pipe(
         withLatestFrom(node.peers$),
         filter(([{ peer }, peers]) => peers.get(peer)?.status === 'alive'),
         map(([{ value }]) => value),
       )
       const owned$ = node.owner$('job').pipe(withLatestFrom(node.status$, (_, { kind }) => `owner while ${kind}`))
-      const values = { u: 'http://a', j: { kind: 'joined' }, o: 'owner while joined' }
+      const values = { u: 'http://a', j: { kind: 'ready' }, o: 'owner while ready' }
       timeline('                                            s-r------', {
         s: set('a', 'url', 'http://a'),
         r: () => cluster.run('new'),

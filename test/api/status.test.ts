@@ -1,3 +1,4 @@
+import { NEVER, Subject, throwError } from 'rxjs'
 import { LifecycleError } from '../../src/lib/errors.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -6,25 +7,25 @@ beforeEach(() => (cluster = new VirtualCluster()))
 afterEach(() => cluster.stop())
 
 describe('status$', () => {
-  test('emits joined at once for a node without seeds', async () => {
+  test('emits ready at once for a node without seeds', async () => {
     const a = cluster.make('a')
     const kinds = record(a.status$, ({ kind }) => kind)
     expect(a.status).toEqual({ kind: 'idle' })
     await a.start()
-    expect(a.status).toEqual({ kind: 'joined' })
+    expect(a.status).toEqual({ kind: 'ready' })
     await a.leave()
-    expect(kinds).toEqual(['idle', 'joining', 'joined', 'draining', 'stopped', 'end'])
+    expect(kinds).toEqual(['idle', 'joining', 'ready', 'draining', 'stopped', 'end'])
   })
 
   test('replays the last status, also after the end', async () => {
     const a = await cluster.start('a')
-    expect(record(a.status$)).toEqual([{ kind: 'joined' }])
+    expect(record(a.status$)).toEqual([{ kind: 'ready' }])
     await a.stop()
     expect(record(a.status$)).toEqual([{ kind: 'stopped' }, 'end'])
   })
 })
 
-describe('joined', () => {
+describe('ready', () => {
   test('resolves when a new node knows all members of the cluster', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
     for (const name of names) await cluster.start(name, { seeds: ['n0:9000'] })
@@ -83,15 +84,14 @@ describe('drain', () => {
 describe('leave', () => {
   test('waits for a handover that begins when the node drains, and publishes its writes', async () => {
     const { a, b } = await cluster.pair()
-    let isHandingOver = false
-    b.status$.subscribe(({ kind }) => (isHandingOver = kind === 'draining'))
-    b.delayLeave('handover', () => isHandingOver)
-    b.delayLeave('removed', () => true).unsubscribe()
+    const handover = new Subject<void>()
+    b.delayLeave('handover', handover)
+    b.delayLeave('removed', NEVER).unsubscribe()
     const left = b.leave()
     cluster.run(3000)
     expect(a.peers.get('b')).toMatchObject({ status: 'alive', isDraining: true })
     b.set('result', 1)
-    isHandingOver = false
+    handover.complete()
     cluster.run(100)
     await left
     expect([a.peers.get('b')?.status, a.value('b', 'result')]).toEqual(['left', 1])
@@ -100,8 +100,11 @@ describe('leave', () => {
   test('ends at the earliest timeout of its calls, and names the work that still runs or that threw', async () => {
     const a = await cluster.start('a')
     const diagnostics = record(a.diagnostics$, ({ kind, message }) => `${kind}: ${message}`)
-    a.delayLeave('uploads', () => true)
-    a.delayLeave('broken', () => JSON.parse('') as boolean)
+    a.delayLeave('uploads', NEVER)
+    a.delayLeave(
+      'broken',
+      throwError(() => new Error('no disk')),
+    )
     void a.leave()
     void a.leave({ timeoutMs: 500 })
     cluster.run(490)
@@ -117,7 +120,7 @@ describe('leave', () => {
   test('rejects an invalid timeout, and the node keeps running', async () => {
     const a = await cluster.start('a')
     await expect(a.leave({ timeoutMs: NaN })).rejects.toThrow('"timeoutMs" must be 0 or more milliseconds, not NaN')
-    expect(a.status.kind).toBe('joined')
+    expect(a.status.kind).toBe('ready')
   })
 })
 

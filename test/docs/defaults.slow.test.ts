@@ -37,7 +37,7 @@ test('leave waits 8 s for work that never ends, and reports it', () => {
   const gossip = cluster.gossip('n1')
   const kinds: string[] = []
   gossip.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
-  gossip.delayLeave('uploads', () => true)
+  gossip.delayLeave('uploads', NEVER)
   void gossip.leave()
   expect(cluster.runUntil(() => gossip.status.kind === 'stopped', 20_000, 100)).toBe(8000)
   expect(kinds).toEqual(['leave-timeout'])

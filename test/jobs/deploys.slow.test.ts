@@ -24,7 +24,7 @@ const churn = (seed: number) => {
   const start = (clockOffsetMs = (2 * random() - 1) * maxClockOffsetMs): void => {
     const { name, gossip } = fleet.start(`n${started++}`, { seeds: serving.slice(-2), clockOffsetMs })
     serving.push(name)
-    cluster.runUntil(() => gossip.status.kind === 'joined', 30_000, 10)
+    cluster.runUntil(() => gossip.status.kind === 'ready', 30_000, 10)
   }
   const kill = (name: string, vanishes: boolean): void => {
     const isBusy = () => calls.slice(-200).some(({ node, endMs }) => node === name && endMs > fleet.nowMs - quietMs)

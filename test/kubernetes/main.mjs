@@ -84,7 +84,7 @@ const startPod = ({ metadata: { name }, spec }) => {
   return pod
 }
 
-const areOneCluster = (list) => list.every(({ status, alive }) => status === 'joined' && alive === list.length - 1)
+const areOneCluster = (list) => list.every(({ status, alive }) => status === 'ready' && alive === list.length - 1)
 const haveReported = (list, pattern) => list.every(({ problems }) => problems.some((text) => pattern.test(text)))
 
 plane.startApiServer()

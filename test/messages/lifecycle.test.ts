@@ -99,15 +99,14 @@ describe('a node that drains or leaves', () => {
     const { cluster, a, b } = await startThree()
     b.answer('charge', (value) => timer(700, cluster.scheduler).pipe(map(() => value)))
     a.request(b.name, 'charge').subscribe()
-    const [drained, isRunning] = [jest.fn(), jest.fn((_isLeaving: boolean) => false)]
-    cluster.gossip('b').delayLeave('handover', isRunning)
+    const drained = jest.fn()
+    cluster.gossip('b').delayLeave('handover', NEVER, { isHandover: true })
     void cluster.gossip('b').drain({ timeoutMs: 5000 }).then(drained)
     await advanceAsync(cluster, 650)
     expect(drained).not.toHaveBeenCalled()
     await advanceAsync(cluster, 200)
     expect(drained).toHaveBeenCalled()
     expect(cluster.gossip('b').status.kind).toBe('draining')
-    expect(isRunning).toHaveBeenLastCalledWith(false)
     await expect(cluster.gossip('b').drain({ timeoutMs: -1 })).rejects.toThrow(ValueError)
   })
 

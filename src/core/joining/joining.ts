@@ -33,8 +33,8 @@ const settleMs = 3000
 const otherClusterMs = 300_000
 
 /** Longer than any founding by the default rule takes, so that a healthy start reports nothing. */
-const firstReportMs = 15_000
-const reportIntervalMs = 60_000
+export const firstReportMs = 15_000
+export const reportIntervalMs = 60_000
 
 /** How many seeds a report names. */
 const maxReportedSeeds = 3

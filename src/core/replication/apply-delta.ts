@@ -27,6 +27,7 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
   }
   for (const entry of applied.expiring) deadlines.watch(name, replica.entries, entry)
   emitUpdates(state, replica, applied.changes)
+  if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
   if (applied.overKeyLimit) {
     const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
     decline('too-many-keys', message)

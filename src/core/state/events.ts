@@ -68,6 +68,8 @@ export interface Diagnostic {
     | 'seeds' // the source of seeds failed, or gave an empty or invalid list
     | 'unencrypted' // messages cross a network without encryption
     | 'not-joined' // the node has neither found nor founded a cluster
+    | 'not-ready' // the node has waited long for work from `delayReady`
+    | 'start-failed' // work from `delayReady` failed, so the node stays unready
     | 'unreachable' // a seed does not answer, and the node knows no member
     | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent
     | 'self-as-seed' // a seed leads to this node

@@ -78,7 +78,7 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       name: 'grapevine.joined',
       description: '1 while this node has joined and does not drain, otherwise 0.',
       kind: 'gauge',
-      read: one(() => Number(gossip.status.kind === 'joined')),
+      read: one(() => Number(gossip.status.kind === 'ready')),
     },
     {
       name: 'grapevine.draining',

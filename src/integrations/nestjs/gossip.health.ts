@@ -30,7 +30,7 @@ export class GossipHealthIndicator {
   isHealthy<K extends string = 'gossip'>(key = 'gossip' as K): GossipHealth<K> {
     const { status, peers } = this.gossip
     const livePeers = [...peers.values()].filter((peer) => peer.status === 'alive').length
-    const isUp = status.kind === 'joined' && this.#required.every(({ isReady }) => isReady)
+    const isUp = status.kind === 'ready' && this.#required.every(({ isReady }) => isReady)
     const health = { status: isUp ? 'up' : 'down', node: status.kind, livePeers } as const
     return { [key]: health } as GossipHealth<K>
   }

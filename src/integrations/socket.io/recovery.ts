@@ -11,8 +11,9 @@
  * A server that is silent in a sync may have sent an event to only one of the two. The move then succeeds only if both have the same
  * last event of that server.
  */
-import { catchError, EMPTY, filter, firstValueFrom, map, merge, type Observable, timeout } from 'rxjs'
+import { catchError, EMPTY, filter, firstValueFrom, map, merge, type Observable, timeout, asyncScheduler } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
+import { pollWhile$ } from '../../lib/polling.js'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import type { Routes } from './routes.js'
@@ -76,11 +77,12 @@ export class Recovery {
     this.#handOver$ = servers.defineRequest('hand-over', (offers: readonly Offer[], { peer }) =>
       this.#move(peer, offers),
     )
-    const delay = servers.gossip.delayLeave('Socket.IO sessions', (isLeaving) => {
-      if (!isLeaving) return false // a draining node still serves its clients
+    const isHandingOver = (): boolean => {
       if (!this.isLeaving) void this.#leave()
       return !this.#hasHandedOver || this.#transfers > 0
-    })
+    }
+    const handover$ = pollWhile$(isHandingOver, asyncScheduler)
+    const delay = servers.gossip.delayLeave('Socket.IO sessions', handover$, { isHandover: true })
     servers.closed$.subscribe(() => delay.unsubscribe())
   }
 

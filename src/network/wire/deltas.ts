@@ -11,8 +11,8 @@ import {
   durationMs,
   generation,
   heartbeat,
+  integer,
   name,
-  statusCode,
   statusCodeOf,
   statuses,
   version,
@@ -52,6 +52,10 @@ const emptyEntryBytes = fixedBytes('[_,_,_,_],') + 2 * maxDigits
 /** The size of an entry with any version and any remaining time. */
 export const entryBytes = (key: string, value: Json): number => emptyEntryBytes + jsonBytes(key) + jsonBytes(value)
 
+/** The status of a live peer whose application is starting. Only deltas have it. */
+const startingCode = 3
+const deltaStatusCode = integer<0 | 1 | 2 | typeof startingCode>('a status of 0 to 3', 0, startingCode)
+
 /** `[name, address, generation, heartbeat, status, ageMs, from, gcVersion, toVersion, senderMax, entries]` */
 export const delta = converted(
   tuple('a delta', [
@@ -59,7 +63,7 @@ export const delta = converted(
     address,
     generation,
     heartbeat,
-    statusCode,
+    deltaStatusCode,
     durationMs,
     version,
     version,
@@ -74,7 +78,8 @@ export const delta = converted(
         address,
         generation,
         heartbeat,
-        status: statuses[code],
+        status: code === startingCode ? 'alive' : statuses[code],
+        isStarting: code === startingCode || undefined,
         ageMs,
         fromVersion: from,
         gcVersion,
@@ -88,7 +93,7 @@ export const delta = converted(
         delta.address,
         delta.generation,
         delta.heartbeat,
-        statusCodeOf(delta.status),
+        delta.isStarting === true ? startingCode : statusCodeOf(delta.status),
         ageOf(delta),
         delta.fromVersion,
         delta.gcVersion,

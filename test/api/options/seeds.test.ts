@@ -44,7 +44,7 @@ describe('an Observable of seeds', () => {
       expect(node.status.kind).toBe('joining')
       seeds.next(['a:9000'])
       cluster.run(2000)
-      expect([node.status.kind, ...node.peers.keys()]).toEqual(['joined', 'a'])
+      expect([node.status.kind, ...node.peers.keys()]).toEqual(['ready', 'a'])
     },
   )
 
@@ -61,7 +61,7 @@ describe('an Observable of seeds', () => {
     cluster.run(1900)
     expect(node.status.kind).toBe('joining')
     cluster.run(200)
-    expect(node.status.kind).toBe('joined')
+    expect(node.status.kind).toBe('ready')
   })
 
   test('a node whose stream begins with an empty list founds no cluster, and joins the one that the next list names', async () => {
@@ -72,7 +72,7 @@ describe('an Observable of seeds', () => {
     expect(node.status.kind).toBe('joining')
     seeds.next(['a:9000'])
     cluster.run(2000)
-    expect([node.status.kind, ...node.peers.keys()]).toEqual(['joined', 'a'])
+    expect([node.status.kind, ...node.peers.keys()]).toEqual(['ready', 'a'])
   })
 
   test('the node subscribes again after an error, and joins', async () => {
@@ -80,7 +80,7 @@ describe('an Observable of seeds', () => {
     const attempts = [throwError(() => new Error('no registry')), of('a:9000')]
     const { node, diagnostics } = await start('b', { seeds: defer(() => attempts.shift() ?? EMPTY) })
     cluster.run(2000)
-    expect(node.status.kind).toBe('joined')
+    expect(node.status.kind).toBe('ready')
     expect(diagnostics).toEqual(['seeds: the stream of "seeds" failed: no registry; the node waits for seeds'])
   })
 
@@ -196,14 +196,14 @@ describe('a function as the source of seeds', () => {
       ])
       source = () => 'a:7000'
       await simulation.advanceByAsync(12_000)
-      expect(node.status.kind).toBe('joined')
+      expect(node.status.kind).toBe('ready')
     },
   )
 
   test.each(problems)('if it %s later, the node finds a peer through the last list', async (_, broken, words) => {
     let source: SeedFunction = () => 'a:7000,b:7000'
     const { node, problems } = startWith('a', (signal) => source(signal))
-    await simulation.runUntilAsync(() => node.status.kind === 'joined', 20_000)
+    await simulation.runUntilAsync(() => node.status.kind === 'ready', 20_000)
     source = broken
     await simulation.advanceByAsync(45_000)
     expect(problems).toContainEqual(expect.stringMatching(`^seeds: .*${words}.*keeps its last seeds$`))
@@ -219,12 +219,12 @@ describe('a function as the source of seeds', () => {
       return startWith(name, () => [name, all[(i + 1 + (calls++ % 2)) % 3]].map((host) => `${host}.internal:7000`)).node
     })
     await simulation.advanceByAsync(5000)
-    expect(nodes.map((node) => `${node.status.kind} ${node.peers.size}`)).toEqual(Array(3).fill('joined 2'))
+    expect(nodes.map((node) => `${node.status.kind} ${node.peers.size}`)).toEqual(Array(3).fill('ready 2'))
   })
 
   test('a node with "bootstrap" founds a cluster if the registry lists nobody', async () => {
     const { node } = startWith('a', () => [], { bootstrap: { aloneAfterMs: 5000 } })
-    expect(await simulation.runUntilAsync(() => node.status.kind === 'joined', 10_000)).toBe(5000)
+    expect(await simulation.runUntilAsync(() => node.status.kind === 'ready', 10_000)).toBe(5000)
   })
 
   test('its signal aborts after 10 s without an answer, and when the node stops', async () => {

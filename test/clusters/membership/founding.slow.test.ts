@@ -30,7 +30,7 @@ const startPods = (cluster: SimulatedCluster, hosts: readonly string[], spreadMs
     scheduler.schedule(() => offline.delete(host) && connect(), below(cluster, 5000))
     scheduler.schedule(() => listed.push(host) && network.setDns('pods', listed), below(cluster, 2000))
     const pod = cluster.start(host, { seeds: ['pods'] })
-    pod.status$.subscribe(({ kind }) => kind === 'joined' && judge(host, pod))
+    pod.status$.subscribe(({ kind }) => kind === 'ready' && judge(host, pod))
   }
   network.setDns('pods', listed)
   const size = listed.length + hosts.length
@@ -71,7 +71,7 @@ test('a node joins only with all old values of busy peers, and its peers give it
     let atJoin: unknown
     node.status$.subscribe(({ kind }) => {
       const values = old.flatMap((peer) => [...node.entries(peer.name).keys()]).filter((key) => key !== 'load').length
-      if (kind === 'joined') atJoin = { values, knownTo: old.filter(({ peers }) => peers.has(node.name)).length }
+      if (kind === 'ready') atJoin = { values, knownTo: old.filter(({ peers }) => peers.has(node.name)).length }
     })
     for (let i = 0; i < 300; i++) {
       old[i % 3]!.set('load', i)
@@ -89,7 +89,7 @@ test.each([
   const cluster = new SimulatedCluster()
   cluster.start('other', { options })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
-  const tookMs = cluster.runUntil(() => a.status.kind === 'joined', 600_000)
+  const tookMs = cluster.runUntil(() => a.status.kind === 'ready', 600_000)
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
@@ -110,7 +110,7 @@ test('a node founds a cluster at once beside another cluster in its range of por
   const kinds: string[] = []
   a.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
   cluster.advanceBy(500)
-  expect([a.status.kind, kinds]).toEqual(['joined', ['refused-by-peer']])
+  expect([a.status.kind, kinds]).toEqual(['ready', ['refused-by-peer']])
 })
 
 test.each([
@@ -124,7 +124,7 @@ test.each([
   cluster.advanceBy(5000)
   const a = cluster.restart('a')
   const atJoin: number[] = []
-  a.status$.subscribe(({ kind }) => kind === 'joined' && atJoin.push(a.members.size))
+  a.status$.subscribe(({ kind }) => kind === 'ready' && atJoin.push(a.members.size))
   cluster.advanceBy(15_000)
   expect([atJoin, a.members.size]).toEqual([[members], 3])
 })

@@ -9,8 +9,8 @@ const newCluster = (): SimulatedCluster => new SimulatedCluster({ link: { latenc
 
 /** The time until a node joins, and the members that it knows at that moment. */
 const joinOf = (cluster: SimulatedCluster, node: Gossip, withinMs = 30_000) => {
-  const members = record(node.status$, ({ kind }) => (kind === 'joined' ? node.members.size : 0))
-  const afterMs = cluster.runUntil(() => node.status.kind === 'joined', withinMs, 10)
+  const members = record(node.status$, ({ kind }) => (kind === 'ready' ? node.members.size : 0))
+  const afterMs = cluster.runUntil(() => node.status.kind === 'ready', withinMs, 10)
   return { afterMs, members: members.at(-1) }
 }
 
@@ -24,7 +24,7 @@ const warningsOf = (node: Gossip): string[] => {
 
 describe('a node that is one of its seeds', () => {
   test('founds a cluster at once if it is its only seed', () => {
-    expect(newCluster().start('a', { seeds: ['a'] }).status.kind).toBe('joined')
+    expect(newCluster().start('a', { seeds: ['a'] }).status.kind).toBe('ready')
   })
 
   test('waits 3 s if DNS shows only its own address, and joins a member that DNS shows meanwhile', () => {
@@ -202,6 +202,6 @@ describe('a pause', () => {
     cluster.advanceBy(3900)
     cluster.resume('b')
     cluster.advanceBy(15_000)
-    expect([b.status.kind, second.status.kind]).toEqual(['joined', 'stopped'])
+    expect([b.status.kind, second.status.kind]).toEqual(['ready', 'stopped'])
   })
 })

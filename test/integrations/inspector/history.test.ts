@@ -64,7 +64,7 @@ describe('the history of the inspector', () => {
     expect(snapshotOf(history).node).toMatchObject({ name: undefined, status: 'idle' })
     cluster.run('ada')
     cluster.advanceBy(1000)
-    expect(snapshotOf(history).events.set.map(({ text }) => text)).toEqual(['joined'])
+    expect(snapshotOf(history).events.set.map(({ text }) => text)).toEqual(['ready'])
   })
 
   it('names the peer whose writes the node waits for', () => {

@@ -199,7 +199,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       () => getJson(`${bob.url}/ready`),
       (answer) => (answer as { status: string }).status === 'ok',
     )) as { details: unknown }
-    expect(ready.details).toEqual({ cluster: { status: 'up', node: 'joined', livePeers: 1 } })
+    expect(ready.details).toEqual({ cluster: { status: 'up', node: 'ready', livePeers: 1 } })
 
     await fetch(`${bob.url}/load/13`, { method: 'PUT' }) // the handler throws
     const journal = (): Promise<string[]> => getJson(`${ada.url}/journal`) as Promise<string[]>

@@ -1,6 +1,7 @@
 import { pickSome, randomBelow } from '../../lib/random.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
+import { isStarting } from '../maps/member-entries.js'
 import { ageMs, type PeerState } from '../maps/peer-state.js'
 import { deltaEntryOf } from '../maps/entry.js'
 import type { Environment } from '../environment.js'
@@ -127,6 +128,7 @@ export const deltaOf = (
   heartbeat: peer.heartbeat,
   status: peer.status,
   ageMs: ageMs(peer, nowMs),
+  isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
   fromVersion,
   gcVersion: peer.gcVersion,
   toVersion,

@@ -2,16 +2,19 @@ import type { PeerState } from './peer-state.js'
 
 /**
  * A node tells its peers about itself in reserved entries of its own map, so gossip needs no message for that. Most nodes have
- * neither entry. The keys begin with a NUL character, which hides them from the application.
+ * none of them. The keys begin with a NUL character, which hides them from the application.
  */
 
-/** Holds the option `roles`. It is the first write of a node, so it arrives with the node's introduction. */
+/** Holds `true` until the application has started. It is the first write of a node that waits for that. */
+export const startingKey = '\0starting'
+
+/** Holds the option `roles`. It is written before all values, so it arrives with the first of them. */
 export const rolesKey = '\0roles'
 
 /** Holds `true` from the moment at which the node drains. */
 export const drainingKey = '\0draining'
 
-export const isMemberKey = (key: string): boolean => key === rolesKey || key === drainingKey
+export const isMemberKey = (key: string): boolean => key === startingKey || key === rolesKey || key === drainingKey
 
 const noRoles: readonly string[] = Object.freeze([])
 
@@ -21,4 +24,10 @@ export const rolesOf = ({ entries }: PeerState): readonly string[] => {
   return Array.isArray(roles) && roles.every((role) => typeof role === 'string') ? Object.freeze(roles) : noRoles
 }
 
+/** A rumor introduces a peer without its entries. Until the first one arrives, the introduction tells whether the peer is starting. */
+export const isStarting = ({ entries, maxVersion, isIntroducedAsStarting }: PeerState): boolean =>
+  maxVersion === 0 ? isIntroducedAsStarting === true : entries.get(startingKey)?.value === true
+
 export const isDraining = ({ entries }: PeerState): boolean => entries.get(drainingKey)?.value === true
+
+export const isReady = (peer: PeerState): boolean => peer.status === 'alive' && !isStarting(peer) && !isDraining(peer)

@@ -17,6 +17,7 @@ export interface PeerState {
   /** Tombstones up to this version were collected. */
   readonly gcVersion: number
   readonly entries: VersionedMap
+  readonly isIntroducedAsStarting?: boolean
   /** Set while the copy is built again. */
   readonly resync: { readonly maxVersion: number; readonly goal: number } | undefined
 }

@@ -42,6 +42,8 @@ export interface Delta {
   readonly heartbeat: number
   readonly status: Status
   readonly ageMs: number
+  /** Set for a live peer whose application is starting, because a delta may introduce the peer without the entry that says so. */
+  readonly isStarting?: true | undefined
   /** The receiver must have all versions up to this one. With 0 and a higher `gcVersion` it copies the whole state again. */
   readonly fromVersion: number
   readonly gcVersion: number

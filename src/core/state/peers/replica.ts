@@ -51,6 +51,7 @@ const nothing: Applied = { changes: [], expiring: [], advanced: false, overKeyLi
 export class Replica implements PeerState {
   readonly name: string
   readonly generation: number
+  readonly isIntroducedAsStarting: boolean
   readonly intervals: HeartbeatIntervals
   address: Address
   heartbeat: number
@@ -84,6 +85,7 @@ export class Replica implements PeerState {
     const { settings, now } = environment
     this.name = first.name
     this.generation = first.generation
+    this.isIntroducedAsStarting = first.isStarting === true
     this.address = first.address
     this.heartbeat = first.heartbeat
     this.statusSinceMs = this.changedMs = now.monotonicMs

@@ -58,6 +58,8 @@ const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
   'messages-missed': ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
   // Without a peer, an integration could not send a packet, and quotes the error.
   'messages-lost': ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),
+  'not-ready': () => 'this node is not ready, because the application has not started',
+  'start-failed': () => 'this node stays unready, because the start of the application failed',
   'handler-failed': () => 'a function of the application threw an error',
   'job-failed': ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
   seeds: () => 'the source of seeds failed, or gave no usable list',

@@ -28,7 +28,7 @@ export interface NodeView {
   readonly cluster: string
   /** `undefined` until the node has its address. */
   readonly name: string | undefined
-  readonly status: 'idle' | 'joining' | 'joined' | 'draining' | 'stopped'
+  readonly status: 'idle' | 'joining' | 'starting' | 'ready' | 'draining' | 'stopped'
   /** The option `tuning.suspectPhi`. */
   readonly suspectPhi: number
   /** Of each live peer. */

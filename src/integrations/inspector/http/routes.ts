@@ -55,7 +55,7 @@ const routes: readonly Route[] = [
     needs: 'none',
     answer: ({ gossip }, { response }) => {
       const { kind } = gossip.status
-      sendJson(response, kind === 'joined' ? 200 : 503, { status: kind })
+      sendJson(response, kind === 'ready' ? 200 : 503, { status: kind })
     },
   },
   {
