@@ -36,6 +36,7 @@ import { nodeSessions } from './security/node-sessions.js'
 import { NodeKeys } from './security/node-keys.js'
 import { seedLists } from './seed-lookup.js'
 import { Starting } from './starting.js'
+import { Shares } from './shares.js'
 import { changes, States } from './states.js'
 import { isAtLeast, Streams } from './streams.js'
 import { TrafficCounter } from './traffic.js'
@@ -103,7 +104,7 @@ export abstract class Lifecycle<V extends object> {
       reported: (diagnostic) => this.streams.report(diagnostic),
       failed: (cause) => this.#abort(cause),
     })
-    this.own = new OwnValues(this.values, this.driver, config.settings.maxKeysPerPeer, environment.clock)
+    this.own = new OwnValues(this.values, this.driver, new Shares(config.settings), environment.clock)
     this.keys = new NodeKeys(config, this.driver, this.states, environment.clock)
     this.starting = new Starting(this.driver, this.#stopped$, (state) => this.streams.delayReady(state))
     this.draining = new Draining(this.driver, this.#stopped$, environment.scheduler)
@@ -272,6 +273,7 @@ export abstract class Lifecycle<V extends object> {
   }
 
   #stepped(effects: readonly Effect[]): void {
+    for (const effect of effects) if (effect.kind === 'own-update') this.own.changed(effect.key)
     this.streams.emit(effects)
     const yielded = effects.find((effect) => effect.kind === 'yielded')
     if (yielded !== undefined) void this.#stopBecause(new NameConflictError(yielded.message, yielded.rival))

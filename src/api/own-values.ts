@@ -6,6 +6,7 @@ import { messageOf, show } from '../lib/show.js'
 import type { Diagnostic } from '../core/state/events.js'
 import type { Command } from '../core/inputs.js'
 import type { Driver } from './driver.js'
+import type { Shares } from './shares.js'
 import type { TypedValues } from './typed-values.js'
 import type { Expiry } from './types.js'
 
@@ -23,14 +24,14 @@ export class OwnValues<V extends object> {
   constructor(
     private readonly values: TypedValues<V>,
     private readonly driver: Driver,
-    private readonly maxKeys: number,
+    private readonly shares: Shares,
     private readonly clock: Clock,
   ) {}
 
   /** Publishes the values that were set before the start. */
   start({ wallMs }: Instant): void {
     for (const [key, { value, expiresAt }] of [...this.#waiting]) {
-      if (value === undefined || expiresAt <= wallMs) this.#waiting.delete(key)
+      if (value === undefined || expiresAt <= wallMs) this.#discard(key)
       else this.#write({ kind: 'set', key, value, expiresInMs: expiresAt - wallMs }, expiresAt)
     }
   }
@@ -39,18 +40,19 @@ export class OwnValues<V extends object> {
     const { json, bytes } = this.values.encode(key, value)
     const { wallMs } = this.clock()
     const inMs = expiresInMs(key, expiry, wallMs)
-    if (this.#exceedsMaxKeys(key)) {
-      throw new ValueError(`cannot publish "${key}": this node has maxKeysPerPeer = ${this.maxKeys} keys already`, {
-        limit: { name: 'maxKeysPerPeer', max: this.maxKeys },
-      })
-    }
+    this.shares.take(key, bytes, this.driver.node?.peers)
     this.#write({ kind: 'set', key, value: json, expiresInMs: inMs, bytes }, wallMs + inMs)
   }
 
   delete(key: keyof V & string): void {
     this.values.checkKey(key)
-    if (this.driver.node === undefined) this.#waiting.delete(key)
-    else this.#write({ kind: 'delete', key }, Infinity)
+    this.#discard(key)
+    if (this.driver.node !== undefined) this.#write({ kind: 'delete', key }, Infinity)
+  }
+
+  /** The core has changed a key. If its value has expired, its space is free again. */
+  changed(key: string): void {
+    if (this.#json(key) === undefined) this.shares.release(key)
   }
 
   get<K extends keyof V & string>(key: K): V[K] | undefined {
@@ -72,16 +74,9 @@ export class OwnValues<V extends object> {
     this.driver.command(command)
   }
 
-  /** Whether the key would exceed `maxKeysPerPeer`. Only keys with a value count, even if their writes still wait. */
-  #exceedsMaxKeys(key: string): boolean {
-    const writes = this.driver.node?.writes
-    let keys = writes?.keyCount ?? 0
-    if (keys + this.#waiting.size < this.maxKeys) return false
-    const latest = this.#waiting.get(key)
-    if (latest === undefined ? writes?.has(key) === true : latest.value !== undefined) return false
-    for (const [other, { value }] of this.#waiting)
-      keys += Number(value !== undefined) - Number(writes?.has(other) === true)
-    return keys >= this.maxKeys
+  #discard(key: string): void {
+    this.#waiting.delete(key)
+    this.shares.release(key)
   }
 
   #json(key: string): Json | undefined {

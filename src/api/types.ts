@@ -119,8 +119,8 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
    * After the node has stopped, writes are ignored, and the first one is reported on `diagnostics$`.
    *
    * @param expiry When the value disappears, on all nodes. By default it stays.
-   * @throws `UnknownKeyError` or `ValueError`: the value does not fit the schema or JSON, is too large or too deep, or its expiry is
-   *   not in the future. Nothing is written then.
+   * @throws `UnknownKeyError` or `ValueError`: the value does not fit the schema or JSON, is too large or too deep, exceeds the
+   *   writer's share of the limits, or its expiry is not in the future. Nothing is written then.
    * @example gossip.set('lease', 'me', { ttlMs: 10_000 })
    */
   set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void
@@ -229,7 +229,7 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
 /**
  * A separate set of keys for a library that builds on a node. The members work like those of {@link Gossip}, with any JSON as values.
  *
- * The application does not see these keys, and its schema does not apply to them. They count towards the limits of the node.
+ * The application does not see these keys, and its schema does not apply to them. They have their own share of the node's limits.
  */
 export interface Namespace extends Pick<
   Gossip,

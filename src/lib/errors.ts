@@ -24,9 +24,10 @@ export class BindError extends GossipError {
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
-  /** The option in `limits` that the write exceeds, with its value. `undefined` if the write is invalid for another reason. */
+  /** The option in `limits` that the write exceeds, or whose share it exceeds, with its value. `undefined` if the write is invalid for another reason. */
   readonly limit:
-    { readonly name: 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer'; readonly max: number } | undefined
+    | { readonly name: 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes'; readonly max: number }
+    | undefined
 
   constructor(message: string, options?: ErrorOptions & { readonly limit?: ValueError['limit'] }) {
     super(message, options)

@@ -163,6 +163,7 @@ const limitReasons = {
   maxKeyBytes: 'topic and id together are too long',
   maxEntryBytes: 'the metadata is too large',
   maxKeysPerPeer: 'this node is full',
+  maxStateBytes: 'this node is full',
 }
 
 /** Explains an error of the schema or of `set` in the terms of presence. */

@@ -97,7 +97,7 @@ describe('a key that cannot be published', () => {
     a.set('x', 1)
     a.set('y', 1)
     expect(() => a.set('z', 1)).toThrow(ValueError)
-    expect(() => a.set('z', 1)).toThrow('this node has maxKeysPerPeer = 2 keys already')
+    expect(() => a.set('z', 1)).toThrow('the application has used its share of maxKeysPerPeer = 2')
     a.set('x', 2)
     expect([a.get('x'), a.get('z')]).toEqual([2, undefined])
   })

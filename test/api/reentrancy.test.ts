@@ -248,7 +248,7 @@ describe('a subscriber that is called while the values from before the start are
   })
 
   test('cannot exceed the limit of keys', async () => {
-    const a = cluster.make('a', { limits: { maxKeysPerPeer: many.length } })
+    const a = cluster.make('a', { limits: { maxKeysPerPeer: (9 / 8) * many.length } })
     for (const key of many) a.set(key, 'before')
     const told = record(published$(a), () => {
       expect(() => a.set('k1999', 'while told')).not.toThrow()

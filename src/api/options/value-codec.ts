@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type * as t from 'io-ts'
 import type { Json } from '../../core/lib/json.js'
@@ -47,7 +48,10 @@ type Answer =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly { readonly message: string; readonly path?: readonly unknown[] | undefined }[] }
 
-/** Standard Schema only validates, so the validated value itself travels, and the receiver validates it again. */
+/**
+ * Standard Schema has no encoder, so each reader applies the schema to what travels. That is the schema's output, which lacks the
+ * properties that it strips. If the schema would change its own output again, the input travels, so that a transform is applied once.
+ */
 const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
   const validate = (value: unknown): unknown => {
     const answer = schema['~standard'].validate(value) as Answer | Promise<Answer>
@@ -62,5 +66,16 @@ const ofStandardSchema = (schema: StandardSchema): ValueCodec => {
       .join('.')
     throw new Error(`the schema refuses it: ${at ? `${at}: ` : ''}${issue?.message ?? 'no reason given'}`)
   }
-  return { encode: validate, decode: validate }
+  const isStable = (output: unknown): boolean => {
+    try {
+      return isDeepStrictEqual(validate(output), output)
+    } catch {
+      return false
+    }
+  }
+  const encode = (input: unknown): unknown => {
+    const output = validate(input)
+    return output === input || isStable(output) ? output : input
+  }
+  return { encode, decode: validate }
 }

@@ -1,9 +1,11 @@
 import type { FlatOptions } from '../../../src/api/options/config.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { messageBytes } from '../../../src/network/wire/codec.js'
+import { entryBytes } from '../../../src/network/wire/deltas.js'
 
 const names = ['a', 'b', 'c', 'd', 'e', 'f']
 const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
+const value = 'x'.repeat(1000)
 
 type Options = FlatOptions
 
@@ -16,7 +18,8 @@ const filled = (writers: readonly string[], limits: Options, options: Options = 
   for (const name of names) cluster.start(name, name === 'a' ? {} : { settings: limits })
   cluster.advanceBy(5000)
   for (const key of keys) {
-    for (const name of writers) cluster.gossip(name).set(key, 'x'.repeat(1000))
+    const write = { key, value, deadlineMs: Infinity, bytes: entryBytes(key, value) }
+    for (const name of writers) cluster.node(name).writes.write(write) // `set` would keep within the writer's share
     cluster.advanceBy(200)
   }
   cluster.advanceBy(30_000)

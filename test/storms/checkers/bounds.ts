@@ -7,9 +7,9 @@ import { type Checker, peersOf } from './step.js'
 export const memoryIsBounded = (limits: Pick<Settings, 'maxPeers' | 'maxStateBytes' | 'maxKeysPerPeer'>): Checker => {
   const { maxPeers, maxStateBytes, maxKeysPerPeer } = limits
   return (step) => {
-    const { peers, own, writes } = step.node
+    const { peers, own } = step.node
     // A full node must still be able to drain.
-    const keyCount = writes.keyCount - Number(writes.has(drainingKey))
+    const keyCount = own.entries.valueCount - Number(own.entries.get(drainingKey) !== undefined)
     if (keyCount > maxKeysPerPeer) return `${own.name} publishes ${keyCount} keys, more than ${maxKeysPerPeer}`
     if (own.entries.tombstoneCount > maxKeysPerPeer)
       return `${own.name} keeps ${own.entries.tombstoneCount} tombstones, more than ${maxKeysPerPeer}`

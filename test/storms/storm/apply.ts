@@ -176,7 +176,7 @@ export class FaultInjector {
     try {
       this.cluster.gossip(host).set(key, value, ttlMs === undefined ? undefined : wallMs + ttlMs)
     } catch (refusal) {
-      if (!(refusal instanceof ValueError && refusal.message.includes('maxKeysPerPeer'))) throw refusal
+      if (!(refusal instanceof ValueError && refusal.message.includes('has used its share'))) throw refusal
       this.refusedWrites += 1
       return
     }

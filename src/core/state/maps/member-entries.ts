@@ -16,6 +16,10 @@ export const drainingKey = '\0draining'
 
 export const isMemberKey = (key: string): boolean => key === startingKey || key === rolesKey || key === drainingKey
 
+/** The namespace of a key of the form NUL, name, slash, rest. `undefined` for a key of the application. */
+export const namespaceOf = (key: string): string | undefined =>
+  key.startsWith('\0') ? key.slice(1, key.indexOf('/')) : undefined
+
 const noRoles: readonly string[] = Object.freeze([])
 
 /** The roles of a member. An entry that is not a list of strings counts as no role. */

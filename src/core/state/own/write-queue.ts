@@ -9,15 +9,10 @@ interface Slot {
   write: PendingWrite
   /** When the published value of the key expires. */
   readonly publishedUntilMs: number
-  /** Whether the key has a published value. */
-  isPublished: boolean
 }
 
-/** How the number of keys with a value changes when the write is published: by 1, 0 or -1. */
-const addedBy = ({ write, isPublished }: Slot): number => Number(write.value !== undefined) - Number(isPublished)
-
 /**
- * The writes that wait during congestion: at most one for each key, because a later write replaces an earlier one.
+ * The writes of one namespace that wait during congestion: at most one for each key, because a later write replaces an earlier one.
  *
  * First come the keys whose published value expires soonest, so that no value expires on other nodes although the application renewed
  * it. Then the others follow in the order of their writes.
@@ -30,28 +25,14 @@ export class WriteQueue {
   )
   /** Stays before the oldest slot. A new iterator would first have to skip all deleted ones. */
   readonly #byAge = this.#slots.values()
-  #addedKeys = 0
   #taken = 0
 
   get size(): number {
     return this.#slots.size
   }
 
-  /** How the waiting writes will change the number of keys with a value. */
-  get addedKeys(): number {
-    return this.#addedKeys
-  }
-
   get(key: string): PendingWrite | undefined {
     return this.#slots.get(key)?.write
-  }
-
-  /** The published value of a key has expired. */
-  expired(key: string): void {
-    const slot = this.#slots.get(key)
-    if (slot?.isPublished !== true) return
-    slot.isPublished = false
-    this.#addedKeys += 1
   }
 
   /**
@@ -62,14 +43,11 @@ export class WriteQueue {
   put(write: PendingWrite, publishedUntilMs: number | undefined): void {
     const waiting = this.#slots.get(write.key)
     if (waiting !== undefined) {
-      this.#addedKeys -= addedBy(waiting)
       waiting.write = write
-      this.#addedKeys += addedBy(waiting)
       return
     }
-    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity, isPublished: publishedUntilMs !== undefined }
+    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity }
     this.#slots.set(write.key, slot)
-    this.#addedKeys += addedBy(slot)
     if (slot.publishedUntilMs !== Infinity) this.#expiring.push(slot)
   }
 
@@ -88,10 +66,7 @@ export class WriteQueue {
 
   /** Removes the waiting write of a key. */
   drop(key: string): void {
-    const slot = this.#slots.get(key)
-    if (slot === undefined) return
     this.#slots.delete(key)
-    this.#addedKeys -= addedBy(slot)
   }
 
   #soonest(): Slot | undefined {

@@ -1,6 +1,7 @@
 import type { Pressure } from '../events.js'
 import type { Json } from '../../lib/json.js'
 import type { Entry } from '../maps/entry.js'
+import { namespaceOf } from '../maps/member-entries.js'
 import type { OwnPeer, PendingWrite } from './own-peer.js'
 import type { Environment } from '../environment.js'
 import { WriteQueue } from './write-queue.js'
@@ -12,10 +13,11 @@ import { averageRounds } from '../tuning.js'
  *
  * Under congestion, writes wait on the node that makes them, and are published as fast as a peer pulls them. A later write of the same
  * key replaces the waiting one and keeps its place. Without the queue it would move to the end of the backlog, so peers would never
- * get a key that changes often.
+ * get a key that changes often. The application and the namespaces take turns, so that a burst of one does not delay the others.
  */
 export class WriteThrottle {
-  readonly #queue = new WriteQueue()
+  /** The queues that have a write, by namespace, in the order of their turns. */
+  readonly #queues = new Map<string | undefined, WriteQueue>()
   readonly #wanted: AverageRate
   #limitPerSecond = Infinity
   /** The last pressure that was emitted. */
@@ -33,24 +35,13 @@ export class WriteThrottle {
     return {
       limitPerSecond: this.#limitPerSecond,
       wantedPerSecond: this.#wanted.perSecond(this.environment.now.monotonicMs),
-      waitingKeys: this.#queue.size,
+      waitingKeys: [...this.#queues.values()].reduce((sum, { size }) => sum + size, 0),
     }
-  }
-
-  /** How many keys have a value once the waiting writes are published. */
-  get keyCount(): number {
-    return this.own.entries.valueCount + this.#queue.addedKeys
-  }
-
-  /** Whether `keyCount` includes a key. */
-  has(key: string): boolean {
-    const write = this.#queue.get(key)
-    return write === undefined ? this.own.entries.get(key)?.kind === 'set' : write.value !== undefined
   }
 
   /** The latest value of a key, published or waiting. */
   value(key: string, nowMs: number): Json | undefined {
-    const write = this.#queue.get(key)
+    const write = this.#queues.get(namespaceOf(key))?.get(key)
     if (write === undefined) return this.own.entries.live(key, nowMs)?.value
     return write.deadlineMs > nowMs ? write.value : undefined
   }
@@ -63,9 +54,13 @@ export class WriteThrottle {
     const isChange = own.wouldChange(write, nowMs)
     if (isChange) this.#wanted.add(nowMs)
     if (this.#limitPerSecond === Infinity) return isChange ? this.#publish(write) : undefined
-    const wasWaiting = this.#queue.size > 0
-    if (isChange) this.#queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
-    else this.#queue.drop(write.key)
+    const wasWaiting = this.#queues.size > 0
+    const namespace = namespaceOf(write.key)
+    const queue = this.#queues.get(namespace) ?? new WriteQueue()
+    if (isChange) queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
+    else queue.drop(write.key)
+    if (queue.size > 0) this.#queues.set(namespace, queue)
+    else this.#queues.delete(namespace)
     this.#emitIfQueueStartsOrEnds()
     if (wasWaiting || !isChange) return
     const message =
@@ -78,16 +73,16 @@ export class WriteThrottle {
   limitTo(limitPerSecond: number): void {
     this.#limitPerSecond = limitPerSecond
     if (limitPerSecond < Infinity) return
-    while (this.#queue.size > 0) this.#publishNext()
+    while (this.#queues.size > 0) this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
   }
 
   /** A peer pulls the writes after `version`. Publishes waiting writes until there are more than its window takes. */
   fillWindow(version: number, windowBytes: number): void {
-    if (this.#queue.size === 0) return
+    if (this.#queues.size === 0) return
     let bytes = 0
     this.own.entries.eachSince(version, (entry) => (bytes += entry.bytes) <= windowBytes)
-    while (bytes <= windowBytes && this.#queue.size > 0) bytes += this.#publishNext()
+    while (bytes <= windowBytes && this.#queues.size > 0) bytes += this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
   }
 
@@ -101,7 +96,7 @@ export class WriteThrottle {
    * would otherwise last longer on its owner than on the other nodes.
    */
   shortenLeases(byMs: number): void {
-    this.#queue.shortenLeases(byMs)
+    for (const queue of this.#queues.values()) queue.shortenLeases(byMs)
     this.own.shortenLeases(byMs)
   }
 
@@ -110,7 +105,6 @@ export class WriteThrottle {
     const { own } = this
     const { now, journal } = this.environment
     own.expire(entry, now.monotonicMs)
-    this.#queue.expired(entry.key)
     journal.emit({ kind: 'own-update', key: entry.key })
   }
 
@@ -124,14 +118,17 @@ export class WriteThrottle {
   }
 
   #emitIfQueueStartsOrEnds(): void {
-    if (this.#queue.size > 0 !== this.#emitted.waitingKeys > 0) this.emitPressure()
+    if (this.#queues.size > 0 !== this.#emitted.waitingKeys > 0) this.emitPressure()
   }
 
   /** Returns the bytes that the write has added to the map. */
   #publishNext(): number {
     const { own } = this
     const { maxVersion } = own
-    const write = this.#queue.take() as PendingWrite
+    const [namespace, queue] = this.#queues.entries().next().value as [string | undefined, WriteQueue]
+    const write = queue.take() as PendingWrite
+    this.#queues.delete(namespace)
+    if (queue.size > 0) this.#queues.set(namespace, queue)
     this.#publish(write)
     return own.maxVersion > maxVersion ? (own.entries.get(write.key)?.bytes ?? 0) : 0
   }
@@ -141,7 +138,8 @@ export class WriteThrottle {
     const { now, journal } = this.environment
     const { maxVersion } = own
     own.write(write, now.monotonicMs)
-    if (own.maxVersion > maxVersion) journal.emit({ kind: 'own-update', key: write.key })
+    const hasExpired = write.deadlineMs <= now.monotonicMs
+    if (own.maxVersion > maxVersion || hasExpired) journal.emit({ kind: 'own-update', key: write.key })
   }
 }
 

@@ -15,12 +15,12 @@ describe('the queue of writes', () => {
     queue.put(write('a', 1), undefined)
     queue.put(write('b', 2), undefined)
     queue.put(write('a', 3), undefined)
-    expect([queue.size, queue.addedKeys, queue.get('a')?.value]).toEqual([2, 2, 3])
+    expect([queue.size, queue.get('a')?.value]).toEqual([2, 3])
     expect(drained(queue)).toEqual([
       ['a', 3],
       ['b', 2],
     ])
-    expect([queue.size, queue.addedKeys]).toEqual([0, 0])
+    expect(queue.size).toBe(0)
   })
 
   it('returns first the keys whose published value expires soonest', () => {
@@ -29,7 +29,6 @@ describe('the queue of writes', () => {
     queue.put(write('lasting', 2), Infinity)
     queue.put(write('late', 3), 9000)
     queue.put(write('soon', 4), 5000)
-    expect(queue.addedKeys).toBe(1)
     expect(drained(queue).map((taken) => (taken as [string])[0])).toEqual(['soon', 'late', 'new', 'lasting'])
   })
 

@@ -5,42 +5,26 @@ import { stateOn } from '../../support/state.js'
 const make = () => {
   const clock = new VirtualTimeScheduler()
   const { own, writes: flow, journal } = stateOn(clock)
-  const set = (key: string, deadlineMs = Infinity) => own.set({ key, value: 1, deadlineMs, bytes: 10 }, clock.frame)
   const offer = (key: string) => flow.write({ key, value: 2, deadlineMs: Infinity, bytes: 10 })
   offer('first')
   flow.limitTo(1)
-  return { clock, journal, own, flow, set, offer }
+  return { clock, journal, own, flow, offer }
 }
 
-describe('the count of published and waiting keys', () => {
-  it('includes a key once if it has both a tombstone and a waiting write', () => {
-    const { own, flow, set, offer } = make()
-    set('k')
-    own.delete('k', 10, 0)
-    offer('k')
-    expect([flow.pressure.waitingKeys, flow.keyCount]).toEqual([1, 2])
-  })
+test('the application and the namespaces take turns, each in the order of its writes', () => {
+  const { own, flow, offer } = make()
+  for (const key of ['\0big/1', '\0big/2', '\0big/3', '\0small/1', 'a', 'b']) offer(key)
+  flow.limitTo(Infinity)
+  const published = [...own.entries].map(({ key }) => key.replace('\0', ''))
+  expect(published).toEqual(['first', 'big/1', 'small/1', 'a', 'big/2', 'b', 'big/3'])
+})
 
-  it('stays the same when the published values of waiting keys expire', () => {
-    const { clock, own, flow, set, offer } = make()
-    const published = ['a', 'b', 'c'].map((key) => set(key, 1000)!)
-    for (const { key } of published) offer(key)
-    offer('new')
-    expect([flow.pressure.waitingKeys, flow.keyCount]).toEqual([4, 5])
-    clock.frame = 1000
-    for (const entry of published) flow.expire(entry)
-    expect([own.entries.valueCount, flow.keyCount]).toEqual([1, 5])
-    flow.limitTo(Infinity)
-    expect([own.entries.valueCount, flow.keyCount]).toEqual([5, 5])
-  })
-
-  it('leaves out a key whose deletion waits', () => {
-    const { flow, offer } = make()
-    flow.write({ key: 'first', value: undefined, deadlineMs: Infinity, bytes: 10 })
-    expect([flow.pressure.waitingKeys, flow.keyCount, flow.has('first')]).toEqual([1, 0, false])
-    offer('first')
-    expect([flow.keyCount, flow.has('first')]).toEqual([1, true])
-  })
+test('a write that expires while it waits is reported, although it publishes nothing', () => {
+  const { clock, journal, flow } = make()
+  flow.write({ key: 'lease', value: 1, deadlineMs: 1000, bytes: 10 })
+  clock.frame = 1000
+  flow.limitTo(Infinity)
+  expect(journal.take()).toContainEqual({ kind: 'own-update', key: 'lease' })
 })
 
 test('pressure is emitted at once when writes begin and cease to wait', () => {

@@ -1,0 +1,91 @@
+import { type Gossip, type GossipOptions, ValueError } from 'grapevine-rx'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+
+const large = 'x'.repeat(2000)
+
+/** Writes until the node refuses. Returns how many writes it took, and the refusal. */
+const fill = (keys: Pick<Gossip, 'set' | 'get'>, value = large): { count: number; error: ValueError } => {
+  for (let count = 0; count < 10_000; count++) {
+    try {
+      keys.set(`key-${count}`, value)
+    } catch (error) {
+      if (!(error instanceof ValueError)) throw error
+      expect(keys.get(`key-${count}`)).toBeUndefined()
+      return { count, error }
+    }
+  }
+  throw new Error('the node refused nothing')
+}
+
+const startThree = (limits: GossipOptions['limits'] = { maxStateBytes: 600_000 }) => {
+  const cluster = new SimulatedCluster({ options: { limits } })
+  const [a, b, c] = cluster.startMany(['a', 'b', 'c'])
+  const problems: string[] = []
+  for (const node of [a, b, c]) node.diagnostics$.subscribe(({ kind }) => problems.push(kind))
+  cluster.advanceBy(3000)
+  return { cluster, a, b, c, problems }
+}
+
+test.each([
+  ['maxKeysPerPeer', 90, 80],
+  ['maxStateBytes', 600_000, 97],
+] as const)('after a namespace has used its share of %s, all other writes and the drain arrive', (name, max, share) => {
+  const { cluster, a, b, c, problems } = startThree({ [name]: max })
+  const { count, error } = fill(a.namespace('greedy'))
+  expect([count, error.limit]).toEqual([share, { name, max }])
+  expect(error.message).toContain(`the namespace "greedy" has used its share of ${name} = ${max}`)
+  const applications = fill(a).count
+  a.namespace('small').set('key', 1)
+  c.set('key', large)
+  void a.drain()
+  cluster.advanceBy(3000)
+  expect(applications).toBeGreaterThan(0)
+  expect([b.entries(a.name).size, b.namespace('small').value(a.name, 'key')]).toEqual([applications, 1])
+  expect([b.value(c.name, 'key'), b.peers.get(a.name)?.isDraining]).toEqual([large, true])
+  expect(problems).not.toContain('state-full')
+})
+
+test('nodes that use their shares without seeing each other still fit together', () => {
+  const { cluster, a, b, c, problems } = startThree()
+  const counts = [a, b, c].map((node) => fill(node).count)
+  cluster.advanceBy(3000)
+  a.namespace('small').set('key', 1)
+  cluster.advanceBy(1000)
+  expect([a, b, c].map(({ name }) => b.entries(name).size)).toEqual(counts)
+  expect(b.namespace('small').value(a.name, 'key')).toBe(1)
+  expect(problems).not.toContain('state-full')
+})
+
+test('the values of live peers reduce the share, and those of a failed peer do not', () => {
+  const { cluster, a, b } = startThree()
+  const alone = fill(a).count
+  cluster.advanceBy(3000)
+  expect(fill(b).count).toBeCloseTo((2 / 3) * alone, -1)
+  cluster.crash('a')
+  cluster.advanceBy(10_000)
+  expect(fill(b).count).toBe(alone)
+})
+
+test('a full share refuses a larger value, and takes a smaller one', () => {
+  const { a } = startThree()
+  fill(a)
+  expect(() => a.set('key-0', large.repeat(3))).toThrow(ValueError)
+  expect(a.get('key-0')).toBe(large)
+  a.set('key-0', 'small')
+  expect(a.get('key-0')).toBe('small')
+})
+
+test('deleted and expired values free their space, also before the start', () => {
+  const cluster = new SimulatedCluster({ options: { limits: { maxStateBytes: 600_000 } } })
+  const a = cluster.prepare('a')
+  fill(a)
+  a.delete('key-0')
+  a.set('key-1', large, { ttlMs: 100 })
+  a.set('key-2', large, { ttlMs: 1000 })
+  cluster.advanceBy(500)
+  cluster.run('a')
+  a.delete('key-3')
+  cluster.advanceBy(1000)
+  for (const key of ['new-0', 'new-1', 'new-2', 'new-3']) a.set(key, large)
+  expect(() => a.set('new-4', large)).toThrow(ValueError)
+})
