@@ -62,9 +62,8 @@ class App {}
 const cluster = new SimulatedCluster()
 
 const startProcess = async (name: string) => {
-  const starting = createMessages(cluster.start(name))
+  const messages = createMessages(cluster.start(name))
   await cluster.advanceByAsync(5000)
-  const messages = await starting
 
   const manager = createCache({ ttl: 3_600_000 })
   shareCacheManager(messages, 'manager', manager)

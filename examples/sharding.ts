@@ -8,7 +8,8 @@ import { takeWhile } from 'rxjs'
 
 const startProcess = async (name: string, ...seeds: readonly string[]) => {
   const gossip = createGossip({ cluster: 'carts', name, seeds })
-  const messages = await createMessages(gossip)
+  const messages = createMessages(gossip)
+  await gossip.start()
 
   const carts = new Map<string, readonly string[]>()
   messages.answer<{ id: string; item: string }, string>('add', ({ id, item }) => {

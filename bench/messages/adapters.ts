@@ -19,7 +19,8 @@ const gossipWith =
   (options: AdapterOptions): Start =>
   async ({ seed }) => {
     const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
-    return { adapter: createAdapter(gossip, await createMessages(gossip), options), seed: gossip.address.port }
+    await gossip.start()
+    return { adapter: createAdapter(gossip, createMessages(gossip), options), seed: gossip.address.port }
   }
 
 const redisWith =

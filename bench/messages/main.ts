@@ -73,7 +73,7 @@ const startThree = async (system: System, broker: Broker) => {
 const lostInPartition = async (ticks: number): Promise<number> => {
   const cluster = new SimulatedCluster()
   const start = (name: string) => createMessages(cluster.start(name))
-  const [a, b] = await Promise.all([start('a'), start('b'), start('c')])
+  const [a, b] = [start('a'), start('b'), start('c')]
   let missing = ticks
   b.of$('tick').subscribe(() => (missing -= 1))
   cluster.advanceBy(10_000)

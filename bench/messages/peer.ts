@@ -31,8 +31,9 @@ const produce = async (count: number, emit: (value: unknown) => void): Promise<v
 
 const ours: Start = async (name, ports) => {
   const gossip = createGossip({ cluster: 'bench', name, seeds: ports.map((port) => `127.0.0.1:${port}`) })
-  messages = await createMessages(gossip)
-  messages.answer('echo', (question) => question)
+  messages = createMessages(gossip)
+  await gossip.start()
+  messages.answer('echo', (value) => value)
   messages.of$('tick').subscribe(() => (ticks += 1))
   messages
     .of$<number>('send')

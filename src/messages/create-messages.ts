@@ -1,168 +1,196 @@
-import type { Observable } from 'rxjs'
+import { filter, type Observable, Subscription, take } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
+import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
 import { ConfigError, type Gossip, LifecycleError, ValueError } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
-import { show } from '../lib/show.js'
+import { exactScheduler, processScheduler } from '../lib/process-scheduler.js'
+import { messageOf, show } from '../lib/show.js'
 import type { ChannelOptions, Channels } from '../network/channels/channel.js'
-import type { Handler } from './answers.js'
-import { Directory } from './directory.js'
-import { maxEnvelopeBytes, maxFrameBytes } from './envelope.js'
-import { connectToSelf, type MessagesContext, schedulerOf, type Settings } from './environment.js'
-import { Losses } from './losses.js'
-import { allPeers, MessageNode } from './node.js'
-import { anyNode } from './requests.js'
-import { Startup } from './startup.js'
-import { type MessageSchema, Topics } from './topics.js'
-import type { Messages, RequestOptions, TypedMessages } from './types.js'
+import type { Handler } from './calls/answers.js'
+import { anyNode } from './calls/requests.js'
+import type { MessagesContext, Settings } from './context.js'
+import { Directory } from './delivery/directory.js'
+import { maxEnvelopeBytes, maxFrameBytes } from './delivery/envelope.js'
+import { connectToSelf } from './delivery/loopback.js'
+import { Losses } from './delivery/losses.js'
+import { MessageNode } from './node.js'
+import { allPeers } from './sending.js'
+import { type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
+import type { Messages } from './types.js'
 
 /** The schema and the limits of messages. The port, encryption and `admit` are those of the gossip node. */
 export interface MessagesOptions {
-  /** What the messages about each topic must be: io-ts codecs or Standard Schema validators. Both sides check every value. */
+  /**
+   * Gives a library messages of its own, with their own topics, connections, queues and gaps. They reach only the same namespace of
+   * other nodes. It has 1 to 100 characters. By default, the messages are those of the application.
+   */
+  readonly namespace?: string | undefined
+  /** What the values about each topic must be: io-ts codecs or Standard Schema validators. Both sides check every value. */
   readonly schema?: MessageSchema | undefined
+  /** The largest encoded value that this node sends, from 4 KiB to 32 MiB. Default 8 MiB. */
+  readonly maxPayloadBytes?: number | undefined
   /**
-   * The largest encoded message that this node sends, from 4 KiB to 32 MiB.
-   *
-   * @defaultValue 8 MiB
+   * The memory for messages that peers have not confirmed yet, at least 4 KiB. A broadcast counts once. A peer that has stopped confirming
+   * gets an eighth of it. At the limit, only queues below an equal share take further messages. Default 64 MiB.
    */
-  readonly maxMessageBytes?: number | undefined
-  /**
-   * While a peer has not confirmed this many bytes, further messages to it are lost. At least 4 KiB.
-   *
-   * @defaultValue 8 MiB
-   */
-  readonly maxQueuedBytes?: number | undefined
-  /**
-   * While all queues together hold this many bytes, only those below an equal share of it take further messages. A broadcast counts
-   * once. At least 4 KiB.
-   *
-   * @defaultValue 8 times `maxQueuedBytes`
-   */
-  readonly maxTotalQueuedBytes?: number | undefined
-  /**
-   * Settles when the application has added its subscribers and handlers. Until then, `of$` gives a new subscriber the earlier messages
-   * first (of at most 10,000), and a call waits for its handler. By default, such a message is discarded, and such a call fails.
-   */
-  readonly startup?: PromiseLike<unknown> | undefined
+  readonly maxUnconfirmedBytes?: number | undefined
 }
 
-/** The gossip nodes whose messages are open. A node has one endpoint only. */
-const inUse = new WeakSet<object>()
+/** A node with values of any type. */
+type AnyGossip = Pick<Gossip, 'namespace' | 'status$'>
+
+/** The services of each gossip node that are open. */
+const inUse = new WeakMap<AnyGossip, Set<string>>()
 
 /**
- * Messages, requests and remote Observables between the nodes of a cluster. Starts the gossip node if it does not run yet.
+ * Messages, requests and remote Observables between the nodes of a cluster. They begin to work when the gossip node has joined.
  *
- * Rejects with a `ConfigError` for an invalid option, a `LifecycleError` if the node has stopped or has messages already, or the error
- * of `gossip.start()`.
- *
+ * @typeParam T The types of the topics, if there is no schema.
+ * @throws `ConfigError` for an invalid option; `LifecycleError` if the node has stopped, or has these messages already.
  * @see docs/guides/messages.md
  * @example
- * const messages = await createMessages(gossip)
- * messages.of$<Chat>('chat').subscribe(({ peer, value }) => console.log(peer, value.text))
- * messages.broadcast('chat', { text: 'hello' })
+ * const messages = createMessages<{ chat: string }>(gossip)
+ * messages.of$('chat').subscribe(({ peer, value }) => console.log(peer, value))
+ * messages.broadcast('chat', 'hello')
  */
-export function createMessages<V extends object, const S extends MessageSchema>(
-  gossip: Gossip<V>,
+export function createMessages<const S extends MessageSchema>(
+  gossip: AnyGossip,
   options: MessagesOptions & { readonly schema: S },
-): Promise<TypedMessages<S>>
-export function createMessages<V extends object>(gossip: Gossip<V>, options?: MessagesOptions): Promise<Messages>
-export async function createMessages<V extends object>(
-  gossip: Gossip<V>,
-  options: MessagesOptions = {},
-): Promise<Messages> {
+): TypedMessages<TopicsOf<S>>
+export function createMessages<T extends object = never>(
+  gossip: AnyGossip,
+  options?: MessagesOptions,
+): [T] extends [never] ? Messages : TypedMessages<T>
+export function createMessages(gossip: AnyGossip, options: MessagesOptions = {}): object {
   checkNode('createMessages', gossip)
-  if (inUse.has(gossip)) throw new LifecycleError('this node has messages already: share them, or close them first')
-  inUse.add(gossip)
-  try {
-    return await open(gossip as unknown as GossipInstance<AnyValues>, readOptions(options))
-  } catch (cause) {
-    inUse.delete(gossip)
-    throw cause
-  }
+  const settings = readOptions(options)
+  const instance = gossip as GossipInstance<AnyValues>
+  if (instance.status.kind === 'stopped') throw new LifecycleError('this node has been stopped')
+  const services = inUse.get(gossip) ?? new Set()
+  if (services.has(settings.service))
+    throw new LifecycleError('this node has these messages already: share them, or close them first')
+  const messages = open(instance, settings, () => services.delete(settings.service))
+  inUse.set(gossip, services.add(settings.service))
+  return messages
 }
 
-const open = async (gossip: GossipInstance<AnyValues>, settings: Settings): Promise<Messages> => {
-  await gossip.start()
-  const keys = gossip.namespace('messages')
-  const scheduler = schedulerOf(keys)
+const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: () => void): Messages => {
+  const keys = gossip.namespace(settings.service)
+  // The timeouts of an application are exact. In a simulation, they follow the node.
+  const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
   const report: MessagesContext['report'] = (diagnostic) => keys.report(diagnostic)
   const accept: ChannelOptions['accept'] = (channel) => node.inbox.accept(channel)
+  let channels: Channels | undefined
   const connect: Channels['connect'] = (peer, at, events) =>
-    peer === gossip.name ? connectToSelf(peer, events, accept, scheduler) : channels.connect(peer, at, events)
+    peer === gossip.name || channels === undefined
+      ? connectToSelf(peer, events, accept, scheduler)
+      : channels.connect(peer, at, events)
   const directory = new Directory(gossip, keys, scheduler)
   const losses = new Losses(report, scheduler)
-  const startup = new Startup(settings.startupEnd, report)
-  const node = new MessageNode({ ...settings, gossip, directory, losses, startup, report, connect, scheduler })
-  const channels = await openChannels(gossip, { service: 'messages', maxFrameBytes, accept })
+  const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
 
+  const fail = (cause: unknown): void => {
+    report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
+    node.close(cause)
+  }
+  const listen = (): void => {
+    try {
+      channels = openChannels(gossip, { service: settings.service, maxFrameBytes, accept })
+      channels.listening.catch(fail)
+      directory.start()
+    } catch (cause) {
+      fail(cause)
+    }
+  }
+  const steps = new Subscription()
+  steps.add(
+    gossip.members$
+      .pipe(
+        filter(({ size }) => size > 0),
+        take(1),
+      )
+      .subscribe(listen),
+  )
+  const joined$ = gossip.status$.pipe(
+    filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && channels !== undefined),
+    take(1),
+  )
+  // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
+  steps.add(joined$.subscribe(() => node.joined((5 / 6) * goneGossipMs(gossip.config.settings))))
+  steps.add(gossip.status$.subscribe({ complete: () => node.close(gossip.status.reason) }))
   const closed = new Promise<void>((resolve) => {
-    // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
-    node.closed$.subscribe({ complete: () => resolve(channels.close()) })
-  }).finally(() => inUse.delete(gossip))
+    const complete = (): void => {
+      steps.unsubscribe()
+      released()
+      // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+      resolve(channels?.close())
+    }
+    node.closed$.subscribe({ complete })
+  })
   const close = (): Promise<void> => {
     node.close()
     return closed
   }
-  try {
-    node.delayLeave()
-    directory.start(() => node.close())
-    if (!node.isOpen) throw new LifecycleError('the node stopped while its messages were starting')
-  } catch (cause) {
-    await close()
-    throw cause
-  }
 
   // The casts: only the caller knows what it expects to receive.
-  const { requests, answers } = node
+  const { sending, requests, answers } = node
   return {
     peers$: directory.peers$,
     lost$: losses.lost$,
     gaps$: losses.gaps$,
+    ready: () => node.ready$.forEach(() => undefined),
     of$: (topic) => node.of$(topic) as Observable<never>,
-    send: (peer, topic, value) => node.send(peer, topic, value),
-    sendPaced: (peer, topic, value) => node.sendPaced(peer, topic, value),
-    broadcast: (topic, value) => node.send(allPeers, topic, value),
-    broadcastPaced: (topic, value) => node.sendPaced(allPeers, topic, value),
+    send: (peer, topic, value, options) => sending.send(peer, topic, value, checked(options)),
+    sendPaced: async (peer, topic, value, options) => sending.sendPaced(peer, topic, value, checked(options)),
+    broadcast: (topic, value, options) => sending.send(allPeers, topic, value, checked(options, 'includeSelf')),
+    broadcastPaced: async (topic, value, options) =>
+      sending.sendPaced(allPeers, topic, value, checked(options, 'includeSelf')),
     request: (peer, topic, value, options) =>
-      requests.request(peer, topic, value, timeoutOf(options)) as Observable<never>,
+      requests.call$('request', peer, topic, value, checked(options, 'timeoutMs')),
     requestAny: (topic, value, options) =>
-      requests.request(anyNode, topic, value, timeoutOf(options)) as Observable<never>,
-    stream: (peer, topic, value) => requests.stream(peer, topic, value) as Observable<never>,
-    streamAny: (topic, value) => requests.stream(anyNode, topic, value) as Observable<never>,
+      requests.call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
+    stream: (peer, topic, value, options) => requests.call$('stream', peer, topic, value, checked(options)),
+    streamAny: (topic, value, options) => requests.call$('stream', anyNode, topic, value, checked(options)),
     answer: (topic, handler) => answers.add('request', topic, handler as Handler),
     answerStream: (topic, handler) => answers.add('stream', topic, handler as Handler),
     close,
+    [Symbol.asyncDispose]: close,
   }
 }
 
-const defaultBytes = 8 * 1024 * 1024
-const minBytes = 4096
-
-/** A mistyped option would otherwise leave the default timeout in force. */
-const timeoutOf = (given: RequestOptions | undefined): number | undefined => {
-  const options = given ?? {}
-  if (typeof options === 'object' && Object.keys(options).every((key) => key === 'timeoutMs')) return options.timeoutMs
-  throw new ValueError(`the options of a request must be like { timeoutMs: 2000 }, not ${show(options)}`)
+/** A mistyped option would otherwise do nothing. All methods take `headers`, and some one more option. */
+const checked = <O extends object>(options: O | undefined, other?: keyof O & string): Partial<O> => {
+  if (options === undefined) return {}
+  if (Object(options) === options && Object.keys(options).every((key) => key === 'headers' || key === other))
+    return options
+  throw new ValueError(
+    `this method takes the options { headers${other === undefined ? '' : `, ${other}`} }, not ${show(options)}`,
+  )
 }
 
-const optionNames = ['schema', 'maxMessageBytes', 'maxQueuedBytes', 'maxTotalQueuedBytes', 'startup']
+const MiB = 1024 * 1024
+const minBytes = 4096
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
 const readOptions = (options: MessagesOptions): Settings => {
-  checkOptionNames('createMessages', options, optionNames)
-  const { schema, startup, maxMessageBytes = defaultBytes, maxQueuedBytes = defaultBytes } = options
-  const { maxTotalQueuedBytes = 8 * maxQueuedBytes } = options
-  const limits = { maxMessageBytes, maxQueuedBytes, maxTotalQueuedBytes }
+  checkOptionNames('createMessages', options, ['namespace', 'schema', 'maxPayloadBytes', 'maxUnconfirmedBytes'])
+  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
+  const limits = { maxPayloadBytes, maxUnconfirmedBytes }
   for (const [name, bytes] of Object.entries(limits)) {
     if (Number.isInteger(bytes) && bytes >= minBytes) continue
     throw new ConfigError(`option "${name}" must be a whole number of at least ${minBytes}, not ${show(bytes)}`)
   }
-  if (maxMessageBytes > maxEnvelopeBytes) {
-    throw new ConfigError(`option "maxMessageBytes" must be at most ${maxEnvelopeBytes}: send larger data as a stream`)
+  if (maxPayloadBytes > maxEnvelopeBytes) {
+    throw new ConfigError(`option "maxPayloadBytes" must be at most ${maxEnvelopeBytes}: send larger data as a stream`)
   }
-  if (startup !== undefined && typeof startup.then !== 'function') {
-    throw new ConfigError(`option "startup" must be a promise, not ${show(startup)}`)
+  if (namespace !== undefined && (typeof namespace !== 'string' || !/^[^/]{1,100}$/.test(namespace))) {
+    throw new ConfigError(`option "namespace" must be 1 to 100 characters without "/", not ${show(namespace)}`)
   }
-  return { topics: new Topics(schema), startupEnd: startup, ...limits }
+  return {
+    service: namespace === undefined ? 'messages' : `messages:${namespace}`,
+    topics: new Topics(schema),
+    ...limits,
+  }
 }

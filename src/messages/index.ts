@@ -4,17 +4,7 @@
  * @see docs/guides/messages.md
  * @module
  */
+export { type RemoteError, RequestError } from './calls/request-error.js'
 export { createMessages, type MessagesOptions } from './create-messages.js'
-export { RequestError } from './requests.js'
-export type { MessageSchema, TopicSchema } from './topics.js'
-export type {
-  Caller,
-  Gap,
-  LostMessage,
-  Messages,
-  ReceivedMessage,
-  RequestHandler,
-  RequestOptions,
-  StreamHandler,
-  TypedMessages,
-} from './types.js'
+export type { MessageSchema, TopicSchema, TopicsOf, TypedMessages } from './topics.js'
+export type * from './types.js'

@@ -1,42 +1,55 @@
-import { filter, Observable, race, Subject, Subscription, timer } from 'rxjs'
-import { pollWhile$ } from '../lib/polling.js'
-import type { PeerName } from '../index.js'
+import {
+  catchError,
+  concat,
+  defer,
+  EMPTY,
+  filter,
+  map,
+  merge,
+  mergeMap,
+  Observable,
+  race,
+  ReplaySubject,
+  startWith,
+  Subscription,
+  take,
+  timer,
+} from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { messageOf } from '../lib/show.js'
-import { Answers } from './answers.js'
-import { box, type Content } from './envelope.js'
-import type { MessagesContext } from './environment.js'
-import { Inbox } from './inbox.js'
-import { Outbox } from './outbox.js'
-import { Requests } from './requests.js'
+import { LifecycleError, type PeerName } from '../index.js'
+import { reasonOf } from '../lib/show.js'
+import { Answers } from './calls/answers.js'
+import { Requests } from './calls/requests.js'
+import type { MessagesContext } from './context.js'
+import { absenceGaps$ } from './delivery/absences.js'
+import type { Content, Message } from './delivery/envelope.js'
+import { Inbox } from './delivery/inbox.js'
+import { Outbox } from './delivery/outbox.js'
+import { Sending } from './sending.js'
+import { Startup } from './startup.js'
+import { drainTopic } from './topics.js'
 import type { ReceivedMessage } from './types.js'
-
-/** The target of a broadcast. */
-export const allPeers = Symbol('all peers')
-
-type Target = PeerName | readonly PeerName[] | typeof allPeers
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
-
-/** Peers may send new requests until gossip has told them that this node drains. That takes a few `rumorDelayMs`. */
-const drainNoticeMs = 250
+/** How long the start and the end of a node wait for a peer that does not reply. What the peer sends later is reported if it is lost. */
+const silentPeerMs = 3000
 
 /** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
 export class MessageNode {
   readonly inbox: Inbox
+  readonly sending: Sending
   readonly requests: Requests
   readonly answers: Answers
   readonly #outbox: Outbox
+  readonly #startup: Startup
   readonly #subscribed = new KeyedSubject<ReceivedMessage<unknown>>()
-  readonly #closed = new Subject<never>()
+  readonly #ready = new ReplaySubject<never>()
+  readonly #closed = new ReplaySubject<never>()
   readonly #subscriptions = new Subscription()
-  /** From when on the peers know that this node drains. */
-  #noticedMs = Infinity
-  /** Whether the messages for which `leave` waits are confirmed. */
-  #isConfirmed: (() => boolean) | undefined
-  #state: 'open' | 'closing' | 'closed' = 'open'
 
+  /** Completes when the node is ready, or errors if it closes before. */
+  readonly ready$ = this.#ready.asObservable()
   /** Completes when the node has released everything. */
   readonly closed$ = this.#closed.asObservable()
 
@@ -58,74 +71,79 @@ export class MessageNode {
         this.answers.forget(peer)
       },
     })
-    this.requests = new Requests(context, this.#outbox)
-    this.answers = new Answers(context, this.#outbox)
-  }
-
-  /** Makes `leave` wait for running requests in both directions, and for unconfirmed messages. */
-  delayLeave(): void {
-    const { gossip, scheduler } = this.context
-    const draining$ = gossip.status$.pipe(filter(({ kind }) => kind === 'draining'))
-    this.#subscriptions.add(draining$.subscribe(() => (this.#noticedMs = scheduler.now() + drainNoticeMs)))
-    this.#subscriptions.add(
-      gossip.delayLeave(
-        'requests',
-        pollWhile$(() => this.#hasRequests(), scheduler),
+    this.#startup = new Startup(context)
+    this.sending = new Sending(context, this.#outbox)
+    this.requests = new Requests(context, this.#outbox, () => this.sending.whenOpen$())
+    this.answers = new Answers(context, this.#outbox, this.#startup)
+    this.answers.add('request', drainTopic, (_, { peer }) =>
+      context.gossip.peers$.pipe(
+        filter((peers) => peers.get(peer)?.isReady !== true),
+        map(() => undefined),
       ),
     )
-    const unconfirmed$ = pollWhile$(() => this.#hasUnconfirmed() || this.#hasRequests(), scheduler)
-    this.#subscriptions.add(gossip.delayLeave('unconfirmed messages', unconfirmed$, { isHandover: true }))
+    this.#subscriptions.add(
+      context.gossip.delayLeave(
+        'requests',
+        defer(() => this.#lastRequests$()),
+      ),
+    )
+    this.#subscriptions.add(
+      context.gossip.delayLeave(
+        'unconfirmed messages',
+        defer(() => this.#outbox.whenConfirmed$()),
+        { isHandover: true },
+      ),
+    )
   }
 
-  get isOpen(): boolean {
-    return this.#state === 'open'
+  /** The node has joined. It is ready when each live peer that broadcasts has told it how many broadcasts came before. */
+  joined(longAbsenceMs: number): void {
+    if (this.#subscriptions.closed) return
+    const { directory, losses, scheduler } = this.context
+    const isGreetedBy = (peer: PeerName): boolean => {
+      const listing = directory.sightings.get(peer)?.listing
+      return listing === undefined || listing.broadcasts === 0 || this.inbox.broadcastsOf(peer, listing.endpointId) > 0
+    }
+    const greeted$ = merge(directory.peers$, this.inbox.skipped$).pipe(
+      filter(() => [...directory.livePeers].every(isGreetedBy)),
+    )
+    const gaps$ = race(greeted$, timer(silentPeerMs, scheduler)).pipe(
+      take(1),
+      mergeMap(() => {
+        this.inbox.isReady = true
+        this.#ready.complete()
+        return absenceGaps$(this.context, this.inbox, longAbsenceMs)
+      }),
+    )
+    this.#subscriptions.add(gaps$.subscribe((gap) => losses.missed(gap)))
+    this.sending.open()
   }
 
   of$(topic: string): Observable<ReceivedMessage<unknown>> {
-    this.context.topics.check(topic)
+    this.context.topics.codecsOf(topic)
     return new Observable((subscriber) => {
-      if (this.#state === 'closed') return subscriber.complete()
       this.#subscribed.of$(topic).subscribe(subscriber)
-      for (const { peer, value } of this.context.startup.keptAbout(topic)) {
-        const received = this.#decode(peer, topic, value)
+      for (const { peer, message } of this.#startup.keptAbout(topic)) {
+        const received = this.#decode(peer, message)
         if (received !== undefined) subscriber.next(received)
       }
     })
   }
 
-  send(target: Target, topic: string, value: unknown, isPaced = false): void {
-    const content = ['message', topic, box(this.context.topics.encode(topic, value))] as const
-    this.#outbox.sendMessage(this.#peersOf(target), this.#outbox.pack(content, typeof target !== 'string'), isPaced)
-  }
-
-  sendPaced(target: Target, topic: string, value: unknown): Promise<void> {
-    return new Promise((resolve) => {
-      const { directory, scheduler } = this.context
-      this.send(target, topic, value, true)
-      const peers = [...this.#peersOf(target)]
-      // Without a live receiver no queue may ever fill, and a loop of paced messages would block the event loop.
-      const mustYield = !this.isOpen || peers.every((peer) => directory.isDown(peer))
-      const proceed = mustYield ? () => void scheduler.schedule(() => resolve()) : resolve
-      const hasRoom = (): boolean => !peers.some((peer) => this.#outbox.isBusy(peer))
-      if (hasRoom()) proceed()
-      else this.#outbox.when$(hasRoom).subscribe(() => proceed())
-    })
-  }
-
   /** Delivers what is queued, and then releases everything. */
-  close(): void {
-    if (!this.isOpen) return
-    this.#state = 'closing'
+  close(reason: unknown = new LifecycleError('the messages were closed before they were ready')): void {
+    if (this.#subscriptions.closed) return
     this.#subscriptions.unsubscribe()
     const { scheduler, directory, losses } = this.context
+    this.#ready.error(reason)
     this.requests.close()
+    this.sending.close()
     this.answers.close()
     this.inbox.confirmAll()
-    const flushed$ = this.#outbox.when$(() => this.#outbox.isFlushed)
-    race(flushed$, timer(closeTimeoutMs, scheduler)).subscribe(() => {
-      this.#state = 'closed'
+    race(this.#outbox.whenConfirmed$(), timer(closeTimeoutMs, scheduler)).subscribe(() => {
       this.#outbox.close()
       this.inbox.close()
+      directory.publish(this.#outbox.broadcasts, true)
       directory.close()
       losses.close()
       this.#subscribed.complete()
@@ -133,38 +151,39 @@ export class MessageNode {
     })
   }
 
-  #hasRequests(): boolean {
-    const { scheduler, directory } = this.context
-    const mayGetMore = this.answers.hasHandlers && directory.hasLivePeers && scheduler.now() < this.#noticedMs
-    return mayGetMore || this.answers.isAnswering || this.requests.isWaiting
-  }
-
-  /** In a steady flow, the last messages are never confirmed. So the node waits only for those queued before the last request ended. */
-  #hasUnconfirmed(): boolean {
-    if (this.#outbox.isFlushed || this.#hasRequests()) {
-      this.#isConfirmed = undefined
-      return false
-    }
-    this.#isConfirmed ??= this.#outbox.mark()
-    return !this.#isConfirmed()
-  }
-
-  #peersOf(target: Target): Iterable<PeerName> {
-    if (target === allPeers) return this.context.directory.listed
-    return typeof target === 'object' ? target : [target]
+  /**
+   * Completes when no request runs in either direction, and no further one is on its way. A peer replies about `drainTopic` once it knows
+   * that this node drains, and so after the last request that it has routed here.
+   */
+  #lastRequests$(): Observable<unknown> {
+    const { requests, answers } = this
+    const callers = answers.hasOffered ? [...this.context.directory.livePeers] : []
+    const noticed$ = callers.map((peer) =>
+      requests.call$('request', peer, drainTopic, undefined, { timeoutMs: silentPeerMs }).pipe(catchError(() => EMPTY)),
+    )
+    const idle$ = merge(requests.ended$, answers.ended$).pipe(
+      startWith(undefined),
+      filter(() => requests.running + answers.running === 0),
+      take(1),
+    )
+    return concat(merge(...noticed$), idle$)
   }
 
   #take(peer: PeerName, content: Content): void {
     switch (content[0]) {
       case 'message':
-        return this.#receive(peer, content[1], content[2][0])
+      case 'broadcast':
+        return this.#receive(peer, content)
       case 'request':
       case 'stream':
         return this.answers.start(peer, content)
       case 'next':
       case 'complete':
+      case 'running':
       case 'error':
         return this.requests.take(peer, content)
+      case 'check':
+        return this.answers.check(peer, content[1])
       case 'cancel':
         return this.answers.cancel(peer, content[1])
       case 'reset':
@@ -173,18 +192,19 @@ export class MessageNode {
     }
   }
 
-  #receive(peer: PeerName, topic: string, value: unknown): void {
-    this.context.startup.keep(peer, topic, value)
-    const received = this.#subscribed.isObserved(topic) ? this.#decode(peer, topic, value) : undefined
-    if (received !== undefined) this.#subscribed.next(topic, received)
+  #receive(peer: PeerName, message: Message): void {
+    this.#startup.keep(peer, message)
+    const received = this.#subscribed.isObserved(message[1]) ? this.#decode(peer, message) : undefined
+    if (received !== undefined) this.#subscribed.next(message[1], received)
   }
 
-  /** Reports a value that does not fit the schema. */
-  #decode(peer: PeerName, topic: string, value: unknown): ReceivedMessage<unknown> | undefined {
+  /** Reports a value that fails validation. */
+  #decode(peer: PeerName, [, topic, { value: json, headers }]: Message): ReceivedMessage<unknown> | undefined {
     try {
-      return { peer, value: this.context.topics.decode(topic, value) }
+      const value = this.context.topics.decode(topic, 'request', json)
+      return headers === undefined ? { peer, value } : { peer, value, headers }
     } catch (cause) {
-      this.context.losses.invalid(peer, topic, messageOf(cause))
+      this.context.losses.invalid(peer, topic, reasonOf(cause))
       return undefined
     }
   }

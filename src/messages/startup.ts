@@ -1,60 +1,50 @@
-import { endWith, filter, type Observable, Subject, take } from 'rxjs'
-import type { Namespace, PeerName } from '../index.js'
-
-/** A message as it travelled, before a schema decoded it. */
-interface Kept {
-  readonly peer: PeerName
-  readonly topic: string
-  readonly value: unknown
-}
+import { endWith, filter, type Observable, Subject, take, takeUntil } from 'rxjs'
+import type { PeerName } from '../index.js'
+import type { MessagesContext } from './context.js'
+import type { Message } from './delivery/envelope.js'
 
 /** Bounds the memory of an application that never finishes its start. */
 const maxKeptMessages = 10_000
 
-/** The time in which an application still adds its subscribers and handlers. See the option `startup`. */
+/** The time in which `delayReady` holds the node, and the application may still add subscribers and handlers. */
 export class Startup {
-  readonly #kept: Kept[] = []
-  /** The topics that get a handler. Completes when the startup ends. */
+  readonly #kept: { readonly peer: PeerName; readonly message: Message }[] = []
   readonly #handlers = new Subject<string>()
-  #isOver: boolean
+  readonly #over$: Observable<unknown>
   #hasOverflowed = false
 
-  constructor(
-    end: PromiseLike<unknown> | undefined,
-    private readonly report: Namespace['report'],
-  ) {
-    this.#isOver = end === undefined
-    const finish = (): void => {
-      this.#isOver = true
-      this.#kept.length = 0
-      this.#handlers.complete()
-    }
-    end?.then(finish, finish)
+  constructor(private readonly context: MessagesContext) {
+    this.#over$ = context.gossip.status$.pipe(
+      filter(({ kind }) => kind !== 'idle' && this.isOver),
+      take(1),
+    )
+    this.#over$.subscribe(() => (this.#kept.length = 0))
   }
 
   get isOver(): boolean {
-    return this.#isOver
+    return this.context.gossip.status.waitsFor === undefined
   }
 
-  keep(peer: PeerName, topic: string, value: unknown): void {
-    if (this.#isOver || this.#hasOverflowed) return
-    if (this.#kept.length < maxKeptMessages) return void this.#kept.push({ peer, topic, value })
+  keep(peer: PeerName, message: Message): void {
+    if (this.isOver || this.#hasOverflowed) return
+    if (this.#kept.length < maxKeptMessages) return void this.#kept.push({ peer, message })
     this.#hasOverflowed = true
-    const message =
+    const explanation =
       `more than ${maxKeptMessages} messages have arrived while the application starts: ` +
       'a subscriber that comes later misses the further ones; subscribe earlier'
-    this.report({ kind: 'messages-missed', peer, message })
+    this.context.report({ kind: 'messages-missed', peer, message: explanation })
   }
 
-  keptAbout(topic: string): readonly Kept[] {
-    return this.#kept.filter((message) => message.topic === topic)
+  keptAbout(topic: string): readonly { readonly peer: PeerName; readonly message: Message }[] {
+    return this.#kept.filter(({ message }) => message[1] === topic)
   }
 
   /** Emits once, when the topic gets a handler or the startup ends. */
   handlerOf$(topic: string): Observable<unknown> {
     return this.#handlers.pipe(
-      endWith(topic),
       filter((added) => added === topic),
+      takeUntil(this.#over$),
+      endWith(topic),
       take(1),
     )
   }

@@ -1,68 +1,98 @@
-import { type Json, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
-import { messageOf, show } from '../lib/show.js'
+import type { Observable, Subscription } from 'rxjs'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
+import { reasonOf, show } from '../lib/show.js'
+import { type Payload, payloadOf } from './delivery/payload.js'
+import type * as Plain from './types.js'
 
-/** What the values about a topic must be: one entry as in the schema of a gossip node, or two for requests. */
-export type TopicSchema = Schema[string] | { readonly question: Schema[string]; readonly answer: Schema[string] }
+type Entry = Schema[string]
+type ValueOf<E> = E extends Entry ? ValuesOf<{ readonly value: E }>['value'] : never
 
-/** What the messages about each topic must be. */
+/** The topic of a request or a stream. Any other type is that of a message. */
+interface Call<Q = unknown, R = unknown> {
+  readonly request: Q
+  readonly response: R
+}
+
+/** What the values about a topic must be: one entry as in the schema of a gossip node, or two for a request or a stream. */
+export type TopicSchema = Entry | Call<Entry, Entry>
+
+/** What the values about each topic must be. */
 export type MessageSchema = { readonly [topic: string]: TopicSchema }
 
-type ValueOf<E extends Schema[string]> = ValuesOf<{ readonly value: E }>['value']
+/** The types of the topics that a schema describes. */
+export type TopicsOf<S extends MessageSchema> = {
+  readonly [K in keyof S]: S[K] extends Call<infer Q, infer R> ? Call<ValueOf<Q>, ValueOf<R>> : ValueOf<S[K]>
+}
 
-/** The type of a message or question about a topic. */
-export type QuestionOf<T extends TopicSchema> = T extends { readonly question: infer Q extends Schema[string] }
-  ? ValueOf<Q>
-  : T extends Schema[string]
-    ? ValueOf<T>
-    : never
+type CallTopic<T> = { [K in keyof T]: T[K] extends Call ? K : never }[keyof T] & string
+type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
+type RequestOf<C> = C extends Call<infer Q> ? Q : never
+type ResponseOf<C> = C extends Call<unknown, infer R> ? R : never
+type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
+type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
 
-/** The type of an answer about a topic. */
-export type AnswerOf<T extends TopicSchema> = T extends { readonly answer: infer A extends Schema[string] }
-  ? ValueOf<A>
-  : unknown
+/**
+ * {@link Messages} whose topics have types.
+ *
+ * @example createMessages<{ chat: string; price: { request: string; response: number } }>(gossip)
+ */
+// prettier-ignore
+export interface TypedMessages<T> extends AsyncDisposable, Pick<Plain.Messages, 'peers$' | 'lost$' | 'gaps$' | 'ready' | 'close'> {
+  of$<K extends MessageTopic<T>>(topic: K): Observable<Plain.ReceivedMessage<T[K]>>
+  send<K extends MessageTopic<T>>(peer: PeerName | readonly PeerName[], topic: K, ...args: Args<T[K], Plain.SendOptions>): void
+  broadcast<K extends MessageTopic<T>>(topic: K, ...args: Args<T[K], Plain.BroadcastOptions>): void
+  sendPaced<K extends MessageTopic<T>>(peer: PeerName, topic: K, ...args: Args<T[K], Plain.SendOptions>): Promise<void>
+  broadcastPaced<K extends MessageTopic<T>>(topic: K, ...args: Args<T[K], Plain.BroadcastOptions>): Promise<void>
+  request<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<T[K], Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  requestAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<T[K], Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  answer<K extends CallTopic<T>>(topic: K, handler: Plain.RequestHandler<RequestOf<T[K]>, ResponseOf<T[K]>>): Subscription
+  stream<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<T[K]>): Observable<ResponseOf<T[K]>>
+  streamAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<T[K]>): Observable<ResponseOf<T[K]>>
+  answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<T[K]>>): Subscription
+}
 
-type Role = 'question' | 'answer'
+/** A node that leaves asks its peers about this topic. No schema applies to it. */
+export const drainTopic = '\0drain'
 
-/** Checks values by the schema, if there is one. The topics of this package's integrations are exempt. */
+/** A message counts as a request here. */
+type Role = keyof Call
+
+const anyCall = { request: anyValue, response: anyValue }
+
+/** Checks values by the schema, if there is one. */
 export class Topics {
-  readonly #codecs: ReadonlyMap<string, Readonly<Record<Role, ValueCodec>>> | undefined
+  readonly #codecs: ReadonlyMap<string, Call<ValueCodec, ValueCodec>> | undefined
 
   constructor(schema: MessageSchema | undefined) {
-    if (schema === undefined) return
-    this.#codecs = new Map(
-      Object.entries(schema).map(([topic, entry]) => {
-        if (!('question' in entry)) return [topic, { question: valueCodecOf(entry), answer: anyValue }]
-        return [topic, { question: valueCodecOf(entry.question), answer: valueCodecOf(entry.answer) }]
-      }),
-    )
+    const codecsOf = (entry: TopicSchema): Call<ValueCodec, ValueCodec> =>
+      'request' in entry
+        ? { request: valueCodecOf(entry.request), response: valueCodecOf(entry.response) }
+        : { request: valueCodecOf(entry), response: anyValue }
+    this.#codecs = schema && new Map(Object.entries(schema).map(([topic, entry]) => [topic, codecsOf(entry)]))
   }
 
   /** What travels for a value of this node. Throws an `UnknownKeyError` or a `ValueError`. */
-  encode(topic: string, value: unknown, role: Role = 'question'): unknown {
-    const codec = this.#codec(topic, role)
+  encode(topic: string, role: Role, value: unknown, headers?: Plain.MessageHeaders): Payload {
+    const codec = this.codecsOf(topic)[role]
     try {
-      return codec.encode(value)
+      return payloadOf(codec.encode(value), headers)
     } catch (cause) {
-      throw new ValueError(`cannot send about ${show(topic)}: ${messageOf(cause)}`, { cause })
+      throw new ValueError(`cannot send about ${show(topic)}: ${reasonOf(cause)}`, { cause })
     }
   }
 
-  /** A value from a peer. Throws an error that says why it does not fit. */
-  decode(topic: string, value: unknown, role: Role = 'question'): unknown {
-    return this.#codec(topic, role).decode(value as Json)
+  /** A value from a peer. Throws an error that says why it fails validation. */
+  decode(topic: string, role: Role, value: unknown): unknown {
+    return this.codecsOf(topic)[role].decode(value as Json)
   }
 
   /** Throws an `UnknownKeyError` for a topic that is not in the schema. */
-  check(topic: string): void {
-    this.#codec(topic, 'question')
-  }
-
-  #codec(topic: string, role: Role): ValueCodec {
+  codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
-    if (this.#codecs === undefined || topic.startsWith('grapevine-rx/')) return anyValue
-    const codec = this.#codecs.get(topic)
-    if (codec !== undefined) return codec[role]
+    if (this.#codecs === undefined || topic === drainTopic || topic.startsWith('grapevine-rx/')) return anyCall
+    const codecs = this.#codecs.get(topic)
+    if (codecs !== undefined) return codecs
     const known = [...this.#codecs.keys()].map(show).join(', ')
     throw new UnknownKeyError(
       `the topic ${show(topic)} is not in the schema (it has ${known}); add it there or fix the name`,

@@ -1,12 +1,16 @@
 import type { Observable, Subscription } from 'rxjs'
 import type { PeerName } from '../index.js'
-import type { AnswerOf, MessageSchema, QuestionOf } from './topics.js'
+
+/** Strings that travel beside a value, such as a tenant or a trace context. No schema applies to them. */
+export type MessageHeaders = Readonly<Record<string, string>>
 
 /** A message that has arrived. */
 export interface ReceivedMessage<T> {
   /** The sender. */
   readonly peer: PeerName
   readonly value: T
+  /** Absent unless the sender gave headers. */
+  readonly headers?: MessageHeaders
 }
 
 /** A message that was lost. With `gone` and `unreachable` it may have arrived, and only its confirmation is missing. */
@@ -18,158 +22,146 @@ export interface LostMessage {
    * - `gone`: the peer has left or restarted, takes no messages, or has failed and was `unreachable` before.
    * - `full`: the queue for the peer has reached its limit.
    * - `unreachable`: the peer has confirmed nothing for 45 s.
-   * - `invalid`: a message from the peer does not fit the schema of this node.
+   * - `invalid`: a message from the peer fails validation by the schema of this node.
    */
   readonly reason: 'gone' | 'full' | 'unreachable' | 'invalid'
   /** What happened, in words fit for a log. */
   readonly detail: string
 }
 
-/** This node has missed consecutive messages of a peer, about any topics. */
+/** This node has missed messages about any topics, or may have missed some. */
 export interface Gap {
-  readonly peer: PeerName
-  /** The number of messages. It is 1 if the peer had forgotten this node and no longer knows the number. */
-  readonly count: number
+  /** The sender. `undefined` after this node was paused for so long that a sender may have started and ended meanwhile. */
+  readonly peer: PeerName | undefined
+  /** How many messages are missing. `undefined` if the sender cannot tell, for example after a crash: there may be none. */
+  readonly count: number | undefined
+}
+
+/** How a message is sent, or a stream is opened. */
+export interface SendOptions {
+  readonly headers?: MessageHeaders | undefined
+}
+
+/** How a broadcast is sent. */
+export interface BroadcastOptions extends SendOptions {
+  /** Whether the subscribers on this node get the message, too. Default `false`. */
+  readonly includeSelf?: boolean | undefined
 }
 
 /** How a request is made. */
-export interface RequestOptions {
-  /**
-   * How long to wait for the answer, from 0 to 2 ** 31 - 1.
-   *
-   * @defaultValue 10_000
-   */
+export interface RequestOptions extends SendOptions {
+  /** How long to wait for the response, from 0 to 2 ** 31 - 1 ms. Default `10_000`. */
   readonly timeoutMs?: number | undefined
 }
 
 /** The second argument of a handler. */
 export interface Caller {
   readonly peer: PeerName
+  /** Empty unless the caller gave headers. */
+  readonly headers: MessageHeaders
   /** Aborts when the call ends early: the caller unsubscribes, times out, leaves or fails, or gets an error. */
   readonly signal: AbortSignal
 }
 
-/** Returns the answer or a promise of it. An Observable cannot travel as a value, so its first value is the answer. */
-export type RequestHandler<Q, A> = (value: Q, caller: Caller) => A | PromiseLike<A> | Observable<A>
+/** Returns the response or a promise of it. An Observable cannot travel as a value, so its first value is the response. */
+export type RequestHandler<Q, R> = (value: Q, caller: Caller) => R | PromiseLike<R> | Observable<R>
 
 /** Returns the values of a stream. */
-export type StreamHandler<Q, A> = (
+export type StreamHandler<Q, R> = (
   value: Q,
   caller: Caller,
-) => Observable<A> | AsyncIterable<A> | PromiseLike<Observable<A> | AsyncIterable<A>>
+) => Observable<R> | AsyncIterable<R> | PromiseLike<Observable<R> | AsyncIterable<R>>
 
 /**
  * Messages between the nodes of a cluster. Those of one sender arrive once and in order, also after an interruption of up to 30 s.
- * Otherwise the sender sees the loss on `lost$`, and the receiver on `gaps$`.
+ * Otherwise the sender sees the loss on `lost$`, and the receiver on `gaps$`. Messages and calls wait until this node has joined.
  *
- * Values travel as `JSON.stringify` writes them. `undefined` arrives as `undefined`. Binary parts (`Buffer`, typed arrays,
- * `ArrayBuffer`) arrive as `Buffer`. A value that cannot travel causes a `ValueError`.
+ * A value is JSON or `undefined`, and may contain binary parts (`Buffer`, typed arrays, `ArrayBuffer`), which arrive as `Buffer`. A
+ * method throws a `ValueError` for a value that would arrive changed, such as a `Map` or a `Date`, or that nests 1,000 levels deep.
+ *
+ * Handlers and the subscribers of `of$` run in an empty `AsyncLocalStorage` context. The subscriber of a call keeps its own.
  */
-export interface Messages {
+export interface Messages extends AsyncDisposable {
   /** The live peers that take messages: the current ones to a new subscriber, then again after each change. */
   readonly peers$: Observable<ReadonlySet<PeerName>>
   /** Every lost message, once for each receiver. Requests and streams end with an error instead. Hot, no replay. */
   readonly lost$: Observable<LostMessage>
   /**
-   * Emits where messages of a peer are missing, before its next message. Hot, no replay.
+   * Emits where messages of a peer are missing: before its next message, or after its end. Hot, no replay.
    *
    * @example messages.gaps$.subscribe(() => cache.clear())
    */
   readonly gaps$: Observable<Gap>
 
-  /** The messages about a topic. Hot, no replay; completes when the node stops. */
+  /**
+   * Resolves once the node has joined, and each later broadcast of a peer either arrives or shows on `gaps$`.
+   *
+   * Rejects with a `LifecycleError` if the messages close before, or with the error that kept them from opening.
+   */
+  ready(): Promise<void>
+
+  /** The messages about a topic. Hot, no replay; completes when the messages close. */
   of$<T = unknown>(topic: string): Observable<ReceivedMessage<T>>
   /**
-   * Sends to one peer, or to this node by its own name. The message waits up to 3 s for gossip to list a new peer. A list of peers is
-   * a broadcast to these only: the node encodes the value once.
+   * Sends to one peer, or to this node by its own name. The message waits up to 3 s for gossip to list a new peer. For a list of peers,
+   * the node encodes the value once.
    */
-  send(peer: PeerName | readonly PeerName[], topic: string, value?: unknown): void
-  /** Sends to all peers that take messages, but not to this node. A failed peer gets the message if it recovers in time. */
-  broadcast(topic: string, value?: unknown): void
+  send(peer: PeerName | readonly PeerName[], topic: string, value?: unknown, options?: SendOptions): void
+  /** Sends to all peers that take messages. A failed peer gets the message if it recovers in time. */
+  broadcast(topic: string, value?: unknown, options?: BroadcastOptions): void
   /**
    * Like `send`, but a full queue does not lose the message. Resolves when the queue has room for the next one. Await it, or the queue
    * has no limit.
    *
    * @example for (const row of rows) await messages.sendPaced(peer, 'row', row)
    */
-  sendPaced(peer: PeerName, topic: string, value?: unknown): Promise<void>
+  sendPaced(peer: PeerName, topic: string, value?: unknown, options?: SendOptions): Promise<void>
   /** Like `sendPaced` for all peers. The slowest peer sets the pace. */
-  broadcastPaced(topic: string, value?: unknown): Promise<void>
+  broadcastPaced(topic: string, value?: unknown, options?: BroadcastOptions): Promise<void>
 
   /**
-   * Asks one peer, or this node. Cold: each subscription asks once, emits the answer and completes. Otherwise it errors with a
+   * Asks one peer, or this node. Cold: each subscription asks once, emits the response and completes. Otherwise it errors with a
    * {@link RequestError}. Unsubscribing cancels the handler.
    *
    * @example messages.request<number>(gossip.owner(sku), 'price', sku).subscribe(console.log)
    */
-  request<A = unknown>(
+  request<R = unknown>(
     peer: PeerName | undefined,
     topic: string,
     value?: unknown,
     options?: RequestOptions,
-  ): Observable<A>
+  ): Observable<R>
   /**
-   * Like `request`, to the least busy node that answers the topic, which may be this one. Peers that drain are left out. It tries another node only if the handler has
-   * certainly not started. While no node is available, it waits until its timeout.
+   * Like `request`, to the least busy ready node that answers the topic, which may be this one. A node whose calls fail gets fewer. The
+   * call moves to another node only if its handler has not run. While no node is available, it waits until its timeout.
    */
-  requestAny<A = unknown>(topic: string, value?: unknown, options?: RequestOptions): Observable<A>
+  requestAny<R = unknown>(topic: string, value?: unknown, options?: RequestOptions): Observable<R>
   /**
-   * Answers the requests about a topic. An error of the handler reaches the caller as `REFUSED`, with its message. Unsubscribing
-   * removes the handler, and lets running calls finish.
+   * Answers the requests about a topic. An error of the handler reaches the caller as the `cause` of a `RequestError`, with its name,
+   * message, `code` and `data`. Unsubscribing removes the handler, and lets running calls finish.
    *
    * @throws `LifecycleError` if the topic has a handler already, `ValueError` if the node cannot publish a key for the topic.
    * @example messages.answer('price', (sku: string, { signal }) => lookUpPrice(sku, signal))
    */
-  answer<Q = unknown, A = unknown>(topic: string, handler: RequestHandler<Q, A>): Subscription
+  answer<Q = unknown, R = unknown>(topic: string, handler: RequestHandler<Q, R>): Subscription
 
   /**
    * Subscribes to an Observable in another process. Cold: each subscription calls the peer's handler. Values, completion and
-   * unsubscription cross the network. The stream never omits a value: it errors with a {@link RequestError} instead.
+   * unsubscription cross the network. The stream never omits a value or goes silent: it errors with a {@link RequestError} instead.
    *
    * @example symbol$.pipe(switchMap((symbol) => messages.stream<number>(peer, 'ticks', symbol)))
    */
-  stream<A = unknown>(peer: PeerName | undefined, topic: string, value?: unknown): Observable<A>
+  stream<R = unknown>(peer: PeerName | undefined, topic: string, value?: unknown, options?: SendOptions): Observable<R>
   /** Like `stream`, from a node that is chosen as for `requestAny`. While no node is available, it waits up to 10 s. */
-  streamAny<A = unknown>(topic: string, value?: unknown): Observable<A>
+  streamAny<R = unknown>(topic: string, value?: unknown, options?: SendOptions): Observable<R>
   /**
    * Like `answer`, for streams. A slow receiver pauses an async iterable. An Observable cannot pause, so its stream ends with `OVERFLOW`
    * when the queue is full.
    *
    * @example messages.answerStream('file', (name: string, { signal }) => createReadStream(pathOf(name), { signal }))
    */
-  answerStream<Q = unknown, A = unknown>(topic: string, handler: StreamHandler<Q, A>): Subscription
+  answerStream<Q = unknown, R = unknown>(topic: string, handler: StreamHandler<Q, R>): Subscription
 
   /** Cancels the handlers, sends what waits for at most 500 ms, and closes. The end of the gossip node does it, too. Idempotent. */
   close(): Promise<void>
-}
-
-/** {@link Messages} whose topics and values a schema describes. */
-export interface TypedMessages<S extends MessageSchema> extends Pick<Messages, 'peers$' | 'lost$' | 'gaps$' | 'close'> {
-  of$<K extends keyof S & string>(topic: K): Observable<ReceivedMessage<QuestionOf<S[K]>>>
-  send<K extends keyof S & string>(peer: PeerName | readonly PeerName[], topic: K, value: QuestionOf<S[K]>): void
-  broadcast<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): void
-  sendPaced<K extends keyof S & string>(peer: PeerName, topic: K, value: QuestionOf<S[K]>): Promise<void>
-  broadcastPaced<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): Promise<void>
-  request<K extends keyof S & string>(
-    peer: PeerName | undefined,
-    topic: K,
-    value: QuestionOf<S[K]>,
-    options?: RequestOptions,
-  ): Observable<AnswerOf<S[K]>>
-  requestAny<K extends keyof S & string>(
-    topic: K,
-    value: QuestionOf<S[K]>,
-    options?: RequestOptions,
-  ): Observable<AnswerOf<S[K]>>
-  answer<K extends keyof S & string>(topic: K, handler: RequestHandler<QuestionOf<S[K]>, AnswerOf<S[K]>>): Subscription
-  stream<K extends keyof S & string>(
-    peer: PeerName | undefined,
-    topic: K,
-    value: QuestionOf<S[K]>,
-  ): Observable<AnswerOf<S[K]>>
-  streamAny<K extends keyof S & string>(topic: K, value: QuestionOf<S[K]>): Observable<AnswerOf<S[K]>>
-  answerStream<K extends keyof S & string>(
-    topic: K,
-    handler: StreamHandler<QuestionOf<S[K]>, AnswerOf<S[K]>>,
-  ): Subscription
 }

@@ -4,7 +4,7 @@ import { createMessages } from 'grapevine-rx/messages'
 
 /** Resolves to the commands that the test can give. */
 export const startAccounting = async (gossip, print) => {
-  const messages = await createMessages(gossip)
+  const messages = createMessages(gossip)
   const accounts = { sent: {}, received: {}, losses: [] }
   const { sent, received, losses } = accounts
   let number = 0

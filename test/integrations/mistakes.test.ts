@@ -33,15 +33,8 @@ test('an unknown option is refused, with the nearest one or with all', async () 
     new ConfigError('createSharedMap has no option "path"; its options are schema, file'),
   )
   expect(() => createPresence(gossip, { shema: {} } as never)).toThrow('did you mean "schema"?')
-  await expect(createMessages(gossip, { startUp: 1 } as never)).rejects.toThrow('did you mean "startup"?')
+  expect(() => createMessages(gossip, { nameSpace: 'x' } as never)).toThrow('did you mean "namespace"?')
   await expect(inspect(gossip, { tokem: 'x' } as never)).rejects.toThrow('did you mean "token"?')
-})
-
-test('createAdapter names the missing await if it gets the promise of createMessages', async () => {
-  const gossip = new SimulatedCluster().start('a')
-  const messages = createMessages(gossip)
-  expect(() => createAdapter(gossip, messages as never)).toThrow('"await createMessages(gossip)", not a promise')
-  await messages
 })
 
 test.each([{ timeout: 100 }, 100])('a request refuses the options %j', async (options) => {

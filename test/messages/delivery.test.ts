@@ -1,9 +1,13 @@
-import { SimulatedCluster, type SimulatedTransport } from 'grapevine-rx/testing'
+import type { Gap } from 'grapevine-rx/messages'
+import { type SimulatedCluster, type SimulatedTransport } from 'grapevine-rx/testing'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
-import { Directory } from '../../src/messages/directory.js'
 import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const kilobyte = 'x'.repeat(1000)
+
+/** Leaves out the gaps that may be empty. */
+const certain = (received: readonly unknown[]): unknown[] =>
+  received.filter((one) => typeof one !== 'object' || (one as Gap).count !== undefined)
 
 describe('an interruption of 30 s only delays broadcasts', () => {
   test.each<[string, (cluster: SimulatedCluster) => void]>([
@@ -13,7 +17,7 @@ describe('an interruption of 30 s only delays broadcasts', () => {
     ['a link that loses all confirmations', (cluster) => cluster.network.setLink('b', 'a', { loss: 1 })],
     ['repeated resets', (cluster) => cluster.resetConnections('b')],
   ])('%s', async (_, interrupt) => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     for (const i of numbers(100)) {
       a.broadcast('x', i)
       cluster.advanceBy(20)
@@ -23,12 +27,12 @@ describe('an interruption of 30 s only delays broadcasts', () => {
     cluster.network.heal()
     cluster.resume('b')
     cluster.advanceBy(20_000)
-    expect([b.received, a.lost]).toEqual([numbers(100), []])
+    expect([certain(b.received), a.lost]).toEqual([numbers(100), []])
   })
 })
 
 test('a minute of steady messages, some always unconfirmed, loses none and keeps its connection', async () => {
-  const { cluster, a, b } = await startThree({}, { link: { latencyMs: 100 } })
+  const { cluster, a, b } = startThree({}, { link: { latencyMs: 100 } })
   const disconnected = jest.spyOn(cluster.gossip('a'), 'suspect')
   for (const i of numbers(600)) {
     a.send(b.name, 'x', i)
@@ -38,7 +42,7 @@ test('a minute of steady messages, some always unconfirmed, loses none and keeps
 })
 
 test('a sender replaces a connection that silently drops everything, as after a NAT timeout', async () => {
-  const { cluster, b } = await startThree()
+  const { cluster, b } = startThree()
   const transports = jest.spyOn(cluster.network, 'transport')
   cluster.start('d')
   const transport = transports.mock.results[0]!.value as SimulatedTransport
@@ -51,7 +55,7 @@ test('a sender replaces a connection that silently drops everything, as after a 
       return dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
     },
   }
-  const d = await attach(cluster, 'd')
+  const d = attach(cluster, 'd')
   for (; epoch < 2; epoch++) {
     d.send(b.name, 'x', epoch)
     cluster.advanceBy(7000)
@@ -59,8 +63,19 @@ test('a sender replaces a connection that silently drops everything, as after a 
   expect(b.received).toEqual([0, 1])
 })
 
+test('a connection closes after 10 s without traffic, and the next message opens another', () => {
+  const { cluster, a, b } = startThree()
+  const suspect = jest.spyOn(cluster.gossip('a'), 'suspect')
+  cluster.advanceBy(11_000)
+  cluster.resetConnections('b') // a sender would notice this on an open connection
+  cluster.advanceBy(100)
+  a.send(b.name, 'x', 1)
+  cluster.advanceBy(100)
+  expect([b.received, suspect.mock.calls]).toEqual([[1], []])
+})
+
 test('send with a list reaches only those peers, and one that has left causes no diagnostic', async () => {
-  const { cluster, a, b, c } = await startThree()
+  const { cluster, a, b, c } = startThree()
   a.send([b.name], 'x', 1)
   cluster.leave('c')
   await advanceAsync(cluster, 1000)
@@ -69,10 +84,10 @@ test('send with a list reaches only those peers, and one that has left causes no
   expect([b.received, c.received, a.lost.length, a.diagnostics]).toEqual([[1, 2], [], 1, []])
 })
 
-test('a node with a lower maxMessageBytes receives the larger messages of its peers', async () => {
-  const { cluster, b } = await startThree({ maxMessageBytes: 4096 })
+test('a node with a lower maxPayloadBytes receives the larger messages of its peers', async () => {
+  const { cluster, b } = startThree({ maxPayloadBytes: 4096 })
   cluster.start('d')
-  const d = await attach(cluster, 'd')
+  const d = attach(cluster, 'd')
   d.send(b.name, 'x', kilobyte.repeat(2000))
   d.send(b.name, 'x', 'next')
   cluster.advanceBy(3000)
@@ -81,7 +96,7 @@ test('a node with a lower maxMessageBytes receives the larger messages of its pe
 
 describe('losses', () => {
   test('after a partition of 60 s, lost$, gaps$ and the metrics show the loss without a further message', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     const metrics = ['a', 'b'].map((host) =>
       nodeMetrics(cluster.gossip(host)).metrics.find(({ name }) => name === 'grapevine.lost_messages')!,
     )
@@ -93,13 +108,13 @@ describe('losses', () => {
     cluster.network.heal()
     cluster.advanceBy(30_000)
     expect(a.lost.map(({ reason }) => reason)).toEqual([...Array<string>(5).fill('unreachable'), 'gone'])
-    expect(b.received).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // the expired queue, and the message after it
+    expect(certain(b.received)).toEqual([5, 1].map((count) => ({ peer: a.name, count }))) // the expired queue, and the message after it
     expect(metrics[0]!.read()).toContainEqual({ of: 'sent', value: 6 })
     expect(metrics[1]!.read()).toContainEqual({ of: 'received', value: 6 })
   })
 
   test('a sender that leaves while a peer is paused reports the broadcasts that it drops', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     cluster.pause('b')
     cluster.advanceBy(10_000)
     a.broadcast('x', 1)
@@ -110,7 +125,7 @@ describe('losses', () => {
   })
 
   test('a peer that returns after it was forgotten sees a gap, and then new messages', async () => {
-    const { cluster, a, b } = await startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
+    const { cluster, a, b } = startThree({}, { options: { tuning: { failedGraceMs: 10_000 } } })
     cluster.network.partition(['b'])
     cluster.advanceBy(30_000)
     expect(cluster.gossip('a').peers.has(b.name)).toBe(false)
@@ -124,7 +139,7 @@ describe('losses', () => {
   })
 
   test('a live peer that confirms nothing causes a warning after 10 s, and a loss after 45 s', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     cluster.network.cut('a', 'b')
     a.broadcast('x', 1)
     cluster.advanceBy(11_000)
@@ -134,7 +149,7 @@ describe('losses', () => {
   })
 
   test('a large message that a wrong MTU holds up is reported within 30 s, and arrives after a repair', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     cluster.network.setLink('a', 'b', { mtuBytes: 1400 })
     const values = ['before', kilobyte.repeat(5), 'after']
     for (const value of values) {
@@ -154,9 +169,9 @@ describe('losses', () => {
   test.each(['leave', 'restart'] as const)(
     'a %s of the peer ends its queue, and a lost broadcast causes no warning',
     async (how) => {
-      const { cluster, a, b } = await startThree()
+      const { cluster, a, b } = startThree()
       cluster[how]('b')
-      const successor = how === 'restart' ? await attach(cluster, 'b') : b
+      const successor = how === 'restart' ? attach(cluster, 'b') : b
       a.broadcast('x', 1)
       cluster.advanceBy(3000)
       expect([a.lost, a.diagnostics, successor.received]).toMatchObject([[{ peer: b.name, reason: 'gone' }], [], []])
@@ -165,9 +180,29 @@ describe('losses', () => {
 })
 
 describe('queue limits', () => {
-  test('a paused peer misses what exceeds its queue and sees the gap in place; other peers miss nothing', async () => {
-    const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 4096 })
+  test('12,000 broadcasts of 1 KB in one loop all arrive', () => {
+    const { cluster, a, b, c } = startThree()
+    for (let i = 0; i < 12_000; i++) a.broadcast('x', kilobyte)
+    cluster.advanceBy(3000)
+    expect([b.received.length, c.received.length, a.lost]).toEqual([12_000, 12_000, []])
+  })
+
+  test('a burst that overflows one namespace causes no loss and no gap in another', () => {
+    const options = { maxUnconfirmedBytes: 4096 }
+    const { cluster, a, b } = startThree(options)
+    const [sender, receiver] = ['a', 'b'].map((host) => attach(cluster, host, { ...options, namespace: 'library' }))
+    cluster.advanceBy(1000)
+    for (let i = 0; i < 20; i++) a.broadcast('x', kilobyte)
+    sender!.broadcast('x', 'unharmed')
+    cluster.advanceBy(1000)
+    expect([b.received.at(-1), receiver!.received]).toEqual([{ peer: a.name, count: 16 }, ['unharmed']])
+  })
+
+  test('a paused peer misses what exceeds an eighth of the limit and sees the gap in place; other peers miss nothing', () => {
+    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
     cluster.pause('b')
+    a.send(b.name, 'unconfirmed')
+    cluster.advanceBy(2000)
     for (let i = 0; i < 20; i++) {
       a.broadcast('x', kilobyte)
       cluster.advanceBy(60)
@@ -182,8 +217,8 @@ describe('queue limits', () => {
     expect(a.diagnostics.map(({ count }) => count)).toEqual([1, 15])
   })
 
-  test('a peer that has used up maxTotalQueuedBytes does not block a healthy peer', async () => {
-    const { cluster, a, b, c } = await startThree({ maxTotalQueuedBytes: 4096 })
+  test('a peer that has used up maxUnconfirmedBytes does not block a healthy peer', async () => {
+    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 4096 })
     cluster.pause('b')
     for (let i = 0; i < 5; i++) a.send(b.name, 'x', kilobyte)
     a.send(c.name, 'x', 1)
@@ -191,15 +226,15 @@ describe('queue limits', () => {
     expect([a.lost, c.received]).toMatchObject([[{ peer: b.name, reason: 'full' }], [1]])
   })
 
-  test('a broadcast counts once towards maxTotalQueuedBytes', async () => {
-    const { cluster, a } = await startThree({ maxTotalQueuedBytes: 4096 })
+  test('a broadcast counts once towards maxUnconfirmedBytes', async () => {
+    const { cluster, a } = startThree({ maxUnconfirmedBytes: 4096 })
     for (let i = 0; i < 3; i++) a.broadcast('x', kilobyte)
     cluster.advanceBy(100)
     expect(a.lost).toEqual([])
   })
 
   test('broadcastPaced waits for a paused peer and loses nothing', async () => {
-    const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 4096 })
+    const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
     cluster.pause('b')
     const sendAll = async (): Promise<void> => {
       for (const i of numbers(100)) await a.broadcastPaced('x', i)
@@ -213,8 +248,8 @@ describe('queue limits', () => {
     expect([b.received, c.received, a.lost]).toEqual([numbers(100), numbers(100), []])
   })
 
-  test('sendPaced resolves while the queue is less than half full', async () => {
-    const { cluster, a, b } = await startThree({ maxQueuedBytes: 8192 })
+  test('sendPaced resolves while the queue holds less than a sixteenth of the limit', async () => {
+    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 16 * 4096 })
     cluster.pause('b')
     const resolved: number[] = []
     for (const i of numbers(6)) void a.sendPaced(b.name, 'x', kilobyte).then(() => resolved.push(i))
@@ -226,7 +261,7 @@ describe('queue limits', () => {
   })
 
   test('concurrent calls of sendPaced lose nothing, even beyond the limit', async () => {
-    const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
     const sending = numbers(100).map((i) => a.sendPaced(b.name, 'x', i))
     cluster.advanceBy(100)
     await Promise.all(sending)
@@ -234,47 +269,11 @@ describe('queue limits', () => {
   })
 
   test('sendPaced stops waiting when its node closes, and the message appears on lost$', async () => {
-    const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+    const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
     cluster.pause('b')
     const waits = [a.sendPaced(b.name, 'x', kilobyte.repeat(5)), a.close()]
     cluster.advanceBy(500)
     await Promise.all(waits)
     expect(a.lost).toMatchObject([{ reason: 'gone' }])
   })
-})
-
-test.each(['a', 'b'] as const)(
-  'an array with toJSON and a binary part travels as JSON from a to %s, and blocks no later message',
-  async (to) => {
-    class Files extends Array<Buffer> {
-      toJSON(): unknown {
-        return { count: this.length }
-      }
-    }
-    const { cluster, ...members } = await startThree()
-    const { name, received } = members[to]
-    members.a.send(name, 'x', Files.of(Buffer.of(1)))
-    members.a.send(name, 'x', 'later')
-    cluster.advanceBy(1000)
-    expect(received).toEqual([{ count: 1 }, 'later'])
-  },
-)
-
-test('a node forgets an endpoint 10 minutes after its end, when the next one ends', () => {
-  const tuning = { roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
-  const cluster = new SimulatedCluster({ options: { tuning } })
-  const [a, b] = cluster.startMany(['a', 'b'])
-  const keys = a.namespace('test')
-  const directory = new Directory(a, keys, keys.scheduler)
-  directory.start(() => undefined)
-  const forgotten: string[] = []
-  directory.forgotten$.subscribe(({ endpointId }) => forgotten.push(endpointId))
-  const endpointIds = [30_000, 590_000, 20_000, 1000].map((ms) => {
-    const endpointId = crypto.randomUUID()
-    expect(forgotten).toEqual([])
-    b.namespace('test').set('endpoint', endpointId)
-    cluster.advanceBy(ms)
-    return endpointId
-  })
-  expect(forgotten).toEqual(endpointIds.slice(0, 1))
 })

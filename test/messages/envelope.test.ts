@@ -1,5 +1,6 @@
 import fc from 'fast-check'
-import { box, type Content, encode, envelopesIn, frameOf } from '../../src/messages/envelope.js'
+import { encode, envelopesIn, frameOf } from '../../src/messages/delivery/envelope.js'
+import { payloadOf } from '../../src/messages/delivery/payload.js'
 
 test('a frame carries any text and binary values unchanged', () => {
   const leaf = fc.oneof(
@@ -11,26 +12,39 @@ test('a frame carries any text and binary values unchanged', () => {
   const values = fc.array(fc.oneof(leaf, fc.record({ json: leaf, places: fc.tuple(leaf, leaf) })))
   fc.assert(
     fc.property(values, (sent) => {
-      const contents = sent.map((value): Content => ['message', 'topic', box(value)])
-      expect(envelopesIn(frameOf(contents.map(encode)))).toEqual(contents)
+      const payloads = sent.map((value) => payloadOf(value))
+      const frame = frameOf(payloads.map(({ body, binaries }) => encode(['message', 'topic', body], binaries)))
+      expect(envelopesIn(frame)).toEqual(sent.map((value) => ['message', 'topic', { value }]))
     }),
   )
 })
 
 test('a frame has the documented bytes', () => {
   const frame = frameOf([
-    encode(['request', 7, 'price', box(undefined), 500]),
-    encode(['next', 3, box(Buffer.from('ab'))]),
+    encode(['request', 7, 'price', { headers: { tenant: 'x' } }, 500]),
+    encode(['next', 3, { value: 'm' }], { marker: 'm', parts: [Buffer.from('ab')] }),
   ])
-  expect(String(frame)).toBe('[["request",7,"price",[],500],{"json":["next",3,[null]],"places":[[[2,0],2]]}]\0ab')
+  expect(String(frame)).toBe(
+    '[["request",7,"price",{"headers":{"tenant":"x"}},500],{"json":["next",3,{"value":"m"}],"marker":"m","sizes":[2]}]\0ab',
+  )
+})
+
+test('the size of a frame is linear in the size of a deep value with long keys and many binary parts', () => {
+  const parts = Array.from({ length: 1000 }, () => Buffer.of(1))
+  const value = Array.from({ length: 500 }).reduce((inner) => ({ ['key'.repeat(100)]: inner }), parts)
+  const { body, binaries } = payloadOf(value)
+  const frame = frameOf([encode(['message', 'x', body], binaries)])
+  expect(frame.length).toBeLessThan(500 * 310 + 1000 * 50)
+  expect(envelopesIn(frame)).toEqual([['message', 'x', { value }]])
 })
 
 test.each([
   ['no JSON', 'hello'],
   ['no list', '{}'],
-  ['a wrong field', '[["message",1,1]]'],
-  ['a missing binary part', '[{"json":["message","x",[null]],"places":[[[2,0],5]]}]'],
-  ['a binary part outside of the value', '[{"json":["message","x",[{}]],"places":[[[2,0,"constructor"],0]]}]'],
+  ['a wrong field', '[["message",1,{}]]'],
+  ['a header that is no string', '[["message","x",{"headers":{"a":1}}]]'],
+  ['a missing binary part', '[{"json":["message","x",{"value":"m"}],"marker":"m","sizes":[5]}]'],
+  ['a binary part without a size', '[{"json":["message","x",{"value":"m"}],"marker":"m","sizes":[]}]'],
 ])('a frame with %s is refused', (_, text) => {
   expect(() => envelopesIn(Buffer.from(`${text}\0`))).toThrow()
 })

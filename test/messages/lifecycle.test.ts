@@ -1,18 +1,19 @@
 import { ConfigError, LifecycleError, ValueError } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { interval, isEmpty, map, NEVER, of, throwError, timer } from 'rxjs'
 import { advanceAsync, attach, outcomeOf, startThree } from './simulated.js'
 
 describe('a node that has just started', () => {
   test.each(['start', 'restart'] as const)('gets replies before gossip has spread its endpoint: %s', async (how) => {
-    const { cluster, a } = await startThree()
+    const { cluster, a } = startThree()
     a.answer('ping', () => of('pong'))
     a.of$('hello').subscribe(({ peer }) => a.send(peer, 'x', 'welcome'))
     const host = how === 'start' ? 'd' : 'c'
     const gossip = cluster[how](host)
-    cluster.runUntil(() => gossip.namespace('messages').value(a.name, 'endpoint') !== undefined, 5000, 1)
+    cluster.runUntil(() => gossip.status.kind === 'ready', 5000, 1)
     jest.spyOn(gossip, 'set').mockReturnValue() // the endpoint stays unpublished
-    const newcomer = await attach(cluster, host)
+    const newcomer = attach(cluster, host)
     const outcome = outcomeOf(newcomer.request(a.name, 'ping', null))
     newcomer.send(a.name, 'hello', null)
     cluster.advanceBy(20)
@@ -20,24 +21,24 @@ describe('a node that has just started', () => {
   })
 
   test('answers a request that was made shortly before its createMessages', async () => {
-    const { cluster, a } = await startThree()
+    const { cluster, a } = startThree()
     const { name } = cluster.start('d')
     cluster.advanceBy(2000)
     const outcome = outcomeOf(a.request(name, 'ping', null))
     cluster.advanceBy(100)
-    const d = await attach(cluster, 'd')
+    const d = attach(cluster, 'd')
     d.answer('ping', () => of('pong'))
     cluster.advanceBy(1000)
     expect(outcome).toEqual(['pong'])
   })
 
   test('does not get the answers for the process before it', async () => {
-    const { cluster, a, c } = await startThree()
+    const { cluster, a, c } = startThree()
     a.answer('echo', (value) => timer(5000, cluster.scheduler).pipe(map(() => value)))
     outcomeOf(c.request(a.name, 'echo', 'old'))
     cluster.advanceBy(100)
     cluster.restart('c')
-    const restarted = await attach(cluster, 'c')
+    const restarted = attach(cluster, 'c')
     cluster.advanceBy(3000)
     const outcome = outcomeOf(restarted.request(a.name, 'echo', 'new'))
     cluster.advanceBy(6000)
@@ -46,7 +47,7 @@ describe('a node that has just started', () => {
 })
 
 test('a peer without messages gets no broadcasts, and a request to it fails with GONE', async () => {
-  const { cluster, a } = await startThree()
+  const { cluster, a } = startThree()
   const { name } = cluster.start('d')
   cluster.advanceBy(2000)
   a.broadcast('x', 1)
@@ -56,7 +57,7 @@ test('a peer without messages gets no broadcasts, and a request to it fails with
 })
 
 test('a peer that publishes an invalid endpoint id is ignored', async () => {
-  const { cluster, a, b, c } = await startThree()
+  const { cluster, a, b, c } = startThree()
   cluster.start('d').namespace('messages').set('endpoint', 7)
   cluster.advanceBy(3000)
   expect(outcomeOf(a.peers$)).toEqual([new Set([b.name, c.name])])
@@ -64,7 +65,7 @@ test('a peer that publishes an invalid endpoint id is ignored', async () => {
 
 describe('a node that drains or leaves', () => {
   test.each(['a', 'b'])('completes the running requests of a to b, and then stops: %s leaves', async (leaver) => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     b.answer('charge', (value) => timer(700, cluster.scheduler).pipe(map(() => value)))
     const outcomes = [1, 2].map((value) => outcomeOf(a.request(b.name, 'charge', value)))
     cluster.advanceBy(10)
@@ -74,7 +75,7 @@ describe('a node that drains or leaves', () => {
   })
 
   test('gets no new requestAny, not even its own, and still answers a direct request', async () => {
-    const { cluster, a, b, c } = await startThree()
+    const { cluster, a, b, c } = startThree()
     for (const member of [b, c]) member.answer('who', () => member.name)
     cluster.advanceBy(1000)
     void cluster.gossip('b').drain()
@@ -87,7 +88,7 @@ describe('a node that drains or leaves', () => {
   })
 
   test('answers its own requestAny if no other node does', async () => {
-    const { cluster, a } = await startThree()
+    const { cluster, a } = startThree()
     a.answer('who', () => a.name)
     void cluster.gossip('a').drain()
     const outcome = outcomeOf(a.requestAny('who'))
@@ -96,7 +97,7 @@ describe('a node that drains or leaves', () => {
   })
 
   test('ends drain({ timeoutMs }) when its running request has ended, and stays in the cluster', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     b.answer('charge', (value) => timer(700, cluster.scheduler).pipe(map(() => value)))
     a.request(b.name, 'charge').subscribe()
     const drained = jest.fn()
@@ -110,21 +111,23 @@ describe('a node that drains or leaves', () => {
     await expect(cluster.gossip('b').drain({ timeoutMs: -1 })).rejects.toThrow(ValueError)
   })
 
-  test('loses none of a steady flow of requestAny', async () => {
-    const { cluster, a, b, c } = await startThree({}, { link: { latencyMs: 10 } })
+  test.each([10, 300])('loses none of a steady flow of requestAny over links of %i ms', (latencyMs) => {
+    const { cluster, a, b, c } = startThree({}, { link: { latencyMs } })
     for (const member of [b, c]) member.answer('ping', () => 'pong')
     const outcomes: unknown[][] = []
-    const flow = interval(2, cluster.scheduler).subscribe(() => outcomes.push(outcomeOf(a.requestAny('ping'))))
-    cluster.advanceBy(300)
+    const flow = interval(latencyMs / 5, cluster.scheduler).subscribe(() =>
+      outcomes.push(outcomeOf(a.requestAny('ping'))),
+    )
+    cluster.advanceBy(10 * latencyMs)
     cluster.leave('b')
-    cluster.advanceBy(500)
+    cluster.advanceBy(10 * latencyMs)
     flow.unsubscribe()
-    cluster.advanceBy(100)
+    cluster.advanceBy(10 * latencyMs)
     expect([cluster.names, new Set(outcomes.map(String))]).toEqual([['a', 'c'], new Set(['pong'])])
   })
 
   test('waits until a paused peer has confirmed its messages', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     cluster.pause('b')
     a.broadcast('x', 1)
     cluster.leave('a')
@@ -135,7 +138,7 @@ describe('a node that drains or leaves', () => {
   })
 
   test('does not wait for a stream that never ends, and gives up a request at the timeout', async () => {
-    const { cluster, a, b, c } = await startThree()
+    const { cluster, a, b, c } = startThree()
     b.answerStream('ticks', () => interval(5, cluster.scheduler))
     c.answer('never', () => NEVER)
     const outcomes = [a.stream(b.name, 'ticks'), a.request(c.name, 'never')].map(outcomeOf)
@@ -150,7 +153,7 @@ describe('a node that drains or leaves', () => {
 
 describe('closing', () => {
   test('a node that leaves delivers its last messages', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     for (const value of [1, 2]) a.broadcast('x', value)
     cluster.leave('a')
     cluster.advanceBy(1000)
@@ -158,7 +161,7 @@ describe('closing', () => {
   })
 
   test('close confirms what has arrived, and the peers stop sending', async () => {
-    const { cluster, a, b, c } = await startThree()
+    const { cluster, a, b, c } = startThree()
     a.broadcast('x', 1)
     cluster.advanceBy(10)
     await b.close()
@@ -169,38 +172,66 @@ describe('closing', () => {
   })
 
   test('after close, streams are complete, requests fail, and new messages can be created', async () => {
-    const { cluster, a, b } = await startThree()
-    await expect(attach(cluster, 'a')).rejects.toThrow(LifecycleError)
+    const { cluster, a, b } = startThree()
+    expect(() => attach(cluster, 'a')).toThrow(LifecycleError)
     await a.close()
     const outcomes = [a.of$('new').pipe(isEmpty()), a.request(b.name, 'x', 1), a.request(a.name, 'x', 1)].map(outcomeOf)
-    const again = await attach(cluster, 'a')
+    const again = attach(cluster, 'a')
     again.broadcast('x', 1)
     cluster.advanceBy(100)
     expect([...outcomes, b.received]).toEqual([[true], ['GONE'], ['GONE'], [1]])
   })
 })
 
-describe('an interrupted createMessages', () => {
-  test('stops listening if the node has no room for its key', async () => {
+describe('createMessages', () => {
+  test('throws a ValueError each time if the node has no room for its key', () => {
     const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 1 } } })
     cluster.start('a').set('only', 1)
-    await expect(attach(cluster, 'a')).rejects.toThrow(ValueError)
-    await expect(attach(cluster, 'a')).rejects.toThrow(ValueError) // not a BindError
+    expect(() => attach(cluster, 'a')).toThrow(ValueError)
+    expect(() => attach(cluster, 'a')).toThrow(ValueError)
   })
 
-  test.each([0, 1, 2])('rejects with a LifecycleError if the node stops after %i microtasks', async (microtasks) => {
+  test('starts nothing, and its messages and calls wait until the node has joined', async () => {
+    const { cluster, a, b } = startThree()
+    a.answer('ping', () => 'pong')
+    const gossip = cluster.prepare('d')
+    const messages = createMessages(gossip)
+    messages.broadcast('x', 1)
+    messages.send(b.name, 'x', 2)
+    const outcome = outcomeOf(messages.requestAny('ping'))
+    cluster.advanceBy(5000)
+    expect(gossip.status.kind).toBe('idle')
+    cluster.run('d')
+    cluster.advanceBy(1000)
+    await messages.ready()
+    expect([a.received, b.received, outcome]).toEqual([[1], [1, 2], ['pong']])
+  })
+
+  test('ready() rejects, and waiting messages are reported, if the node stops before it has joined', async () => {
     const cluster = new SimulatedCluster()
-    const gossip = cluster.start('a')
-    const starting = attach(cluster, 'a')
-    for (let i = 0; i < microtasks; i++) await Promise.resolve()
+    const gossip = cluster.prepare('a')
+    const messages = createMessages(gossip)
+    const outcomes = [messages.lost$, messages.request('b', 'ping')].map(outcomeOf)
+    messages.send('b', 'x', 1)
     void gossip.stop()
-    await expect(starting).rejects.toThrow(LifecycleError)
+    cluster.advanceBy(10)
+    await expect(messages.ready()).rejects.toThrow(LifecycleError)
+    expect(outcomes).toMatchObject([[{ peer: 'b', reason: 'gone' }], ['GONE']])
+    expect(() => createMessages(gossip)).toThrow(LifecycleError)
+  })
+
+  test('closes at the end of an await using block', async () => {
+    const cluster = new SimulatedCluster()
+    {
+      await using _messages = createMessages(cluster.start('a'))
+    }
+    expect(() => attach(cluster, 'a')).not.toThrow()
   })
 })
 
 describe('unusual input', () => {
   test('a timeout may be a fraction, and must fit a timer', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     b.answer('ping', () => of('pong'))
     const outcome = outcomeOf(a.request(b.name, 'ping', null, { timeoutMs: 1000 / 3 }))
     cluster.advanceBy(100)
@@ -210,18 +241,18 @@ describe('unusual input', () => {
     }
   })
 
-  test('an answer or an error that is too long refuses the request', async () => {
-    const { cluster, a, b } = await startThree({ maxMessageBytes: 4096 })
+  test('a response or an error that is too long fails the request', async () => {
+    const { cluster, a, b } = startThree({ maxPayloadBytes: 4096 })
     const long = 'x'.repeat(100_000)
     b.answer('answer', () => of(long))
     b.answer('error', () => throwError(() => new Error(long)))
     const outcomes = ['answer', 'error'].map((topic) => outcomeOf(a.request(b.name, topic, null)))
     cluster.advanceBy(100)
-    expect(outcomes).toEqual([['REFUSED'], ['REFUSED']])
+    expect(outcomes).toEqual([['INVALID'], ['HANDLER_FAILED']])
   })
 
   test('a buffer may be changed after it was sent', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     const buffer = Buffer.alloc(1)
     for (const byte of [1, 2, 3]) a.broadcast('x', ['é', buffer.fill(byte)])
     cluster.advanceBy(100)
@@ -229,38 +260,39 @@ describe('unusual input', () => {
   })
 
   test('a topic that is not a string throws a ValueError, and an invalid option a ConfigError', async () => {
-    const { cluster, a } = await startThree()
+    const { cluster, a } = startThree()
     expect(() => a.broadcast(7 as never, 1)).toThrow(ValueError)
     cluster.start('d')
     for (const options of [
-      { maxQueuedBytes: NaN },
-      { maxMessageBytes: 0 },
-      { maxMessageBytes: 2 ** 30 },
-      { port: 'any' },
+      { maxUnconfirmedBytes: NaN },
+      { maxPayloadBytes: 0 },
+      { maxPayloadBytes: 2 ** 30 },
+      { namespace: 'a/b' },
       { prot: 1 } as never,
     ]) {
-      await expect(attach(cluster, 'd', options)).rejects.toThrow(ConfigError)
+      expect(() => attach(cluster, 'd', options)).toThrow(ConfigError)
     }
   })
 })
 
-describe('an application that passes the option "startup"', () => {
-  const startLate = async () => {
-    const { cluster, a } = await startThree()
+describe('a node that delayReady holds', () => {
+  const startLate = () => {
+    const { cluster, a } = startThree()
     let finish = (): void => undefined
     const startup = new Promise<void>((resolve) => (finish = resolve))
-    cluster.start('d')
-    const d = await attach(cluster, 'd', { startup })
+    cluster.prepare('d').delayReady('database', startup)
+    cluster.run('d')
+    const d = attach(cluster, 'd')
     cluster.advanceBy(5000)
     const endStartup = (): Promise<void> => {
       finish()
-      return startup
+      return cluster.gossip('d').ready()
     }
     return { cluster, a, d, endStartup }
   }
 
   test('gives a subscriber the earlier messages first, until the startup ends', async () => {
-    const { cluster, a, d, endStartup } = await startLate()
+    const { cluster, a, d, endStartup } = startLate()
     const subscribe = () => outcomeOf(d.of$('late').pipe(map(({ value }) => value)))
     a.broadcast('late', 1)
     a.broadcast('other', 0)
@@ -274,7 +306,7 @@ describe('an application that passes the option "startup"', () => {
   })
 
   test('lets a call wait for its handler, unless the caller gives up or the startup ends', async () => {
-    const { cluster, a, d, endStartup } = await startLate()
+    const { cluster, a, d, endStartup } = startLate()
     const outcomes = [
       a.request(d.name, 'echo', 'waits'),
       a.request(d.name, 'echo', 'gives up', { timeoutMs: 50 }),
@@ -290,7 +322,7 @@ describe('an application that passes the option "startup"', () => {
   })
 
   test('keeps 10,000 messages, and reports once that more have arrived', async () => {
-    const { cluster, a, d } = await startLate()
+    const { cluster, a, d } = startLate()
     for (let i = 0; i < 10_002; i++) a.send(d.name, 'late')
     cluster.advanceBy(1000)
     expect(outcomeOf(d.of$('late'))).toHaveLength(10_000)

@@ -21,8 +21,9 @@ const join = async (name: string, options: MessagesOptions = {}): Promise<Member
   const seeds = members.slice(0, 1).map(({ gossip }) => `127.0.0.1:${gossip.address.port}`)
   const gossip = createGossip({ cluster: 'messages', name, seeds, ...pace }) as unknown as Member['gossip']
   started.push(gossip)
-  const member = { gossip, messages: await createMessages(gossip, options) }
+  const member = { gossip, messages: createMessages(gossip, options) }
   members.push(member)
+  await gossip.start()
   return member
 }
 
@@ -77,7 +78,6 @@ test('binary values arrive as they were sent', async () => {
   a.send('b', 'file', {
     name: 'x',
     parts: [Buffer.from([1, 2]), new Uint16Array([3]), Uint8Array.of(4).buffer],
-    at: new Date(0),
     none: undefined,
   })
   a.send('b', 'file', Buffer.alloc(500_000, 7))
@@ -85,7 +85,6 @@ test('binary values arrive as they were sent', async () => {
   expect(file).toEqual({
     name: 'x',
     parts: [Buffer.from([1, 2]), Buffer.from([3, 0]), Buffer.from([4])],
-    at: '1970-01-01T00:00:00.000Z',
   })
   expect(Buffer.alloc(500_000, 7).equals(large as Buffer)).toBe(true)
 })
@@ -122,11 +121,20 @@ test('a message to a peer that closes its messages appears on lost$', async () =
   expect(await lost).toMatchObject({ peer: 'b', topic: 'chat' })
 })
 
-test('broadcast throws a ValueError for a BigInt, a cycle or a value above the limit', async () => {
-  const { messages } = await join('a', { maxMessageBytes: 5000 })
+test('broadcast throws a ValueError for a value that would arrive changed, or is above the limit', async () => {
+  const { messages } = await join('a', { maxPayloadBytes: 5000 })
   const loop: Record<string, unknown> = {}
   loop['self'] = loop
-  for (const value of [1n, loop, 'x'.repeat(5000)]) {
+  for (const value of [
+    1n,
+    loop,
+    'x'.repeat(5000),
+    { players: new Map() },
+    new Date(0),
+    NaN,
+    [undefined],
+    new URL('http://a'),
+  ]) {
     expect(() => messages.broadcast('chat', value)).toThrow(ValueError)
   }
 })

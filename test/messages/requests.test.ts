@@ -1,8 +1,25 @@
-import { LifecycleError } from 'grapevine-rx'
-import { EMPTY, firstValueFrom, map, NEVER, type Subscription, timer } from 'rxjs'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { LifecycleError, ValueError } from 'grapevine-rx'
+import type { MessagesOptions } from 'grapevine-rx/messages'
+import {
+  catchError,
+  EMPTY,
+  firstValueFrom,
+  map,
+  NEVER,
+  type Observable,
+  of,
+  type Subscription,
+  throwError,
+  timer,
+} from 'rxjs'
 import { advanceAsync, type Member, numbers, outcomeOf, startThree } from './simulated.js'
 
-type Three = Awaited<ReturnType<typeof startThree>>
+type Three = ReturnType<typeof startThree>
+
+/** Collects the values of a call, and its whole error. */
+const endOf = (call$: Observable<unknown>): unknown[] =>
+  outcomeOf(call$.pipe(catchError((error: unknown) => of(error))))
 
 /** Adds a handler for `wait` that never answers. Returns the signals of its calls. */
 const neverAnswer = (member: Member): AbortSignal[] => {
@@ -14,8 +31,8 @@ const neverAnswer = (member: Member): AbortSignal[] => {
   return signals
 }
 
-test('questions and answers arrive whole, whether the handler returns a value or a promise', async () => {
-  const { cluster, a, b } = await startThree()
+test('requests and responses arrive whole, whether the handler returns a value or a promise', async () => {
+  const { cluster, a, b } = startThree()
   const values = ['hello', ['ann', 'bob'], [], Buffer.from('abc'), 0, { price: 3 }, null, undefined]
   b.answer('value', (value) => value)
   b.answer('promise', (value) => Promise.resolve(value))
@@ -30,18 +47,17 @@ test.each<[string, () => unknown, string]>([
   ['throws', () => BigInt('many'), 'Cannot convert many'],
   ['rejects', () => Promise.reject(new Error('out of stock')), 'out of stock'],
   ['rejects with an object without a prototype', () => Promise.reject(Object.create(null) as Error), '{}'],
-  ['returns a value that cannot travel', () => 1n, 'BigInt'],
   ['returns an empty Observable', () => EMPTY, 'without a value'],
-])('a request is REFUSED with the reason if its handler %s', async (_, handler, reason) => {
-  const { cluster, a, b } = await startThree()
+])('a request fails with HANDLER_FAILED and the reason if its handler %s', async (_, handler, reason) => {
+  const { cluster, a, b } = startThree()
   b.answer('x', handler)
   const error = firstValueFrom(a.request(b.name, 'x')).catch((cause: unknown) => cause)
   await advanceAsync(cluster, 30)
-  expect(await error).toMatchObject({ code: 'REFUSED', message: expect.stringContaining(reason) as string })
+  expect(await error).toMatchObject({ code: 'HANDLER_FAILED', message: expect.stringContaining(reason) as string })
 })
 
 test('a topic has one handler; after its removal running calls finish, and new ones fail with NO_HANDLER', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   const handler = b.answer('x', () => timer(500, cluster.scheduler))
   expect(() => b.answer('x', () => 1)).toThrow(LifecycleError)
   const running = outcomeOf(a.request(b.name, 'x'))
@@ -61,7 +77,7 @@ test.each<[string, (three: Three, call: Subscription) => unknown, number]>([
   ['the caller restarts', ({ cluster }) => cluster.restart('a'), 5000],
   ['the answering node closes', ({ b }) => b.close(), 0],
 ])("a handler's signal aborts when %s", async (_, end, withinMs) => {
-  const three = await startThree()
+  const three = startThree()
   const { cluster, a, b } = three
   const signals = neverAnswer(b)
   const call = a.request(b.name, 'wait', null, { timeoutMs: 20_000 }).subscribe({ error: () => {} })
@@ -73,7 +89,7 @@ test.each<[string, (three: Three, call: Subscription) => unknown, number]>([
 })
 
 test('a request runs once and gets its answer although its connections are reset', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   const handler = jest.fn(() => 'done')
   b.answer('x', handler)
   const outcome = outcomeOf(a.request(b.name, 'x'))
@@ -87,7 +103,7 @@ test.each([
   ['TIMEOUT', 1000],
   ['GONE', 60_000],
 ])('a request that has failed with %s in a partition is not delivered afterwards', async (code, timeoutMs) => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   const signals = neverAnswer(b)
   cluster.network.partition(['b'])
   const outcome = outcomeOf(a.request(b.name, 'wait', null, { timeoutMs }))
@@ -99,8 +115,8 @@ test.each([
   expect([signals, b.received]).toEqual([[], ['a message']])
 })
 
-test('a caller gets OVERFLOW at once if its question or its answer finds a full queue', async () => {
-  const { cluster, a, b, c } = await startThree({ maxQueuedBytes: 4096 })
+test('a caller gets OVERFLOW at once if its request or its response finds a full queue', async () => {
+  const { cluster, a, b, c } = startThree({ maxUnconfirmedBytes: 4096 })
   const long = 'x'.repeat(5000)
   for (const member of [b, c]) member.answer('x', () => long)
   const outcomes = [
@@ -108,14 +124,116 @@ test('a caller gets OVERFLOW at once if its question or its answer finds a full 
     a.request(b.name, 'x'),
     a.request(c.name, 'x', long),
     a.request(c.name, 'x'),
-  ].map(outcomeOf)
+  ].map(endOf)
   cluster.advanceBy(5)
-  expect(outcomes.flat()).toEqual([long, 'OVERFLOW', long, 'OVERFLOW'])
+  expect(outcomes.flat()).toMatchObject([
+    long,
+    { code: 'OVERFLOW', hasRun: 'yes' },
+    long,
+    { code: 'OVERFLOW', hasRun: 'no' },
+  ])
+})
+
+describe('the error of a call', () => {
+  const errorFor = (thrown: unknown, options?: MessagesOptions): unknown => {
+    const { cluster, a, b } = startThree(options)
+    b.answer('open', () => throwError(() => thrown))
+    const outcome = endOf(a.request(b.name, 'open'))
+    cluster.advanceBy(10)
+    expect(outcome[0]).toMatchObject({ code: 'HANDLER_FAILED', peer: b.name, topic: 'open', hasRun: 'yes' })
+    return outcome[0]
+  }
+  const notFound = (data: unknown) => Object.assign(new RangeError('no such document'), { code: 404, data })
+
+  test("has the name, message, code and data of the handler's error as its cause", () => {
+    const data = { id: 7, hash: Buffer.of(1) }
+    expect(errorFor(notFound(data))).toHaveProperty('cause', {
+      name: 'RangeError',
+      message: 'no such document',
+      code: 404,
+      data,
+    })
+  })
+
+  test('has a thrown value that is no Error as its data', () => {
+    expect(errorFor({ status: 'error' })).toMatchObject({ cause: { data: { status: 'error' } } })
+  })
+
+  test.each([new Map(), 'x'.repeat(5000)])('keeps the code, and says so, if the data cannot travel (%#)', (data) => {
+    const error = errorFor(notFound(data), { maxPayloadBytes: 4096 })
+    expect(error).toHaveProperty('cause', { name: 'RangeError', message: 'no such document', code: 404 })
+    expect(String(error)).toContain('cannot travel')
+  })
+
+  test('says whether the handler has run', () => {
+    const { cluster, a, b, c } = startThree()
+    b.answer('map', () => new Map())
+    neverAnswer(b)
+    cluster.crash('c')
+    cluster.advanceBy(5000)
+    const calls = [
+      a.request(b.name, 'unknown'),
+      a.request(c.name, 'x'),
+      a.request(b.name, 'wait'),
+      a.request(b.name, 'map'),
+    ]
+    const outcomes = calls.map(endOf)
+    cluster.advanceBy(10_000)
+    expect(outcomes.flat()).toMatchObject([
+      { code: 'NO_HANDLER', hasRun: 'no' },
+      { code: 'GONE', hasRun: 'no' },
+      { code: 'TIMEOUT', hasRun: 'perhaps' },
+      { code: 'INVALID', hasRun: 'yes' },
+    ])
+  })
+})
+
+test('headers reach the handlers of requests and streams, and the subscribers of messages', () => {
+  const { cluster, a, b } = startThree()
+  const headers = { tenant: 'acme' }
+  b.answer('request', (_, caller) => caller.headers)
+  b.answerStream('stream', (_, caller) => of(caller.headers))
+  const outcomes = [
+    a.request(b.name, 'request', 1, { headers }),
+    a.stream(b.name, 'stream', 1, { headers }),
+    a.request(b.name, 'request'),
+    b.of$('note'),
+    a.of$('note'),
+  ].map(outcomeOf)
+  a.broadcast('note', 1, { headers, includeSelf: true })
+  cluster.advanceBy(10)
+  const note = { peer: a.name, value: 1, headers }
+  expect(outcomes.flat()).toEqual([headers, headers, {}, note, note])
+  expect(() => a.broadcast('note', 1, { headers: { tenant: 7 as never } })).toThrow(ValueError)
+  expect(() => a.send(b.name, 'note', 1, { includeSelf: true } as never)).toThrow(ValueError)
+})
+
+test('handlers and subscribers run in an empty context, and the observer of a call in its own', () => {
+  const { cluster, a } = startThree()
+  const tenant = new AsyncLocalStorage<string>()
+  const seen: unknown[] = []
+  a.of$('note').subscribe(() => seen.push(['subscriber', tenant.getStore()]))
+  a.answer('work', (name: string) => {
+    seen.push(['handler', tenant.getStore()])
+    tenant.enterWith(name)
+  })
+  for (const name of ['ann', 'bob']) {
+    tenant.run(name, () => a.request(a.name, 'work', name).subscribe(() => seen.push([name, tenant.getStore()])))
+  }
+  a.send(a.name, 'note')
+  tenant.run('eve', () => cluster.advanceBy(10))
+  expect(seen).toEqual([
+    ['handler', undefined],
+    ['handler', undefined],
+    ['subscriber', undefined],
+    ['ann', 'ann'],
+    ['bob', 'bob'],
+  ])
 })
 
 describe('requestAny', () => {
-  const startService = async () => {
-    const three = await startThree()
+  const startService = () => {
+    const three = startThree()
     const { cluster, a, b, c } = three
     const handlers = [b.answer('who', () => 'b'), c.answer('who', () => 'c')] as const
     cluster.advanceBy(2000)
@@ -129,33 +247,59 @@ describe('requestAny', () => {
   }
 
   test('takes turns among the nodes that answer the topic, including the caller', async () => {
-    const { a, askInTurn } = await startService()
+    const { a, askInTurn } = startService()
     expect(askInTurn(4).sort().join('')).toBe('bbcc')
     a.answer('who', () => 'a')
     expect(askInTurn(6).sort().join('')).toBe('aabbcc')
   })
 
   test('avoids a node that has not answered an earlier request yet', async () => {
-    const { cluster, askInTurn } = await startService()
+    const { cluster, askInTurn } = startService()
     cluster.pause('b')
     expect(askInTurn(6).join('')).toBe('ccccc')
   })
 
+  test.each([2, 3000])(
+    'gives a node whose handler throws at once less than its share of calls that come every %i ms',
+    (pauseMs) => {
+      const { cluster, a, b, c } = startThree()
+      for (const member of [a, b]) member.answer('price', () => timer(25 * pauseMs, cluster.scheduler))
+      c.answer('price', () => BigInt('no database'))
+      cluster.advanceBy(2000)
+      const outcomes = numbers(60).map(() => {
+        cluster.advanceBy(pauseMs)
+        return outcomeOf(a.requestAny('price', 1, { timeoutMs: 100_000 }))
+      })
+      expect(outcomes.flat().filter((outcome) => outcome === 'HANDLER_FAILED').length).toBeLessThan(10)
+    },
+  )
+
+  test('gives a node its share again once a call to it has succeeded', () => {
+    const { b, handlers, askInTurn } = startService()
+    handlers[0].unsubscribe()
+    const broken = b.answer('who', () => BigInt('no database'))
+    askInTurn(100)
+    broken.unsubscribe()
+    b.answer('who', () => 'b')
+    askInTurn(22)
+    expect(askInTurn(4).sort().join('')).toBe('bbcc')
+  })
+
   test('tries another node if the first has just removed its handler', async () => {
-    const { handlers, askInTurn } = await startService()
+    const { handlers, askInTurn } = startService()
     handlers[0].unsubscribe()
     expect(askInTurn(4).join('')).toBe('cccc')
   })
 
   test('tries another node if it cannot connect to the first', async () => {
-    const { cluster, askInTurn } = await startService()
+    const { cluster, askInTurn } = startService()
     cluster.crash('b')
     cluster.advanceBy(30)
     expect(askInTurn(4).join('')).toBe('cccc')
   })
 
   test('does not try another node if the first may have started', async () => {
-    const { cluster, a, b, c } = await startThree()
+    const { cluster, a, b, c } = startThree()
     const [atB, atC] = [neverAnswer(b), neverAnswer(c)]
     cluster.advanceBy(2000)
     const outcome = outcomeOf(a.requestAny('wait'))
@@ -166,7 +310,7 @@ describe('requestAny', () => {
   })
 
   test('waits for a node that answers the topic, and fails with NO_HANDLER at its timeout', async () => {
-    const { cluster, a, b } = await startThree()
+    const { cluster, a, b } = startThree()
     const outcomes = [a.requestAny('soon'), a.requestAny('never')].map(outcomeOf)
     cluster.advanceBy(5000)
     b.answer('soon', () => timer(10, cluster.scheduler).pipe(map(() => 'b')))
@@ -176,7 +320,7 @@ describe('requestAny', () => {
 })
 
 test('a request to the owner of a key fails with GONE while there is no owner', async () => {
-  const { cluster, a } = await startThree()
+  const { cluster, a } = startThree()
   const outcome = outcomeOf(a.request(cluster.gossip('a').owner('order', { role: 'worker' }), 'order'))
   cluster.advanceBy(10)
   expect(outcome).toEqual(['GONE'])

@@ -15,9 +15,9 @@ const start = async (name: string): Promise<Gossip> => {
 }
 
 test('a schema types the messages, and both sides check them', async () => {
-  const price = { question: t.string, answer: t.number }
-  const a = await createMessages(await start('a'), { schema: { chat: t.string, price } })
-  const b = await createMessages(await start('b')) // without a schema it sends anything
+  const price = { request: t.string, response: t.number }
+  const a = createMessages(await start('a'), { schema: { chat: t.string, price } })
+  const b = createMessages(await start('b')) // without a schema it sends anything
   await firstValueFrom(b.peers$.pipe(filter(({ size }) => size === 1)))
 
   // @ts-expect-error -- not a string
@@ -25,14 +25,16 @@ test('a schema types the messages, and both sides check them', async () => {
   // @ts-expect-error -- not in the schema
   expect(() => a.of$('rumor')).toThrow(UnknownKeyError)
 
-  expect(() => a.of$('grapevine-rx/integration' as never)).not.toThrow()
+  // @ts-expect-error -- the topic of a message takes no requests
+  a.request('b', 'chat', 'hello')
+
   const heard = firstValueFrom(a.of$('chat'))
   const lost = firstValueFrom(a.lost$)
   b.broadcast('chat', 42)
   b.broadcast('chat', 'hello')
   const { value }: { value: string } = await heard
   expect(value).toBe('hello')
-  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'Error: it is not string' })
+  expect(await lost).toMatchObject({ peer: 'b', topic: 'chat', reason: 'invalid', detail: 'it is not string' })
 
   // @ts-expect-error -- a list is not a number
   a.answer('price', () => [1]).unsubscribe()
@@ -40,18 +42,18 @@ test('a schema types the messages, and both sides check them', async () => {
   a.answerStream('price', () => of('1')).unsubscribe()
   b.answerStream('price', () => of(1, 'two', 3))
   const prices: number[] = []
-  await expect(a.stream('b', 'price', 'tea').forEach((one) => prices.push(one))).rejects.toThrow('does not fit')
+  await expect(a.stream('b', 'price', 'tea').forEach((one) => prices.push(one))).rejects.toThrow('fails validation')
   expect(prices).toEqual([1])
 
   a.answer('price', (sku) => sku.length)
   expect(await lastValueFrom(b.request('a', 'price', 'apple'))).toBe(5)
-  await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({ code: 'REFUSED' })
+  await expect(lastValueFrom(b.request('a', 'price', 7))).rejects.toMatchObject({ code: 'INVALID', hasRun: 'no' })
 })
 
 test('a request succeeds if its schema has no answer and its handler returns nothing', async () => {
-  const schema = { charge: { question: t.number, answer: t.void } }
-  const a = await createMessages(await start('a'), { schema })
-  const b = await createMessages(await start('b'), { schema })
+  const schema = { charge: { request: t.number, response: t.void } }
+  const a = createMessages(await start('a'), { schema })
+  const b = createMessages(await start('b'), { schema })
   const charged: number[] = []
   a.answer('charge', (amount) => void charged.push(amount))
   await expect(lastValueFrom(b.request('a', 'charge', 5))).resolves.toBeUndefined()

@@ -4,9 +4,9 @@ import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/tes
 import type { Observable } from 'rxjs'
 
 /** Adds messages to a simulated node. Records its messages about the topic `x` together with its gaps, its losses and their diagnostics. */
-export const attach = async (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
+export const attach = (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
   const gossip = cluster.gossip(host)
-  const messages = await createMessages(gossip, options)
+  const messages = createMessages(gossip, options)
   const received: unknown[] = []
   const lost: LostMessage[] = []
   messages.of$('x').subscribe(({ value }) => received.push(value))
@@ -17,14 +17,14 @@ export const attach = async (cluster: SimulatedCluster, host: string, options: M
   return { ...messages, name: gossip.name, received, lost, diagnostics }
 }
 
-export type Member = Awaited<ReturnType<typeof attach>>
+export type Member = ReturnType<typeof attach>
 
 /** Three nodes with open connections between all of them. */
-export const startThree = async (options: MessagesOptions = {}, clusterOptions: SimulatedClusterOptions = {}) => {
+export const startThree = (options: MessagesOptions = {}, clusterOptions: SimulatedClusterOptions = {}) => {
   const cluster = new SimulatedCluster({ seed: 7, link: { latencyMs: 1 }, ...clusterOptions })
   cluster.startMany(['a', 'b', 'c'])
-  const start = (host: string): Promise<Member> => attach(cluster, host, options)
-  const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
+  const start = (host: string): Member => attach(cluster, host, options)
+  const [a, b, c] = [start('a'), start('b'), start('c')]
   cluster.advanceBy(5000)
   for (const member of [a, b, c]) member.broadcast('connect', null)
   cluster.advanceBy(1000)

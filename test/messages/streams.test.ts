@@ -12,9 +12,10 @@ import {
   throwError,
 } from 'rxjs'
 import { type RunHelpers, TestScheduler } from 'rxjs/testing'
-import { advanceAsync, numbers, outcomeOf, startThree } from './simulated.js'
+import type { SimulatedTransport } from 'grapevine-rx/testing'
+import { advanceAsync, attach, numbers, outcomeOf, startThree } from './simulated.js'
 
-type Three = Awaited<ReturnType<typeof startThree>>
+type Three = ReturnType<typeof startThree>
 
 interface Stage extends RunHelpers, Three {
   /** Serves an Observable on `b`, and returns it as `a` sees it. Errors are reduced to their codes. */
@@ -22,8 +23,8 @@ interface Stage extends RunHelpers, Three {
 }
 
 /** One frame is a millisecond of the cluster, and the time that the network takes in each direction. */
-const marbles = (draw: (stage: Stage) => void) => async (): Promise<void> => {
-  const three = await startThree()
+const marbles = (draw: (stage: Stage) => void) => (): void => {
+  const three = startThree()
   const { cluster, a, b } = three
   const scheduler = new TestScheduler((actual, expected) => expect(actual).toEqual(expected))
   const remote: Stage['remote'] = (source) => {
@@ -51,7 +52,7 @@ describe('a remote Observable', () => {
   test('passes on an error after the values before it', marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' --a-b-#')
     const expected = '   ----a-b-#'
-    expectObservable(remote(source)).toBe(expected, undefined, new Error('REFUSED'))
+    expectObservable(remote(source)).toBe(expected, undefined, new Error('HANDLER_FAILED'))
   }))
 
   test('subscribes to the source once for each subscriber', marbles(({ cold, remote, expectObservable }) => {
@@ -83,7 +84,7 @@ describe('a remote Observable', () => {
   test('subscribes again at retry', marbles(({ cold, remote, expectObservable }) => {
     const source = cold(' -a-#')
     const expected = '   ---a----a-#'
-    expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, new Error('REFUSED'))
+    expectObservable(remote(source).pipe(retry(1))).toBe(expected, undefined, new Error('HANDLER_FAILED'))
   }))
 
   test('delivers the values of a pause late and in order', marbles(({ cold, hot, remote, cluster, expectObservable }) => {
@@ -103,16 +104,16 @@ describe('a remote Observable', () => {
   }))
 })
 
-test('an endless synchronous Observable ends with OVERFLOW after the values that fit the queue', async () => {
-  const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+test('an endless synchronous Observable ends with OVERFLOW after the values that fit the queue', () => {
+  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 4096 })
   b.answerStream('count', () => range(0, Infinity))
   const outcome = outcomeOf(a.stream(b.name, 'count'))
   cluster.advanceBy(100)
-  expect(outcome).toEqual([...numbers(36), 'OVERFLOW'])
+  expect(outcome).toEqual([...numbers(34), 'OVERFLOW'])
 })
 
 test('an async iterable waits for a paused receiver, omits nothing, and ends at unsubscription', async () => {
-  const { cluster, a, b } = await startThree({ maxQueuedBytes: 4096 })
+  const { cluster, a, b } = startThree({ maxUnconfirmedBytes: 8 * 4096 })
   const source = { produced: 0, hasEnded: false }
   b.answerStream('count', async function* () {
     try {
@@ -125,7 +126,7 @@ test('an async iterable waits for a paused receiver, omits nothing, and ends at 
   const outcome = outcomeOf(a.stream(b.name, 'count').pipe(takeUntil(stop)))
   cluster.pause('a')
   await advanceAsync(cluster, 1000)
-  expect(source).toEqual({ produced: 18, hasEnded: false })
+  expect(source).toEqual({ produced: 17, hasEnded: false })
   cluster.resume('a')
   await advanceAsync(cluster, 1000)
   stop.next()
@@ -133,24 +134,43 @@ test('an async iterable waits for a paused receiver, omits nothing, and ends at 
   expect([outcome.slice(0, 200), source.hasEnded]).toEqual([numbers(200), true])
 })
 
-test('a stream whose last values were given up errors with GONE, although both nodes stay alive', async () => {
-  const { cluster, a, b } = await startThree()
-  const source = new Subject<number>()
-  b.answerStream('values', () => source)
-  const outcome = outcomeOf(a.stream(b.name, 'values'))
-  cluster.advanceBy(100)
-  cluster.network.cut('b', 'a')
-  source.next(1)
-  source.complete()
-  cluster.advanceBy(50_000)
+/** The nodes stay alive for each other, but the connections of their messages carry nothing. */
+const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
+  const transports = jest.spyOn(cluster.network, 'transport')
+  cluster.start(host)
+  const transport = transports.mock.results[0]!.value as SimulatedTransport
+  const { dial } = transport.connections!
+  const link = { isSilent: false }
+  Object.assign(transport.connections!, {
+    dial: ((to, use, failed) =>
+      dial(to, (one) => use({ ...one, write: (parts) => link.isSilent || one.write(parts) }), failed)) as typeof dial,
+  })
+  return link
+}
+
+test('a quiet stream lasts while its source runs, and errors with GONE when no reply of its live source arrives', () => {
+  const { cluster, a } = startThree()
+  const link = silenceConnectionsOf(cluster, 'd')
+  const d = attach(cluster, 'd')
+  d.answerStream('quiet', () => NEVER)
+  const outcome = outcomeOf(a.stream(d.name, 'quiet'))
+  cluster.advanceBy(60_000)
   expect(outcome).toEqual([])
-  cluster.network.heal()
+  link.isSilent = true
+  cluster.advanceBy(41_000)
+  expect([outcome, cluster.gossip('a').peers.get(d.name)?.status]).toEqual([['GONE'], 'alive'])
+})
+
+test('an Observable of 20,000 rows of 500 bytes arrives whole', () => {
+  const { cluster, a, b } = startThree()
+  b.answerStream('rows', () => range(0, 20_000).pipe(map(() => 'x'.repeat(500))))
+  const outcome = outcomeOf(a.stream(b.name, 'rows'))
   cluster.advanceBy(2000)
-  expect(outcome).toEqual(['GONE'])
+  expect([outcome.length, new Set(outcome).size]).toEqual([20_000, 1])
 })
 
 test('a teardown that throws in a handler becomes a diagnostic', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   b.answerStream('values', () => NEVER.pipe(finalize(() => BigInt('many'))))
   a.stream(b.name, 'values').subscribe().unsubscribe()
   await advanceAsync(cluster, 20)
@@ -158,16 +178,16 @@ test('a teardown that throws in a handler becomes a diagnostic', async () => {
 })
 
 test('a stream fails if its topic has a request handler, or its handler returns a plain value', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   b.answer('request', () => 1)
   b.answerStream('text', () => 'hello' as never)
   const outcomes = ['request', 'text'].map((topic) => outcomeOf(a.stream(b.name, topic)))
   cluster.advanceBy(20)
-  expect(outcomes).toEqual([['NO_HANDLER'], ['REFUSED']])
+  expect(outcomes).toEqual([['NO_HANDLER'], ['HANDLER_FAILED']])
 })
 
 test('streamAny spreads streams over the nodes that answer, and fails after 10 s without one', async () => {
-  const { cluster, a, b, c } = await startThree()
+  const { cluster, a, b, c } = startThree()
   for (const member of [b, c]) member.answerStream('name', () => range(0, 2).pipe(map(() => member.name)))
   const outcomes = ['name', 'unknown'].map((topic) => outcomeOf(a.streamAny(topic)))
   cluster.advanceBy(5000)

@@ -29,7 +29,7 @@ async function start(name, seeds, { transport, options }) {
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
   await gossip.start()
-  return { ...node, messages: await createMessages(gossip) }
+  return { ...node, messages: createMessages(gossip) }
 }
 
 async function openDashboard(gossip) {

@@ -124,7 +124,7 @@ class Soak {
     const number = this.#started++
     const [name, host] = [`pod-${number}`, number === 0 ? 'seed' : `host-${number % addresses}`]
     const gossip = this.#cluster.start(host, { options: { name } })
-    const [messages, presence] = [await createMessages(gossip), createPresence(gossip)]
+    const [messages, presence] = [createMessages(gossip), createPresence(gossip)]
     messages.answer('review', (text) => text)
     messages.of$('chat').subscribe()
     presence.track('lobby', name, {})

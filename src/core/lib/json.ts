@@ -7,8 +7,16 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
  * Throws an error that names the place if the value cannot travel as JSON unchanged. Functions, symbols, bigints, NaN, infinities, class
  * instances, holes and cycles would arrive changed. A value that nests deeper than `maxDepth` could overflow the stack of a node that
  * relays it.
+ *
+ * @param convert Gives the JSON for an instance of a class, or `undefined` to refuse it.
  */
-export const copyJson = (value: unknown, maxDepth: number): Json => copyPart(value, [], maxDepth)
+export const copyJson = (value: unknown, maxDepth: number, convert?: Rules['convert']): Json =>
+  copyPart(value, [], { maxDepth, convert })
+
+interface Rules {
+  readonly maxDepth: number
+  readonly convert: ((instance: object) => Json | undefined) | undefined
+}
 
 /** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
 const notPlain =
@@ -17,7 +25,8 @@ const notPlain =
 
 type Path = (string | number)[]
 
-const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
+const copyPart = (part: unknown, path: Path, rules: Rules): Json => {
+  const { maxDepth, convert } = rules
   if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
   if (typeof part === 'number') {
     if (Number.isFinite(part)) return part === 0 ? 0 : part // JSON has no -0
@@ -25,14 +34,18 @@ const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
   }
   if (typeof part !== 'object') throw faultAt(path, `is of type ${typeof part}, which JSON has no form for`)
   if (path.length === maxDepth) throw faultAt(path, `nests deeper than ${maxDepth} levels (or refers to itself)`)
-  if (!Array.isArray(part) && !isPlain(part)) throw faultAt(path, notPlain)
+  if (!Array.isArray(part) && !isPlain(part)) {
+    const converted = convert?.(part)
+    if (converted === undefined) throw faultAt(path, notPlain)
+    return converted
+  }
   if ('toJSON' in part && typeof part.toJSON === 'function') throw faultAt(path, 'has a toJSON method')
-  if (Array.isArray(part)) return Array.from(part, (item, index) => copyChild(item, index, path, maxDepth))
+  if (Array.isArray(part)) return Array.from(part, (item, index) => copyChild(item, index, path, rules))
   const copy: Record<string, Json> = {}
   for (const key of Object.keys(part)) {
     const child: unknown = part[key as keyof object]
     if (child === undefined) continue
-    const value = copyChild(child, key, path, maxDepth)
+    const value = copyChild(child, key, path, rules)
     // an assignment to this key would set the prototype
     if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
     else copy[key] = value
@@ -40,16 +53,21 @@ const copyPart = (part: unknown, path: Path, maxDepth: number): Json => {
   return copy
 }
 
-const copyChild = (child: unknown, key: string | number, path: Path, maxDepth: number): Json => {
+const copyChild = (child: unknown, key: string | number, path: Path, rules: Rules): Json => {
   if (typeof child === 'string') return child
   path.push(key)
-  const copy = copyPart(child, path, maxDepth)
+  const copy = copyPart(child, path, rules)
   path.pop()
   return copy
 }
 
 const faultAt = (path: Path, fault: string): Error =>
-  new Error(`the value${path.map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`)).join('')} ${fault}`)
+  new Error(
+    `the value${path
+      .slice(0, 20)
+      .map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`))
+      .join('')} ${fault}`,
+  )
 
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
 const isPlain = (object: object): boolean => {

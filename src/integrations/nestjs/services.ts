@@ -1,7 +1,7 @@
 /** The objects of this library as injection tokens. Each name is also the type of what it injects. */
 import type { AnyValues, Gossip, Json } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
-import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
+import type { Messages, MessageSchema, TopicsOf, TypedMessages } from '../../messages/index.js'
 import type { Presence } from '../../presence/index.js'
 
 /** A class, because Nest finds the token of a parameter by its type. */
@@ -27,7 +27,7 @@ export const GossipService: abstract new () => Gossip = tokenFor('GossipService'
  * @example constructor(private readonly messages: MessagesService) {}
  */
 export type MessagesService<S extends MessageSchema | undefined = undefined> = S extends MessageSchema
-  ? TypedMessages<S>
+  ? TypedMessages<TopicsOf<S>>
   : Messages
 /** The injection token of the messages. */
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')

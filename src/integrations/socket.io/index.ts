@@ -53,10 +53,10 @@ const slotsByMessages = new WeakMap<object, Map<string, Slot>>()
  *
  * @throws `ConfigError` for an invalid option. `new Server` throws one if another open server of this node has the same `name`.
  * @example
- * const messages = await createMessages(gossip)
+ * const messages = createMessages(gossip)
  * const io = new Server(httpServer, { adapter: createAdapter(gossip, messages), connectionStateRecovery: {} })
  */
-export const createAdapter = <V extends object, S extends MessageSchema>(
+export const createAdapter = <V extends object, S>(
   gossip: Gossip<V>,
   messages: Messages | TypedMessages<S>,
   options: AdapterOptions = {},
@@ -65,7 +65,7 @@ export const createAdapter = <V extends object, S extends MessageSchema>(
   checkMessages('createAdapter', messages)
   const { name, routeByRoom } = readOptions(options)
   const slots = slotsByMessages.get(messages) ?? new Map<string, Slot>()
-  const slot = slots.get(name) ?? { parts: start(gossip, messages, name, routeByRoom) }
+  const slot = slots.get(name) ?? { parts: start(gossip, messages as Messages, name, routeByRoom) }
   slotsByMessages.set(messages, slots.set(name, slot))
   const { parts } = slot
   if (parts.routes.isEnabled !== routeByRoom) throw nameInUse(name)

@@ -72,7 +72,12 @@ export class Servers {
     this.keys = gossip.namespace('socket.io')
     this.topic = `grapevine-rx/io/${name}`
     this.closed$ = endOf$(messages.peers$)
-    this.gaps$ = messages.gaps$.pipe(filter(({ peer }) => this.#servers.has(peer) || this.#former.has(peer)))
+    this.gaps$ = messages.gaps$.pipe(
+      filter(
+        (gap): gap is { peer: string; count: number } =>
+          gap.count !== undefined && (this.#servers.has(gap.peer ?? '') || this.#former.has(gap.peer ?? '')),
+      ),
+    )
     this.#askSync$ = this.defineRequest('sync', (phase: Phase, { peer }) => {
       const server = phase === 'finished' ? this.#servers.get(peer) : this.#add(peer)
       if (server !== undefined) server.hasFinished = phase === 'finished'

@@ -44,6 +44,8 @@ export interface ChannelOptions {
 
 /** The channels of one service of a node. */
 export interface Channels {
+  /** Rejects with a `BindError` if a custom transport has no TCP port, and the one of its number is in use. */
+  readonly listening: Promise<void>
   /** Makes one attempt to reach a peer at its gossip address. Either `opened` or `closed` follows within seconds. */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
   /** Stops accepting, and ends the channels of this service without further events. */

@@ -11,7 +11,7 @@ import type { Moment } from './moment.js'
 
 /** How a cluster is set up before its time line begins. */
 export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
-  /** A cluster that the test has prepared, for example with `await createMessages(node)`. Default: a new one with these options. */
+  /** A cluster that the test has prepared, for example with `createMessages(node)`. Default: a new one with these options. */
   readonly cluster?: SimulatedCluster<S>
   /** The nodes to start; the first is the seed of the others. Default `a`, `b` and `c`, unless the cluster has nodes. */
   readonly nodes?: readonly string[]

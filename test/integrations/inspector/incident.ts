@@ -72,7 +72,7 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
   })
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
   const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
-  return { jobs, flags, secrets, messages: await createMessages(gossip) }
+  return { jobs, flags, secrets, messages: createMessages(gossip) }
 }
 
 const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')

@@ -314,7 +314,7 @@ describe('a client recovers', () => {
   })
 
   test('with more missed events than one message can hold', async () => {
-    const { client, a, b } = await start({ messages: { maxMessageBytes: 8192, maxQueuedBytes: 16_384 } })
+    const { client, a, b } = await start({ messages: { maxPayloadBytes: 8192, maxUnconfirmedBytes: 16_384 } })
     client.drop()
     for (let i = 0; i < 100; i++) a.local.emit('x', 'x'.repeat(1000))
     expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
@@ -344,7 +344,7 @@ describe('a client is not recovered', () => {
     ['if an event was too long for the other servers', ({ c }) => c.to('room').emit('x', 'x'.repeat(10_000))],
     ['with an unknown offset', ({ client }) => Object.assign(client.socket, { _lastOffset: 'other' })],
   ])('%s', async (_, happen) => {
-    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, messages: { maxMessageBytes: 8192 } })
+    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, messages: { maxPayloadBytes: 8192 } })
     servers.client.drop()
     await happen(servers)
     await site.advance(20)
@@ -406,7 +406,7 @@ describe('a client is not recovered', () => {
   })
 
   test('if its server has missed events while it was connected, and it learns of that at once', async () => {
-    const { client, a, c } = await start({ messages: { maxQueuedBytes: 4096 } })
+    const { client, a, c } = await start({ messages: { maxUnconfirmedBytes: 4096 } })
     for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
     await site.until(() => !client.socket.connected)
     expect(await site.reconnect(client, a)).toBe(false)

@@ -80,8 +80,8 @@ describe('servers that come and go', () => {
     })
   })
 
-  test('a packet above maxMessageBytes reaches only the clients of its server, and causes a diagnostic', async () => {
-    const [a, b] = await start({ messages: { maxMessageBytes: 4096 } })
+  test('a packet above maxPayloadBytes reaches only the clients of its server, and causes a diagnostic', async () => {
+    const [a, b] = await start({ messages: { maxPayloadBytes: 4096 } })
     const clients = [await site.connect(a), await site.connect(b)]
     a.emit('x', 'x'.repeat(5000))
     await site.advance(100)
@@ -89,8 +89,8 @@ describe('servers that come and go', () => {
     expect(site.diagnostics.map(({ kind }) => kind)).toContain('messages-lost')
   })
 
-  test('a burst beyond maxQueuedBytes causes a diagnostic on the sender and on the receivers', async () => {
-    const [a] = await start({ messages: { maxQueuedBytes: 4096 } })
+  test('a burst beyond maxUnconfirmedBytes causes a diagnostic on the sender and on the receivers', async () => {
+    const [a] = await start({ messages: { maxUnconfirmedBytes: 4096 } })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))
     await site.advance(100)
     expect(new Set(site.diagnostics.map(({ kind }) => kind))).toEqual(new Set(['messages-lost', 'messages-missed']))

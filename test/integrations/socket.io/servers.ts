@@ -27,7 +27,8 @@ export const startServer = async (
   options: Partial<ServerOptions> = {},
 ): Promise<Node> => {
   const gossip = createGossip({ cluster: 'sockets', name, seeds, ...pace })
-  const messages = await createMessages(gossip, { schema: { chat: t.string } }) // the adapter is exempt from it
+  const messages = createMessages(gossip, { schema: { chat: t.string } }) // the adapter is exempt from it
+  await gossip.start()
   const http = createServer()
   const io = new Server(http, { adapter: createAdapter(gossip, messages), ...options })
   await new Promise<void>((resolve) => http.listen(0, resolve))

@@ -32,7 +32,7 @@ export class Site {
     gossip.diagnostics$.subscribe(
       (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),
     )
-    const messages = await createMessages(gossip, limits)
+    const messages = createMessages(gossip, limits)
     const adapter = createAdapter(gossip, messages, { routeByRoom })
     const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
     if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))

@@ -46,9 +46,9 @@ describe('inside withCluster', () => {
     await new Promise((resolve) => timer(1).subscribe(resolve))
   })
 
-  test('a prepared cluster brings its messages along, and can be advanced again afterwards', async () => {
+  test('a prepared cluster brings its messages along, and can be advanced again afterwards', () => {
     const cluster = new SimulatedCluster()
-    const [a, b] = await Promise.all([createMessages(cluster.start('a')), createMessages(cluster.start('b'))])
+    const [a, b] = [createMessages(cluster.start('a')), createMessages(cluster.start('b'))]
     cluster.advanceBy(5000)
     withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
       timeline('                                                   -m---', { m: () => a.broadcast('chat', 'hello') })

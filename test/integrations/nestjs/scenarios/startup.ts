@@ -24,7 +24,7 @@ import { SimulatedCluster } from 'grapevine-rx/testing'
 
 export const slowProvider = async () => {
   const seed = await startSeed()
-  const seedMessages = await createMessages(seed)
+  const seedMessages = createMessages(seed)
   createPresence(seed).track('room', 'ada', {})
   seed.set('load', 1)
   const seen = { decorators: [] as string[], streams: [] as string[], afterStart: [] as string[] }

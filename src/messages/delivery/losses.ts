@@ -1,8 +1,9 @@
-import { type SchedulerLike, Subject, type Subscription } from 'rxjs'
-import type { Namespace, PeerName } from '../index.js'
-import { show } from '../lib/show.js'
+import { filter, type SchedulerLike, Subject, type Subscription, throttleTime } from 'rxjs'
+import type { Namespace, PeerName } from '../../index.js'
+import { inEmptyContext } from '../../lib/async-context.js'
+import { show } from '../../lib/show.js'
 import type { Parcel } from './queue.js'
-import type { Gap, LostMessage } from './types.js'
+import type { Gap, LostMessage } from '../types.js'
 
 /** Why messages were lost. */
 export type Cause = Pick<LostMessage, 'reason' | 'detail'>
@@ -31,8 +32,8 @@ export class Losses {
   readonly #gaps = new Subject<Gap>()
   readonly #unreported: LostMessage[] = []
   readonly #tallies = new Map<string, Tally>()
-  #timer: Subscription | undefined
-  #isClosed = false
+  readonly #tallied = new Subject<void>()
+  readonly #reports: Subscription
 
   readonly lost$ = this.#lost.asObservable()
   readonly gaps$ = this.#gaps.asObservable()
@@ -40,29 +41,38 @@ export class Losses {
   constructor(
     private readonly report: Namespace['report'],
     private readonly scheduler: SchedulerLike,
-  ) {}
+  ) {
+    const due$ = this.#tallied.pipe(
+      filter(() => this.#tallies.size > 0),
+      throttleTime(reportIntervalMs, scheduler, { leading: true, trailing: true }),
+    )
+    this.#reports = due$.subscribe(() => this.#reportTallies())
+  }
 
   /** This node gave up a parcel. Calls are left out: they end with an error. */
-  lost(peer: PeerName, { topic, isBroadcast }: Parcel, cause: Cause): void {
+  lost(peer: PeerName, { topic, isToMany }: Parcel, cause: Cause): void {
     if (topic === undefined) return
     // No subscriber runs during a `send`, because it may send again.
     if (this.#unreported.push({ peer, topic, ...cause }) === 1) this.scheduler.schedule(() => this.#emitLost())
     // In every deploy, broadcasts are on their way to processes that end.
-    if (isBroadcast && cause.reason === 'gone') return
+    if (isToMany && cause.reason === 'gone') return
     this.#tally('messages-lost', peer, 1, `${cause.detail}; ${advice[cause.reason]}`)
   }
 
-  /** A peer gave up messages for this node. */
-  missed(peer: PeerName, count: number): void {
-    this.#tally('messages-missed', peer, count, 'its diagnostics say why; subscribe to gaps$ to repair the effects')
-    this.#gaps.next({ peer, count })
+  /** Messages of a peer are missing. A gap that may be empty causes no diagnostic, because each crash causes one. */
+  missed({ peer, count }: Gap): void {
+    const explanation = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
+    if (peer !== undefined && count !== undefined) this.#tally('messages-missed', peer, count, explanation)
+    inEmptyContext(() => this.#gaps.next({ peer, count }))
+    this.#tallied.next()
   }
 
-  /** A message of a peer does not fit the schema. */
+  /** A message of a peer fails validation. */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     this.#lost.next({ peer, topic, reason: 'invalid', detail })
     this.#gaps.next({ peer, count: 1 })
+    this.#tallied.next()
   }
 
   delayed(peer: PeerName, detail: string): void {
@@ -74,7 +84,7 @@ export class Losses {
   }
 
   close(): void {
-    this.#isClosed = true
+    this.#reports.unsubscribe()
     this.#emitLost()
     this.#reportTallies()
     this.#lost.complete()
@@ -82,7 +92,8 @@ export class Losses {
   }
 
   #emitLost(): void {
-    for (const message of this.#unreported.splice(0)) this.#lost.next(message)
+    for (const message of this.#unreported.splice(0)) inEmptyContext(() => this.#lost.next(message))
+    this.#tallied.next()
   }
 
   #tally(kind: Tally['kind'], peer: PeerName, count: number, explanation: string): void {
@@ -90,15 +101,11 @@ export class Losses {
     const tally = this.#tallies.get(key)
     if (tally === undefined) this.#tallies.set(key, { kind, peer, explanation, count })
     else tally.count += count
-    this.#timer ??= this.scheduler.schedule(this.#reportTallies)
   }
 
-  readonly #reportTallies = (): void => {
+  #reportTallies(): void {
     const tallies = [...this.#tallies.values()]
     this.#tallies.clear()
-    this.#timer?.unsubscribe()
-    const isIdle = tallies.length === 0 || this.#isClosed
-    this.#timer = isIdle ? undefined : this.scheduler.schedule(this.#reportTallies, reportIntervalMs)
     for (const { kind, peer, count, explanation } of tallies) {
       const messages = count === 1 ? '1 message' : `${count} messages`
       const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`

@@ -1,12 +1,10 @@
 import { filter, type Observable, startWith, Subject, take } from 'rxjs'
-import { BoundedMap } from '../core/lib/bounded-map.js'
-import { type PeerName, ValueError } from '../index.js'
-import { messageOf } from '../lib/show.js'
-import { type Endpoint, maxRememberedEndpoints } from './directory.js'
+import { type PeerName, ValueError } from '../../index.js'
+import type { MessagesContext } from '../context.js'
 import { type Content, encode, type Encoded, frameOf } from './envelope.js'
-import type { MessagesContext } from './environment.js'
 import type { Cause } from './losses.js'
 import { Outgoing } from './outgoing.js'
+import type { Binaries } from './payload.js'
 import { type Entry, type Parcel, Queue } from './queue.js'
 
 /** What the outbox tells the node about a peer. */
@@ -19,12 +17,14 @@ export interface OutboxEvents {
   readonly ended: (peer: PeerName, detail: string) => void
 }
 
-const closed: Cause = { reason: 'gone', detail: 'the messages of this node are closed' }
+export const closed: Cause = { reason: 'gone', detail: 'the messages of this node are closed' }
 const abandoned: Cause = { reason: 'unreachable', detail: 'this node has ended while the peer counted as failed' }
 const gone: Cause = { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' }
 const failed: Cause = { reason: 'gone', detail: 'the peer has failed' }
-export const full: Cause = { reason: 'full', detail: 'the queue has reached "maxQueuedBytes" or "maxTotalQueuedBytes"' }
+export const full: Cause = { reason: 'full', detail: 'the queue has reached its share of "maxUnconfirmedBytes"' }
 
+/** The share of `maxUnconfirmedBytes` for a peer that has stopped confirming. Senders that can wait use half of that. */
+const stalledShare = 1 / 8
 const minBurstSends = 4
 
 /** The queues for all peers, and their limits. */
@@ -32,10 +32,9 @@ export class Outbox {
   readonly #senders = new Map<PeerName, Outgoing>()
   readonly #unflushed = new Set<Outgoing>()
   readonly #total = { bytes: 0 }
-  /** The endpoints whose queues have ended. One that returns after all, for example after it was forgotten, learns of the gap. */
-  readonly #former = new BoundedMap<string, true>(maxRememberedEndpoints)
   readonly #shrunk = new Subject<void>()
   #queues = 0
+  #broadcasts = 0
   #sendsInTurn = 0
   #wasBurst = false
   #isClosed = false
@@ -45,30 +44,36 @@ export class Outbox {
     private readonly events: OutboxEvents,
   ) {
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
-    context.directory.forgotten$.subscribe(({ endpointId }) => this.#former.delete(endpointId))
   }
 
-  /** Whether no live peer has anything left to confirm. */
-  get isFlushed(): boolean {
-    return [...this.#senders.values()].every(({ queue, endpoint }) => queue.isSettled || endpoint?.isAlive === false)
+  /** How many broadcasts this node has made. */
+  get broadcasts(): number {
+    return this.#broadcasts
   }
 
-  /** Returns a function that tells whether no live peer has anything left to confirm of what is queued now. */
-  mark(): () => boolean {
+  /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
+  whenConfirmed$(): Observable<unknown> {
     const marks = [...this.#senders.values()].map((sender) => ({ sender, isConfirmed: sender.queue.mark() }))
-    return () =>
+    return this.when$(() =>
       marks.every(
         ({ sender, isConfirmed }) => isConfirmed() || sender.isSuspended || sender.endpoint?.isAlive === false,
-      )
+      ),
+    )
   }
 
+  /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
   isFull(peer: PeerName): boolean {
-    return this.#isFilledTo(1, this.#senders.get(peer))
+    const sender = this.#senders.get(peer)
+    const maxBytes = this.context.maxUnconfirmedBytes
+    if (sender === undefined) return false
+    if (sender.isStalled && sender.queue.bytes >= stalledShare * maxBytes) return true
+    return this.#total.bytes >= maxBytes && sender.queue.bytes >= maxBytes / this.#senders.size
   }
 
-  /** Whether a sender that can wait should do so. Such senders leave half of the queue to those that cannot. */
+  /** Whether a sender that can wait should do so. */
   isBusy(peer: PeerName): boolean {
-    return this.#isFilledTo(0.5, this.#senders.get(peer))
+    const bytes = this.#senders.get(peer)?.queue.bytes ?? 0
+    return bytes >= (stalledShare / 2) * this.context.maxUnconfirmedBytes || this.isFull(peer)
   }
 
   isReconnecting(peer: PeerName): boolean {
@@ -80,37 +85,47 @@ export class Outbox {
     return this.#shrunk.pipe(startWith(undefined), filter(isReady), take(1))
   }
 
-  /** Encodes an envelope. Throws a `ValueError` if it cannot travel. */
-  pack(content: Content, isBroadcast = false): Parcel {
-    const encoded = encodeWithin(content, this.context.maxMessageBytes)
-    return { encoded, topic: content[0] === 'message' ? content[1] : undefined, isBroadcast, holders: 0 }
+  /** Encodes an envelope. Throws a `ValueError` if it is too large. */
+  pack(content: Content, binaries?: Binaries, isToMany = false): Parcel {
+    const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
+    if (encoded.bytes > maxBytes)
+      throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
+    return {
+      encoded,
+      kind: content[0],
+      topic: content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined,
+      isToMany,
+      holders: 0,
+    }
   }
 
   /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
   sendMessage(peers: Iterable<PeerName>, parcel: Parcel, isPaced: boolean): void {
-    const { losses } = this.context
+    const { losses, gossip } = this.context
     for (const peer of peers) {
       const sender = this.open(peer)
       if (sender === undefined) {
         losses.lost(peer, parcel, this.#isClosed ? closed : gone)
         continue
       }
-      if (sender.isSuspended || (!isPaced && this.#isFilledTo(1, sender))) {
-        sender.queue.addGap(1)
+      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.#broadcasts)
+      if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
+        sender.queue.count(parcel)
         losses.lost(peer, parcel, sender.isSuspended ? failed : full)
       } else sender.queue.add(parcel)
       this.#unflushed.add(sender)
     }
+    if (parcel.kind === 'broadcast') this.#broadcasts += 1
     this.#flushSoon()
   }
 
-  /** Queues an envelope of a call, whatever the limits. Returns `undefined` if the peer is gone. */
-  send(peer: PeerName, content: Content): Entry | undefined {
-    const parcel = this.pack(content)
+  /** Queues an envelope of a call, whatever the queue holds. Returns `undefined` if the peer is gone. Throws as `pack` does. */
+  send(peer: PeerName, content: Content, binaries?: Binaries): Entry | undefined {
+    const parcel = this.pack(content, binaries)
     const sender = this.open(peer)
     if (sender === undefined) return undefined
     const entry = sender.queue.add(parcel)
-    sender.resume() // a peer that wrongly counts as failed still gets its replies
+    sender.isSuspended = false // a peer that wrongly counts as failed still gets its replies
     this.#unflushed.add(sender)
     this.#flushSoon()
     return entry
@@ -128,39 +143,32 @@ export class Outbox {
   }
 
   #create(peer: PeerName): Outgoing | undefined {
-    const { directory, losses } = this.context
+    const { directory } = this.context
     const endpoint = directory.find(peer)
     if (this.#isClosed || (endpoint === undefined && directory.isDown(peer))) return undefined
     const sender: Outgoing = new Outgoing(peer, new Queue(this.#total), ++this.#queues, this.context, {
       confirmed: () => this.#shrunk.next(),
       disconnected: () => this.events.disconnected(peer),
-      delayed: (detail) => losses.delayed(peer, detail),
       timedOut: (detail) => this.#giveUp(sender, detail),
     })
     this.#senders.set(peer, sender)
-    if (endpoint !== undefined) this.#direct(sender, endpoint)
+    if (endpoint !== undefined) sender.follow(endpoint)
     return sender
   }
 
   #follow(peer: PeerName): void {
     const endpoint = this.context.directory.find(peer)
-    const sender = this.#senders.get(peer)
-    const before = sender?.endpoint
-    if (sender !== undefined) {
-      if (endpoint === undefined || (before ?? endpoint).endpointId !== endpoint.endpointId) this.#end(sender, gone)
-      else {
-        this.#direct(sender, endpoint)
-        if (before?.isAlive !== false && !endpoint.isAlive) this.events.interrupted(peer, failed.detail)
-      }
-    }
-    // A failed peer needs a queue, too: if it is forgotten, the end of its queue records the gap.
-    if (endpoint !== undefined && (!endpoint.isAlive || this.#former.has(endpoint.endpointId))) this.open(peer)
-  }
-
-  #direct(sender: Outgoing, endpoint: Endpoint): void {
-    if (this.#former.delete(endpoint.endpointId)) sender.queue.addGap(1)
-    sender.follow(endpoint)
-    sender.flush()
+    const known = this.#senders.get(peer)
+    const before = known?.endpoint
+    if (known !== undefined && (before ?? endpoint)?.endpointId !== endpoint?.endpointId) this.#end(known, gone)
+    else if (known !== undefined && endpoint !== undefined) {
+      known.follow(endpoint)
+      if (before?.isAlive !== false && !endpoint.isAlive) this.events.interrupted(peer, failed.detail)
+      this.#shrunk.next()
+    } else if (known !== undefined && this.context.directory.isDown(peer)) this.#end(known, gone)
+    // A peer learns at once of the broadcasts that it was not sent, because no further message may follow.
+    if (endpoint?.isAlive === true && this.#broadcasts > 0) this.open(peer)?.queue.catchUp(this.#broadcasts)
+    this.#senders.get(peer)?.flush()
   }
 
   #giveUp(sender: Outgoing, detail: string): void {
@@ -168,26 +176,19 @@ export class Outbox {
     if (endpoint === undefined) return this.#end(sender, { reason: 'gone', detail })
     for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, { reason: 'unreachable', detail })
     this.events.interrupted(peer, detail)
-    if (!endpoint.isAlive) sender.suspend()
+    sender.isSuspended = !endpoint.isAlive
+    if (sender.isSuspended) sender.stop()
+    else sender.flush()
     this.#shrunk.next()
   }
 
   #end(sender: Outgoing, cause: Cause): void {
-    const { peer, queue, endpoint } = sender
-    this.#senders.delete(peer)
-    sender.suspend()
-    if (endpoint !== undefined) this.#former.set(endpoint.endpointId, true)
-    for (const parcel of queue.dropAll()) this.context.losses.lost(peer, parcel, cause)
-    this.events.ended(peer, cause.detail)
+    this.#senders.delete(sender.peer)
+    sender.isSuspended = true
+    sender.stop()
+    for (const parcel of sender.queue.dropAll()) this.context.losses.lost(sender.peer, parcel, cause)
+    this.events.ended(sender.peer, cause.detail)
     this.#shrunk.next()
-  }
-
-  /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
-  #isFilledTo(fraction: number, sender: Outgoing | undefined): boolean {
-    const bytes = sender?.queue.bytes ?? 0
-    const maxTotalBytes = fraction * this.context.maxTotalQueuedBytes
-    if (bytes >= fraction * this.context.maxQueuedBytes) return true
-    return this.#total.bytes >= maxTotalBytes && bytes >= maxTotalBytes / this.#senders.size
   }
 
   /**
@@ -223,15 +224,4 @@ const sharedFrames = (): typeof frameOf => {
     byFirstEnvelope.set(envelopes[0], { envelopes, frame })
     return frame
   }
-}
-
-const encodeWithin = (content: Content, maxBytes: number): Encoded => {
-  let encoded: Encoded
-  try {
-    encoded = encode(content)
-  } catch (cause) {
-    throw new ValueError(`cannot send this value: ${messageOf(cause)}`, { cause })
-  }
-  if (encoded.bytes <= maxBytes) return encoded
-  throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxMessageBytes" is ${maxBytes}`)
 }

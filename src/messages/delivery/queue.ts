@@ -1,11 +1,13 @@
-import { encode, type Encoded, fullFrameBytes } from './envelope.js'
+import { encode, type Content, type Encoded, fullFrameBytes } from './envelope.js'
 
 /** An encoded envelope. The queues of all peers share the parcel of a broadcast. */
 export interface Parcel {
   readonly encoded: Encoded
+  readonly kind: Content[0]
   /** The topic of a message; `undefined` for the envelopes of calls. */
   readonly topic: string | undefined
-  readonly isBroadcast: boolean
+  /** Whether the message goes to all peers, or to a list of them. */
+  readonly isToMany: boolean
   /** How many queues hold it. */
   holders: number
 }
@@ -15,6 +17,7 @@ export interface Entry {
   readonly queue: Queue
   readonly number: number
   readonly messagesBefore: number
+  readonly broadcastsBefore: number
   /** `undefined` once it is confirmed or dropped. */
   parcel: Parcel | undefined
   /** While this is `false`, the peer has certainly not seen the envelope. */
@@ -28,13 +31,15 @@ const overheadBytes = 100
  * The envelopes that one endpoint has not confirmed yet.
  *
  * Each envelope takes the next number, even if it is dropped. Where numbers are missing, the queue writes a `skip`, from which the
- * receiver computes how many messages it has missed.
+ * receiver computes how many messages it has missed. Broadcasts count from the start of the sender, so the receiver also learns of those
+ * that were never queued for it.
  */
 export class Queue {
   bytes = 0
   #entries: Entry[] = []
   #nextNumber = 0
   #messages = 0
+  #broadcasts = 0
   #confirmedNumber = 0
   /** The number that the receiver expects next on the current connection, and the index of the next entry to write. */
   #writtenNumber = 0
@@ -55,19 +60,34 @@ export class Queue {
   }
 
   add(parcel: Parcel): Entry {
-    const entry = { queue: this, number: this.#nextNumber++, messagesBefore: this.#messages, parcel, wasWritten: false }
+    const entry = {
+      queue: this,
+      number: this.#nextNumber,
+      messagesBefore: this.#messages,
+      broadcastsBefore: this.#broadcasts,
+      parcel,
+      wasWritten: false,
+    }
+    this.count(parcel)
     const bytes = parcel.encoded.bytes + overheadBytes
     this.#entries.push(entry)
     this.bytes += bytes
     if (parcel.holders++ === 0) this.total.bytes += bytes
-    if (parcel.topic !== undefined) this.#messages += 1
     return entry
   }
 
-  /** Records messages that were lost before they entered the queue. */
-  addGap(messages: number): void {
+  /** Gives a parcel its number. Without an entry, it becomes a gap. */
+  count({ kind }: Parcel): void {
     this.#nextNumber += 1
-    this.#messages += messages
+    if (kind === 'message') this.#messages += 1
+    if (kind === 'broadcast') this.#broadcasts += 1
+  }
+
+  /** Records a gap if the sender has made more broadcasts than this queue has counted. */
+  catchUp(broadcasts: number): void {
+    if (broadcasts <= this.#broadcasts) return
+    this.#nextNumber += 1
+    this.#broadcasts = broadcasts
   }
 
   /** Frees an entry, so that it is never written again. */
@@ -121,13 +141,14 @@ export class Queue {
       if (entry === undefined) {
         // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
         if (this.#writtenNumber <= this.#confirmedNumber)
-          push(encode(['skip', this.#nextNumber, this.#messages]), this.#nextNumber)
+          push(encode(['skip', this.#nextNumber, this.#messages, this.#broadcasts]), this.#nextNumber)
         break
       }
       this.#writtenEntries += 1
       if (entry.parcel === undefined) continue
-      if (entry.number > this.#writtenNumber) push(encode(['skip', entry.number, entry.messagesBefore]), entry.number)
-      push(entry.parcel.encoded, entry.number + 1)
+      const { number, messagesBefore, broadcastsBefore } = entry
+      if (number > this.#writtenNumber) push(encode(['skip', number, messagesBefore, broadcastsBefore]), number)
+      push(entry.parcel.encoded, number + 1)
       entry.wasWritten = true
     }
     return frame

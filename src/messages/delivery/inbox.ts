@@ -1,11 +1,12 @@
-import type { Subscription } from 'rxjs'
-import { isDialable } from '../core/lib/address.js'
-import { BoundedMap } from '../core/lib/bounded-map.js'
-import type { PeerName } from '../index.js'
-import type { Channel, ChannelEvents } from '../network/channels/channel.js'
+import { Subject, type Subscription } from 'rxjs'
+import { isDialable } from '../../core/lib/address.js'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { PeerName } from '../../index.js'
+import { inEmptyContext } from '../../lib/async-context.js'
+import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
-import { type Content, encode, type Envelope, envelopesIn, frameOf, fullFrameBytes } from './envelope.js'
-import type { MessagesContext } from './environment.js'
+import { type Content, encode, type Envelope, envelopesIn, frameOf, fullFrameBytes, type Skip } from './envelope.js'
+import type { MessagesContext } from '../context.js'
 
 /** What the inbox tells the node. */
 export interface InboxEvents {
@@ -16,9 +17,11 @@ export interface InboxEvents {
 
 /** How far this node has read the queue of a sender. It outlives the connections. */
 interface Progress {
-  readonly queueId: number
+  queueId: number
   nextNumber: number
   messages: number
+  /** The broadcasts that have arrived, were reported as a gap, or came before this node was ready. They count across queues. */
+  broadcasts: number
 }
 
 interface SendingEndpoint {
@@ -51,12 +54,29 @@ const confirmAfterMs = 50
 export class Inbox {
   readonly #open = new Set<Connection>()
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
+  readonly #skipped = new Subject<void>()
+
+  /** Emits when a sender has told the number of its broadcasts. */
+  readonly skipped$ = this.#skipped.asObservable()
+  /** Until the node is ready, it expects no broadcasts, and so misses none. */
+  isReady = false
 
   constructor(
     private readonly context: MessagesContext,
     private readonly events: InboxEvents,
-  ) {
-    context.directory.forgotten$.subscribe(({ peer, endpointId }) => this.#progress.delete(keyOf(peer, endpointId)))
+  ) {}
+
+  /** How many broadcasts of an endpoint are accounted for. */
+  broadcastsOf(peer: PeerName, endpointId: string): number {
+    return this.#progress.get(keyOf(peer, endpointId))?.broadcasts ?? 0
+  }
+
+  /** Takes the number of the broadcasts that an endpoint has made so far. Returns how many of them this node has newly missed. */
+  settleBroadcasts(peer: PeerName, endpointId: string, broadcasts: number): number {
+    const progress = this.#progressOf(keyOf(peer, endpointId))
+    const missed = Math.max(0, broadcasts - progress.broadcasts)
+    progress.broadcasts += missed
+    return this.isReady ? missed : 0
   }
 
   accept(channel: Channel): ChannelEvents {
@@ -88,7 +108,7 @@ export class Inbox {
     const isCurrent = directory.find(channel.peer)?.endpointId === sender.endpoint.endpointId
     connection.unconfirmedBytes += frame.length
     for (const envelope of envelopes) {
-      this.#take(channel.peer, sender.progress, envelope, isCurrent)
+      inEmptyContext(() => this.#take(channel.peer, sender, envelope, isCurrent))
       if (!this.#open.has(connection)) return // a subscriber has closed the node
     }
     if (connection.unconfirmedBytes >= fullFrameBytes) this.#confirm(connection)
@@ -96,22 +116,29 @@ export class Inbox {
   }
 
   /** The last messages of an endpoint that has ended still count. Its calls do not: their replies would reach its successor. */
-  #take(peer: PeerName, progress: Progress, envelope: Envelope | undefined, isCurrent: boolean): void {
+  #take(peer: PeerName, sender: SendingEndpoint, envelope: Envelope | undefined, isCurrent: boolean): void {
     if (envelope?.[0] === 'hello' || envelope?.[0] === 'confirm') throw new Error(`an unexpected ${envelope[0]}`)
-    if (envelope?.[0] === 'skip') return this.#skip(peer, progress, envelope[1], envelope[2])
-    progress.nextNumber += 1
-    if (envelope === undefined) return
-    const isMessage = envelope[0] === 'message'
-    if (isMessage) progress.messages += 1
-    if (isMessage || isCurrent) this.events.received(peer, envelope)
+    if (envelope?.[0] === 'skip') return this.#skip(peer, sender, envelope)
+    sender.progress.nextNumber += 1
+    if (envelope?.[0] === 'message') sender.progress.messages += 1
+    else if (envelope?.[0] === 'broadcast') sender.progress.broadcasts += 1
+    else if (envelope === undefined || !isCurrent) return
+    this.events.received(peer, envelope)
   }
 
-  #skip(peer: PeerName, progress: Progress, number: number, messagesBefore: number): void {
+  #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, [, number, messages, broadcasts]: Skip): void {
     if (number < progress.nextNumber) throw new Error('a skip must not go backwards')
-    const missed = messagesBefore - progress.messages
-    progress.nextNumber = number
-    progress.messages = messagesBefore
-    if (missed > 0) this.context.losses.missed(peer, missed)
+    const count = messages - progress.messages + this.settleBroadcasts(peer, endpoint.endpointId, broadcasts)
+    Object.assign(progress, { nextNumber: number, messages })
+    if (count > 0) this.context.losses.missed({ peer, count })
+    this.#skipped.next()
+  }
+
+  #progressOf(key: string): Progress {
+    const open = [...this.#open].find(({ sender }) => sender?.key === key)?.sender?.progress
+    const progress = open ?? this.#progress.get(key) ?? { queueId: 0, nextNumber: 0, messages: 0, broadcasts: 0 }
+    this.#progress.set(key, progress)
+    return progress
   }
 
   #greet(connection: Connection, hello: Envelope | undefined): void {
@@ -122,15 +149,18 @@ export class Inbox {
     const { peer } = connection.channel
     const key = keyOf(peer, endpointId)
     for (const other of this.#open) if (other.sender?.key === key) this.#end(other)
-    const known = this.#progress.get(key)
-    if (to !== directory.endpointId || queueId < (known?.queueId ?? 0)) return this.#end(connection)
+    const progress = this.#progressOf(key)
+    if (to !== directory.endpointId || queueId < progress.queueId) return this.#end(connection)
 
-    const progress = known?.queueId === queueId ? known : { queueId, nextNumber: 0, messages: 0 }
+    const wasDiscarded = progress.queueId > 0 && queueId > progress.queueId
+    if (queueId > progress.queueId) Object.assign(progress, { queueId, nextNumber: 0, messages: 0 })
     const endpoint = { endpointId, address: { host, port }, isAlive: true }
     connection.sender = { key, endpoint, progress }
     directory.connected(peer, endpoint)
     this.#confirm(connection)
-    if (known !== undefined && known !== progress) this.events.interrupted(peer, 'the peer had given up this node')
+    if (!wasDiscarded) return
+    this.events.interrupted(peer, 'the peer had given up this node')
+    this.context.losses.missed({ peer, count: undefined })
   }
 
   #confirm(connection: Connection): void {

@@ -1,0 +1,90 @@
+/**
+ * The gaps that no sender can announce over a connection, because it has ended or is out of reach. The receiver derives them from
+ * gossip. A sender that says goodbye publishes the number of its broadcasts, so a calm deploy causes no gap.
+ */
+import {
+  EMPTY,
+  filter,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  of,
+  startWith,
+  switchMap,
+  take,
+  takeUntil,
+  timeInterval,
+  timer,
+} from 'rxjs'
+import { filterMap } from '../../core/lib/operators.js'
+import type { MessagesContext } from '../context.js'
+import type { Gap } from '../types.js'
+import { hasSaidGoodbye, type SightingChange } from './directory.js'
+import type { Inbox } from './inbox.js'
+
+/** Gossip may tell of a sender's end before its last frames arrive. If they take even longer, the gap is needless, and harms nothing. */
+const lastFramesMs = 3000
+
+/**
+ * @param longAbsenceMs A node that is cut off for less time learns of all senders that have started and ended meanwhile.
+ */
+export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenceMs: number): Observable<Gap> => {
+  const { gossip, directory, scheduler } = context
+  const lastFrames$ = timer(lastFramesMs, scheduler)
+
+  const afterGoodbye$ = ({ peer, now }: SightingChange): Observable<Gap> => {
+    if (now?.listing === undefined || !hasSaidGoodbye(now)) return EMPTY
+    const { endpointId, broadcasts } = now.listing
+    return lastFrames$.pipe(
+      filterMap(() => {
+        // The final number may arrive after the goodbye.
+        const latest = directory.sightings.get(peer)?.listing
+        const final = latest?.endpointId === endpointId ? latest.broadcasts : broadcasts
+        const count = final === null ? undefined : inbox.settleBroadcasts(peer, endpointId, final)
+        return count === 0 ? undefined : { peer, count }
+      }),
+    )
+  }
+
+  const withoutGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
+    if (before === undefined || hasSaidGoodbye(before)) return EMPTY
+    const endpointId = before.listing?.endpointId
+    if (now?.generation === before.generation && (endpointId ?? now.listing?.endpointId) === now.listing?.endpointId)
+      return EMPTY
+    // A process keeps its endpoint when it only raises its generation.
+    const hasEnded = (): boolean =>
+      endpointId === undefined || directory.find(peer)?.endpointId !== endpointId || directory.isDown(peer)
+    return lastFrames$.pipe(
+      filter(hasEnded),
+      map(() => ({ peer, count: undefined })),
+    )
+  }
+
+  const duringFailure$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
+    if (now?.status !== 'failed' || before?.status === 'failed' || hasSaidGoodbye(now)) return EMPTY
+    const end$ = directory.sighted$.pipe(
+      filter((next) => next.peer === peer && next.now?.status !== 'failed'),
+      take(1),
+    )
+    const return$ = end$.pipe(filter((next) => next.now?.generation === now.generation))
+    return timer(longAbsenceMs, scheduler).pipe(
+      takeUntil(end$),
+      switchMap(() => return$.pipe(startWith(undefined))),
+      map(() => ({ peer, count: undefined })),
+    )
+  }
+
+  const ownPauses$ = gossip.heartbeats$.pipe(
+    timeInterval(scheduler),
+    filter(({ interval }) => interval >= longAbsenceMs),
+    map(() => ({ peer: undefined, count: undefined })),
+  )
+  const failedAlready$ = of(...directory.sightings).pipe(
+    mergeMap(([peer, now]) => duringFailure$({ peer, before: undefined, now })),
+  )
+  const changes$ = directory.sighted$.pipe(
+    mergeMap((change) => merge(afterGoodbye$(change), withoutGoodbye$(change), duringFailure$(change))),
+  )
+  return merge(ownPauses$, failedAlready$, changes$)
+}

@@ -1,0 +1,221 @@
+import { BehaviorSubject, filter, merge, type SchedulerLike, Subject, Subscription, tap, timer } from 'rxjs'
+import { isSameAddress } from '../../core/lib/address.js'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { Address, Gossip, Namespace, Peer, PeerName } from '../../index.js'
+import { isCount, isEndpointId } from './envelope.js'
+
+/** One result of `createMessages` in some process. */
+export interface Endpoint {
+  /** Random. Another process may get the same name later, and a running process may get another address or generation. */
+  readonly endpointId: string
+  readonly address: Address
+  /** `false` while the peer counts as failed. It may still recover. */
+  readonly isAlive: boolean
+}
+
+/** What a node publishes about its endpoint. */
+export type Listing = {
+  readonly endpointId: string
+  /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
+  readonly broadcasts: number | null
+  readonly isClosed: boolean
+}
+
+/** What gossip says about a peer at one moment. */
+export interface Sighting extends Peer {
+  readonly listing: Listing | undefined
+}
+
+/** `before` is `undefined` for a new peer, and `now` for one that gossip has forgotten. */
+export interface SightingChange {
+  readonly peer: PeerName
+  readonly before: Sighting | undefined
+  readonly now: Sighting | undefined
+}
+
+/** Bounds what a node remembers of endpoints that may be gone. */
+export const maxRememberedEndpoints = 1000
+
+const listingKey = 'endpoint'
+const topicKey = (topic: string): string => `answers/${topic}`
+
+/** An endpoint is gone when neither gossip nor a connection has shown it for this long. */
+const unlistedTimeoutMs = 10_000
+
+export const hasSaidGoodbye = (peer: Sighting | undefined): boolean =>
+  peer?.status === 'left' || peer?.listing?.isClosed === true
+
+/** Which peers take messages, and which topics they answer. Gossip spreads both. A peer that connects also introduces itself. */
+export class Directory {
+  readonly endpointId: string = crypto.randomUUID()
+  readonly sightings = new Map<PeerName, Sighting>()
+  readonly #listed = new Map<PeerName, Endpoint>()
+  /** Endpoints that have connected before gossip lists them. */
+  readonly #introduced = new Map<PeerName, Endpoint>()
+  /** Endpoints that gossip has shown to be closed or replaced. Their last connections must not bring them back. */
+  readonly #ended = new BoundedMap<string, true>(maxRememberedEndpoints)
+  readonly #answerersByTopic = new BoundedMap<string, readonly PeerName[]>(1000)
+  readonly #live = new BehaviorSubject<ReadonlySet<PeerName>>(new Set())
+  readonly #changes = new Subject<PeerName>()
+  readonly #sighted = new Subject<SightingChange>()
+  readonly #subscriptions = new Subscription()
+
+  readonly peers$ = this.#live.asObservable()
+  /** Emits a name when `find` may give another result for it. */
+  readonly changes$ = this.#changes.asObservable()
+  readonly sighted$ = this.#sighted.asObservable()
+
+  constructor(
+    private readonly gossip: Gossip,
+    private readonly keys: Namespace,
+    private readonly scheduler: SchedulerLike,
+  ) {}
+
+  /** Follows the other endpoints. */
+  start(): void {
+    const { gossip, keys, sightings } = this
+    const listings$ = keys.updates$.pipe(tap(({ peer, key }) => key === listingKey && this.#update([peer])))
+    const peers$ = gossip.peers$.pipe(tap((peers) => this.#update(new Set([...sightings.keys(), ...peers.keys()]))))
+    this.#subscriptions.add(merge(listings$, peers$, gossip.status$).subscribe(() => this.#answerersByTopic.clear()))
+  }
+
+  publish(broadcasts: number | null, isClosed = false): void {
+    if (this.#canWrite)
+      this.keys.set(listingKey, { endpointId: this.endpointId, broadcasts, isClosed } satisfies Listing)
+  }
+
+  /** The receivers of a broadcast. They include failed peers. */
+  get receivers(): Iterable<PeerName> {
+    const listed = this.#listed.keys()
+    return this.#introduced.size === 0 ? listed : new Set([...listed, ...this.#introduced.keys()])
+  }
+
+  get livePeers(): ReadonlySet<PeerName> {
+    return this.#live.value
+  }
+
+  find(peer: PeerName): Endpoint | undefined {
+    const { gossip, endpointId } = this
+    if (peer === gossip.name) return { endpointId, address: gossip.address, isAlive: true }
+    return this.#introduced.get(peer) ?? this.#listed.get(peer)
+  }
+
+  /** Whether the peer has left, failed or closed its messages. An unknown peer is not down: it may just have joined. */
+  isDown(peer: PeerName): boolean {
+    const endpoint = this.find(peer)
+    const sighting = this.sightings.get(peer)
+    return endpoint === undefined ? hasSaidGoodbye(sighting) || sighting?.status === 'failed' : !endpoint.isAlive
+  }
+
+  /** The ready nodes that answer requests about a topic. If there is none, a node that starts or drains still answers itself. */
+  answerers(topic: string): readonly PeerName[] {
+    const cached = this.#answerersByTopic.get(topic)
+    if (cached !== undefined) return cached
+    const { gossip, keys } = this
+    const key = topicKey(topic)
+    const names = [...this.livePeers].filter(
+      (peer) => keys.value(peer, key) === true && gossip.peers.get(peer)?.isReady,
+    )
+    if ((gossip.status.kind === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
+    this.#answerersByTopic.set(topic, names)
+    return names
+  }
+
+  /** Publishes that this node answers a topic. Returns a function that withdraws it. */
+  offer(topic: string): () => void {
+    this.keys.set(topicKey(topic), true)
+    this.#answerersByTopic.delete(topic)
+    return () => {
+      if (this.#canWrite) this.keys.delete(topicKey(topic))
+      this.#answerersByTopic.delete(topic)
+    }
+  }
+
+  /** An endpoint has an open connection to this node. */
+  connected(peer: PeerName, endpoint: Endpoint): void {
+    if (peer === this.gossip.name || this.#ended.has(endpoint.endpointId)) return
+    if (endpoint.endpointId === this.#listed.get(peer)?.endpointId) this.#introduced.delete(peer)
+    else this.#introduced.set(peer, { ...endpoint })
+    this.#changes.next(peer)
+    this.#updateLive()
+  }
+
+  disconnected(peer: PeerName, { endpointId }: Endpoint): void {
+    if (this.#introduced.get(peer)?.endpointId === endpointId) this.#removeLater(this.#introduced, peer)
+  }
+
+  close(): void {
+    this.#subscriptions.unsubscribe()
+    this.#live.next(new Set())
+    this.#live.complete()
+  }
+
+  get #canWrite(): boolean {
+    return this.gossip.status.kind !== 'stopped'
+  }
+
+  #update(names: Iterable<PeerName>): void {
+    for (const peer of names) {
+      const [before, member] = [this.sightings.get(peer), this.gossip.peers.get(peer)]
+      const now = member && { ...member, listing: readListing(this.keys.value(peer, listingKey)) }
+      if (isSameSighting(before, now)) continue
+      if (now === undefined) this.sightings.delete(peer)
+      else this.sightings.set(peer, now)
+      this.#list(peer, now)
+      this.#changes.next(peer)
+      this.#sighted.next({ peer, before, now })
+    }
+    this.#updateLive()
+  }
+
+  #updateLive(): void {
+    const live = [...this.receivers].filter((peer) => this.find(peer)?.isAlive)
+    const { livePeers } = this
+    if (live.length !== livePeers.size || live.some((peer) => !livePeers.has(peer))) this.#live.next(new Set(live))
+  }
+
+  #list(peer: PeerName, sighting: Sighting | undefined): void {
+    const before = this.#listed.get(peer)
+    const endpointId = sighting?.listing?.endpointId
+    if (sighting === undefined) this.#listed.delete(peer)
+    else if (hasSaidGoodbye(sighting)) {
+      for (const id of [before?.endpointId, endpointId]) if (id !== undefined) this.#ended.set(id, true)
+      if (this.#introduced.get(peer)?.endpointId === endpointId) this.#introduced.delete(peer)
+      this.#listed.delete(peer)
+    } else if (endpointId !== undefined) {
+      if (endpointId !== before?.endpointId) this.#introduced.delete(peer)
+      if (before !== undefined && endpointId !== before.endpointId) this.#ended.set(before.endpointId, true)
+      this.#listed.set(peer, { endpointId, address: sighting.address, isAlive: sighting.status === 'alive' })
+    } else if (before !== undefined) {
+      // A new generation begins without values. Only its endpoint id will show whether the process is a new one.
+      this.#listed.set(peer, { ...before, isAlive: false })
+      this.#removeLater(this.#listed, peer)
+    }
+  }
+
+  /** Removes the current endpoint of a peer, unless another one takes its place in time. */
+  #removeLater(endpoints: Map<PeerName, Endpoint>, peer: PeerName): void {
+    const endpoint = endpoints.get(peer)
+    const expired$ = timer(unlistedTimeoutMs, this.scheduler).pipe(filter(() => endpoints.get(peer) === endpoint))
+    this.#subscriptions.add(
+      expired$.subscribe(() => {
+        endpoints.delete(peer)
+        this.#changes.next(peer)
+        this.#updateLive()
+      }),
+    )
+  }
+}
+
+const readListing = (json: unknown): Listing | undefined => {
+  const { endpointId, broadcasts } = Object(json) as Partial<Listing>
+  return isEndpointId(endpointId) && (broadcasts === null || isCount(broadcasts)) ? (json as Listing) : undefined
+}
+
+const isSameSighting = (a: Sighting | undefined, b: Sighting | undefined): boolean =>
+  a === undefined || b === undefined
+    ? a === b
+    : a.listing === b.listing &&
+      a.status === b.status &&
+      a.generation === b.generation &&
+      isSameAddress(a.address, b.address)

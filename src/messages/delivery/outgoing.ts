@@ -1,0 +1,213 @@
+import {
+  BehaviorSubject,
+  distinctUntilChanged,
+  EMPTY,
+  filter,
+  interval,
+  Observable,
+  repeat,
+  Subject,
+  type Subscription,
+  switchMap,
+  timer,
+} from 'rxjs'
+import { isSameAddress } from '../../core/lib/address.js'
+import { Backoff } from '../../core/lib/pacing.js'
+import type { PeerName } from '../../index.js'
+import type { Channel } from '../../network/channels/channel.js'
+import type { MessagesContext } from '../context.js'
+import type { Endpoint } from './directory.js'
+import { encode, envelopesIn, frameOf } from './envelope.js'
+import type { Queue } from './queue.js'
+
+/** What a sender tells the outbox. */
+export interface OutgoingEvents {
+  readonly confirmed: () => void
+  /** A connection has ended or could not be opened. */
+  readonly disconnected: () => void
+  /** The peer has confirmed nothing for `giveUpAfterMs`, or has no endpoint after `endpointTimeoutMs`. */
+  readonly timedOut: (detail: string) => void
+}
+
+/** Timeouts count ticks, so a pause of this process counts as one tick at most. */
+const tickMs = 1000
+/** Gossip spreads the endpoint of a new peer well within this time. */
+const endpointTimeoutMs = 3000
+const warnAfterMs = 10_000
+/** An interruption of 30 s, and time to connect again after it. */
+const giveUpAfterMs = 45_000
+const idleTimeoutMs = 10_000
+/** A connection without confirmations is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
+const stallTimeoutMs = 3000
+/** The receiver confirms whole frames only, so a long frame gets the time that it needs at this rate. */
+const slowLinkBytesPerMs = 250
+const maxStallTimeoutMs = 35_000
+const firstRedialMs = 25
+const maxRedialMs = 1000
+
+interface Connection {
+  readonly channel: Channel
+  /** `greeting` lasts until the receiver has said where to resume. */
+  state: 'greeting' | 'ready' | 'congested'
+  silentMs: number
+  /** Of the frames that were written since the queue was last empty. */
+  longestFrameBytes: number
+}
+
+/** Delivers one queue to one endpoint, over as many connections as that takes. It has no connection and no timer while it is idle. */
+export class Outgoing {
+  /** The peer has failed and its queue was given up. Further messages are lost at once. */
+  isSuspended = false
+  readonly #endpoints = new BehaviorSubject<Endpoint | undefined>(undefined)
+  readonly #ticks = new Subject<unknown>()
+  #delivery: Subscription | undefined
+  #connection: Connection | undefined
+  /** These four describe the time since the last new confirmation. */
+  readonly #backoff = new Backoff(firstRedialMs, maxRedialMs)
+  #waitedMs = 0
+  #idleMs = 0
+  #lastFailure: string | undefined
+
+  constructor(
+    readonly peer: PeerName,
+    readonly queue: Queue,
+    private readonly queueId: number,
+    private readonly context: MessagesContext,
+    private readonly events: OutgoingEvents,
+  ) {}
+
+  /** `undefined` until the directory knows the peer. */
+  get endpoint(): Endpoint | undefined {
+    return this.#endpoints.value
+  }
+
+  get isReconnecting(): boolean {
+    return this.#lastFailure !== undefined && !this.queue.isSettled
+  }
+
+  /** Whether the peer has confirmed nothing for a whole tick. */
+  get isStalled(): boolean {
+    return this.#waitedMs > tickMs
+  }
+
+  /** Takes the current address and status of the endpoint. */
+  follow(endpoint: Endpoint): void {
+    if (endpoint.isAlive) this.isSuspended = false
+    if (!endpoint.isAlive && this.queue.isSettled) this.stop()
+    this.#endpoints.next(endpoint)
+  }
+
+  /** Writes what waits, and connects if necessary. */
+  flush(toFrame = frameOf): void {
+    if (this.queue.isSettled || this.isSuspended) return
+    if (this.#delivery?.closed !== false) return this.#start()
+    const connection = this.#connection
+    while (connection?.state === 'ready') {
+      const envelopes = this.queue.nextFrame()
+      if (envelopes.length === 0) return
+      const frame = toFrame(envelopes)
+      connection.longestFrameBytes = Math.max(connection.longestFrameBytes, frame.length)
+      if (!connection.channel.write(frame)) connection.state = 'congested'
+    }
+  }
+
+  /** Releases the connection and all timers. */
+  stop(): void {
+    this.#delivery?.unsubscribe()
+    this.#waitedMs = this.#idleMs = 0
+  }
+
+  #start(): void {
+    const { scheduler } = this.context
+    const redial = (): Observable<unknown> => timer(this.#backoff.failed(scheduler.now()), scheduler)
+    const connections$ = this.#endpoints.pipe(
+      distinctUntilChanged(isSameRoute),
+      switchMap((endpoint) =>
+        endpoint === undefined ? EMPTY : this.#connect$(endpoint).pipe(repeat({ delay: redial })),
+      ),
+    )
+    this.#delivery = interval(tickMs, scheduler).subscribe(() => this.#tick())
+    this.#delivery.add(connections$.subscribe())
+  }
+
+  /** One connection. Completes when it has closed or stalled. */
+  #connect$({ endpointId, address }: Endpoint): Observable<never> {
+    const { connect, directory, gossip } = this.context
+    return new Observable((subscriber) => {
+      const closed = (detail: string): void => {
+        this.#lastFailure = detail
+        if (this.queue.isSettled) this.stop()
+        subscriber.complete()
+        this.events.disconnected()
+      }
+      const channel = connect(this.peer, address, {
+        opened: () => {
+          const { host, port } = gossip.address
+          channel.write(frameOf([encode(['hello', directory.endpointId, endpointId, this.queueId, host, port])]))
+          this.#connection = connection
+          subscriber.add(this.#ticks.pipe(filter(() => hasStalled(connection))).subscribe(() => closed('no reply')))
+        },
+        received: (frame) => {
+          for (const envelope of envelopesIn(frame))
+            if (envelope?.[0] === 'confirm') this.#confirm(connection, envelope[1])
+        },
+        drained: () => {
+          if (connection.state === 'congested') connection.state = 'ready'
+          this.flush()
+        },
+        closed,
+      })
+      const connection: Connection = { channel, state: 'greeting', silentMs: 0, longestFrameBytes: 0 }
+      return () => {
+        this.#connection = undefined
+        channel.destroy()
+      }
+    })
+  }
+
+  #confirm(connection: Connection, number: number): void {
+    if (this.queue.confirm(number)) {
+      this.#waitedMs = this.#idleMs = 0
+      this.#backoff.succeeded()
+      this.#lastFailure = undefined
+    }
+    connection.silentMs = 0
+    if (this.queue.isSettled) connection.longestFrameBytes = 0
+    if (connection.state === 'greeting') {
+      connection.state = 'ready'
+      this.queue.rewind(number)
+    }
+    this.flush()
+    this.events.confirmed()
+  }
+
+  #tick(): void {
+    if (this.queue.isSettled) {
+      this.#idleMs += tickMs
+      if (this.#idleMs >= idleTimeoutMs) this.stop()
+      return
+    }
+    this.#waitedMs += tickMs
+    const { peer, endpoint } = this
+    const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
+    if (this.#waitedMs >= (endpoint === undefined ? endpointTimeoutMs : giveUpAfterMs)) {
+      this.stop()
+      return this.events.timedOut(endpoint === undefined ? 'no live peer of this name takes messages' : detail)
+    }
+    if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
+    this.#ticks.next(undefined)
+  }
+}
+
+/** The requests to a failed peer have failed, so its socket must not deliver them later. A recovered peer is dialled at once. */
+const isSameRoute = (a: Endpoint | undefined, b: Endpoint | undefined): boolean =>
+  a !== undefined && a.isAlive === b?.isAlive && isSameAddress(a.address, b.address)
+
+/** Counts one tick without a confirmation. */
+const hasStalled = (connection: Connection): boolean => {
+  connection.silentMs += tickMs
+  return (
+    connection.silentMs >
+    Math.min(maxStallTimeoutMs, stallTimeoutMs + connection.longestFrameBytes / slowLinkBytesPerMs)
+  )
+}

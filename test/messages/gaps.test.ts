@@ -1,0 +1,104 @@
+// Each broadcast arrives, or its receiver sees a gap, also where the sender never had a queue for that receiver.
+import { advanceAsync, attach, numbers, startThree } from './simulated.js'
+
+const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
+
+test.each([1, 80])(
+  'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast',
+  async (latencyMs) => {
+    const { cluster, a, b } = startThree({}, { link: { latencyMs } })
+    let sent = 0
+    const broadcastFor = async (ms: number, isDone = () => false) => {
+      for (let passedMs = 0; passedMs < ms && !isDone(); passedMs += 20) {
+        if (cluster.names.includes('a')) a.broadcast('x', sent++)
+        await advanceAsync(cluster, 20)
+      }
+    }
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    let sentBeforeReady = Infinity
+    void d.ready().then(() => (sentBeforeReady = sent))
+    await broadcastFor(3000, () => sent > sentBeforeReady + 5)
+    cluster.leave('a')
+    await broadcastFor(3000, () => !cluster.names.includes('a'))
+    cluster.advanceBy(70_000)
+    expect(b.received).toEqual(numbers(sent))
+    expect(d.received).toEqual(numbers(sent).slice(-d.received.length))
+    expect(d.received).toContain(sentBeforeReady)
+  },
+)
+
+describe('a sender that starts while the receiver is paused', () => {
+  const broadcastDuringPause = () => {
+    const { cluster, b } = startThree()
+    cluster.pause('b')
+    cluster.advanceBy(10_000)
+    cluster.start('d')
+    const d = attach(cluster, 'd')
+    cluster.advanceBy(2000)
+    for (const i of numbers(3)) d.broadcast('x', i)
+    cluster.advanceBy(1000)
+    const resumeAfter = (ms: number): unknown[] => {
+      cluster.advanceBy(ms)
+      cluster.resume('b')
+      cluster.advanceBy(40_000)
+      return b.received
+    }
+    return { cluster, d, resumeAfter }
+  }
+
+  test('delivers its broadcasts, or tells their number', () => {
+    const { d, resumeAfter } = broadcastDuringPause()
+    expect([numbers(3), [{ peer: d.name, count: 3 }]]).toContainEqual(resumeAfter(1000))
+  })
+
+  test('tells their number in its goodbye', () => {
+    const { cluster, d, resumeAfter } = broadcastDuringPause()
+    cluster.leave('d')
+    expect(resumeAfter(5000)).toEqual([{ peer: d.name, count: 3 }])
+  })
+
+  test('causes a gap without a number if it crashes', () => {
+    const { cluster, d, resumeAfter } = broadcastDuringPause()
+    cluster.crash('d')
+    expect(resumeAfter(5000)).toEqual([possibleGap(d.name)])
+  })
+
+  test('causes a gap without a name if gossip has forgotten it before the receiver wakes', () => {
+    const { cluster, resumeAfter } = broadcastDuringPause()
+    cluster.leave('d')
+    expect(resumeAfter(70_000)).toEqual([possibleGap(undefined)])
+  })
+})
+
+test('a sender that closes its messages tells the number of the broadcasts that it could not deliver', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['b'])
+  cluster.advanceBy(8000)
+  for (const i of numbers(2)) a.broadcast('x', i)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.network.heal()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([{ peer: a.name, count: 2 }])
+})
+
+test('a sender that restarts without a goodbye causes one gap, and no diagnostic', () => {
+  const { cluster, a, b } = startThree()
+  cluster.restart('a')
+  attach(cluster, 'a')
+  cluster.advanceBy(40_000)
+  expect([b.received, b.diagnostics]).toEqual([[possibleGap(a.name)], []])
+})
+
+test('a peer that fails causes a gap after 25 s, and another when it returns', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['a'])
+  cluster.advanceBy(25_000)
+  expect(b.received).toEqual([])
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([possibleGap(a.name)])
+  cluster.network.heal()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([possibleGap(a.name), possibleGap(a.name)])
+})
