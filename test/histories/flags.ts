@@ -12,6 +12,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(new Option('--workload <names...>', 'default: all').choices(workloads.map(({ name }) => name)))
     .option('--seeds <number>', 'how many histories of each workload', positive, 200)
     .option('--from <number>', 'the first seed', positive, 1)
+    .option('--together', 'run the workloads in the same processes, not one after the other')
     .option('--verbose', 'print each history, with all that its processes did')
     .parse(argv, { from: 'user' })
-    .opts<{ workload?: string[]; seeds: number; from: number; verbose?: boolean }>()
+    .opts<{ workload?: string[]; seeds: number; from: number; together?: boolean; verbose?: boolean }>()

@@ -2,10 +2,11 @@
 import { parseFlags } from './flags.js'
 import { describeHistory } from './report.js'
 import { runHistory } from './run.js'
-import type { Workload } from './workload.js'
+import { together, type Workload } from './workload.js'
 import { workloads } from './workloads/index.js'
 
-const { workload: names, seeds, from, verbose = false } = parseFlags(process.argv.slice(2))
+const flags = parseFlags(process.argv.slice(2))
+const { seeds, from, verbose = false } = flags
 
 const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`)
@@ -34,4 +35,5 @@ const runCampaign = async (workload: Workload): Promise<void> => {
   if (failed > 0) process.exitCode = 1
 }
 
-for (const workload of workloads) if (names?.includes(workload.name) ?? true) await runCampaign(workload)
+const chosen = workloads.filter(({ name }) => flags.workload?.includes(name) ?? true)
+for (const workload of flags.together === true ? [together(chosen)] : chosen) await runCampaign(workload)

@@ -34,6 +34,8 @@ export interface Plan {
   /** The time that a packet takes in one direction. */
   readonly latencyMs: number
   readonly isEncrypted: boolean
+  /** Whether each process holds its node with `delayReady` until the application is ready. */
+  readonly delaysReady: boolean
   /**
    * - `surge`: a new process gets a new name, and the old one leaves when it is ready, as in a Deployment of Kubernetes.
    * - `in place`: the old process leaves first, and the new one takes its name, as in a StatefulSet.
@@ -68,5 +70,6 @@ export const drawPlan = (seed: number): Plan => {
       delayMs: dice.between(0, dice.one([300, 4000])),
       durationMs: dice.between(shortestMs, longestMs),
     },
+    delaysReady: dice.chance(0.5),
   }
 }

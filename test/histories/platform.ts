@@ -1,3 +1,4 @@
+import { simulatedPort } from 'grapevine-rx/testing'
 import { AsyncSubject, defer, filter, firstValueFrom, merge, repeat, takeUntil, takeWhile, timer } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Run } from './workload.js'
@@ -20,12 +21,12 @@ export class Platform {
     const { history } = this
     const { cluster, processes } = history
     cluster.network.setDns(service, [...history.running.map((other) => other.host), host])
-    const gossip = cluster.start(host, { seeds: [service] })
+    const gossip = cluster.prepare(host, { seeds: [service] })
     const ended$ = new AsyncSubject<void>()
     const process: Process = {
       id: host + "'".repeat(processes.filter((earlier) => earlier.host === host).length),
       host,
-      name: gossip.name,
+      name: `${host}:${simulatedPort}`,
       gossip,
       time: cluster.time(host),
       ended$,
@@ -56,6 +57,7 @@ export class Platform {
     this.#controls.set(process, { end, isUp: firstValueFrom(merge(this.#runApplication(process), ended$)) })
     // Subscribed last, so that the application still records what the library reports when the node stops.
     gossip.status$.subscribe({ complete: () => queueMicrotask(end) })
+    cluster.run(host)
     return process
   }
 
@@ -95,8 +97,9 @@ export class Platform {
   async #runApplication(process: Process): Promise<void> {
     const { history, actEveryMs } = this
     const { ready, act } = this.run.start(process)
+    if (history.plan.delaysReady) process.gossip.delayReady('application', ready)
     try {
-      await Promise.all([ready, process.gossip.joined()])
+      await Promise.all([ready, process.gossip.ready()])
     } catch (cause) {
       if (!process.wasKilled) history.violate('each process becomes ready', `${process.id}: ${String(cause)}`)
       return

@@ -28,7 +28,7 @@ const replace = async (history: History, platform: Platform, old: Process): Prom
   if (history.plan.deploy === 'in place') {
     platform.terminate(old)
     await firstValueFrom(old.ended$)
-    await history.sleep(history.dice.between(0, 1000))
+    await history.sleep(history.dice.between(600, 1500))
     return platform.untilUp(platform.start(old.wasKilled ? undefined : old.host))
   }
   const next = platform.start()

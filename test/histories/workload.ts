@@ -14,7 +14,7 @@ export interface Workload {
 
 /** A workload in one history. It uses only the public API, and reports with `history.violate`, at any time. */
 export interface Run {
-  /** The main function of a process. The node has just started, and has not joined yet. */
+  /** The main function of a process. The node starts after it has returned. */
   readonly start: (process: Process) => Application
   /** Compares what the processes have recorded. It observes, and repairs nothing. */
   readonly check: () => void
@@ -26,4 +26,28 @@ export interface Application {
   readonly ready: Promise<unknown>
   /** Called at random times from then on, also while the process drains, but not while it is paused. */
   readonly act: () => void
+}
+
+/** Runs several workloads in the same processes. That costs less than running each alone, and shows whether they disturb each other. */
+export const together = (workloads: readonly Workload[]): Workload => {
+  const actsPerMs = workloads.reduce((sum, { actEveryMs }) => sum + 1 / actEveryMs, 0)
+  return {
+    name: `${workloads.map(({ name }) => name).join(' ')} --together`,
+    actEveryMs: Math.round(1 / actsPerMs),
+    settleMs: Math.max(...workloads.map(({ settleMs }) => settleMs)),
+    begin: (history) => {
+      const runs = workloads.map(({ begin }) => begin(history))
+      return {
+        start: (process) => {
+          const applications = runs.map(({ start }) => start(process))
+          const actsNow = (i: number): boolean => history.dice.chance(1 / workloads[i]!.actEveryMs / actsPerMs)
+          return {
+            ready: Promise.all(applications.map(({ ready }) => ready)),
+            act: () => applications.forEach(({ act }, i) => actsNow(i) && act()),
+          }
+        },
+        check: () => runs.forEach(({ check }) => check()),
+      }
+    },
+  }
 }

@@ -1,0 +1,51 @@
+import type { History, Process } from './history.js'
+
+/** The library promises to find another way within this time after a link is cut. */
+export const relayWithinMs = 10_000
+
+/** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
+export const recoveryMs = 10_000
+
+/** A time during which a fault excuses a failure between two processes. */
+interface Disturbance {
+  readonly fromMs: number
+  readonly untilMs: number
+}
+
+/** The time for a message between two healthy processes that first have to learn of each other, and to connect. */
+export const transitMs = ({ plan }: History): number => 1000 + 10 * plan.latencyMs
+
+/** When communication first suffered. A wrong clock excuses no loss. */
+export const calmUntilMs = ({ fault }: History): number =>
+  fault === undefined || fault.kind === 'clock step' ? Infinity : fault.fromMs
+
+/** When the fault has kept two processes from communicating; `undefined` if it never has. */
+const disturbanceOf = ({ fault }: History, one: Process, other: Process): Disturbance | undefined => {
+  if (fault === undefined) return undefined
+  const { kind, victims, fromMs, untilMs } = fault
+  const hasVictim = victims.includes(one) || victims.includes(other)
+  // A fault of the network also affects the next process on the host of a victim.
+  const hosts = [one, other].filter(({ host }) => victims.some((victim) => victim.host === host)).length
+  switch (kind) {
+    case 'crash':
+    case 'vanish':
+    case 'restart':
+      return hasVictim ? { fromMs, untilMs: Infinity } : undefined
+    case 'pause':
+      return hasVictim ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
+    case 'partition':
+      return hosts === 1 ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
+    case 'cut':
+    case 'one-way cut':
+      return hosts === 2 ? { fromMs, untilMs: fromMs + relayWithinMs } : undefined
+    case 'none':
+    case 'clock step':
+      return undefined
+  }
+}
+
+/** Whether the fault has kept two processes from communicating at some moment of this time. */
+export const isDisturbed = (history: History, pair: [Process, Process], fromMs: number, untilMs = fromMs): boolean => {
+  const disturbance = disturbanceOf(history, ...pair)
+  return disturbance !== undefined && disturbance.fromMs <= untilMs && fromMs <= disturbance.untilMs
+}
