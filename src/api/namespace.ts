@@ -17,12 +17,15 @@ const reservedMark = '\0'
 /** Whether a key is hidden from the application: it belongs to a namespace, or to the node itself. */
 export const isReserved = (key: string): boolean => key.startsWith(reservedMark)
 
+/** What precedes the keys of a namespace. */
+export const prefixOf = (name: string): string => `${reservedMark}${name}/`
+
 /** The keys that begin with a NUL character, the name and a slash. */
 export const createNamespace = (name: string, { gossip, updates$, entries, ...rest }: AllKeys): Namespace => {
   if (typeof name !== 'string' || name === '' || name.includes('/')) {
     throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
   }
-  const prefix = `${reservedMark}${name}/`
+  const prefix = prefixOf(name)
   const isInside = (key: string): boolean => key.startsWith(prefix)
   return {
     set: (key, value, expiry) => gossip.set(prefix + key, value, expiry),

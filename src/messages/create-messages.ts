@@ -87,7 +87,7 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
     peer === gossip.name || channels === undefined
       ? connectToSelf(peer, events, accept, scheduler)
       : channels.connect(peer, at, events)
-  const directory = new Directory(gossip, keys, scheduler)
+  const directory = new Directory(gossip, settings.service, keys, scheduler)
   const losses = new Losses(report, scheduler)
   const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
 

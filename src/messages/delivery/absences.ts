@@ -34,14 +34,15 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
   const lastFrames$ = timer(lastFramesMs, scheduler)
 
   const afterGoodbye$ = ({ peer, now }: SightingChange): Observable<Gap> => {
-    if (now?.listing === undefined || !hasSaidGoodbye(now)) return EMPTY
-    const { endpointId, broadcasts } = now.listing
+    if (now === undefined || !hasSaidGoodbye(now)) return EMPTY
     return lastFrames$.pipe(
       filterMap(() => {
-        // The final number may arrive after the goodbye.
-        const latest = directory.sightings.get(peer)?.listing
-        const final = latest?.endpointId === endpointId ? latest.broadcasts : broadcasts
-        const count = final === null ? undefined : inbox.settleBroadcasts(peer, endpointId, final)
+        // The final number may arrive after the goodbye, but it must be that of the same endpoint.
+        const latest = directory.sight(peer)
+        const listing = hasSaidGoodbye(latest) && latest?.generation === now.generation ? latest.listing : now.listing
+        if (listing === undefined) return undefined
+        const { endpointId, broadcasts } = listing
+        const count = broadcasts === null ? undefined : inbox.settleBroadcasts(peer, endpointId, broadcasts)
         return count === 0 ? undefined : { peer, count }
       }),
     )

@@ -1,7 +1,9 @@
 import { BehaviorSubject, filter, merge, type SchedulerLike, Subject, Subscription, tap, timer } from 'rxjs'
+import type { GossipInstance } from '../../api/gossip.js'
+import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
-import type { Address, Gossip, Namespace, Peer, PeerName } from '../../index.js'
+import type { Address, AnyValues, Namespace, Peer, PeerName } from '../../index.js'
 import { isCount, isEndpointId } from './envelope.js'
 
 /** One result of `createMessages` in some process. */
@@ -22,7 +24,7 @@ export type Listing = {
 }
 
 /** What gossip says about a peer at one moment. */
-export interface Sighting extends Peer {
+export interface Sighting extends Pick<Peer, 'status' | 'generation' | 'address'> {
   readonly listing: Listing | undefined
 }
 
@@ -66,7 +68,8 @@ export class Directory {
   readonly sighted$ = this.#sighted.asObservable()
 
   constructor(
-    private readonly gossip: Gossip,
+    private readonly gossip: GossipInstance<AnyValues>,
+    private readonly service: string,
     private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {}
@@ -75,8 +78,22 @@ export class Directory {
   start(): void {
     const { gossip, keys, sightings } = this
     const listings$ = keys.updates$.pipe(tap(({ peer, key }) => key === listingKey && this.#update([peer])))
-    const peers$ = gossip.peers$.pipe(tap((peers) => this.#update(new Set([...sightings.keys(), ...peers.keys()]))))
+    const names = (): PeerName[] => [...(gossip.node?.peers.all() ?? [])].map(({ name }) => name)
+    const peers$ = gossip.peers$.pipe(tap(() => this.#update(new Set([...sightings.keys(), ...names()]))))
     this.#subscriptions.add(merge(listings$, peers$, gossip.status$).subscribe(() => this.#answerersByTopic.clear()))
+  }
+
+  /** Reads the core, because `gossip.peers` hides a peer that had failed or left when this node first heard of it. */
+  sight(peer: PeerName): Sighting | undefined {
+    const replica = this.gossip.node?.peers.get(peer)
+    if (replica === undefined) return undefined
+    const { status, generation, address, entries } = replica
+    return {
+      status,
+      generation,
+      address,
+      listing: readListing(entries.live(prefixOf(this.service) + listingKey, 0)?.value),
+    }
   }
 
   publish(broadcasts: number | null, isClosed = false): void {
@@ -112,10 +129,9 @@ export class Directory {
     const cached = this.#answerersByTopic.get(topic)
     if (cached !== undefined) return cached
     const { gossip, keys } = this
+    const { peers } = gossip
     const key = topicKey(topic)
-    const names = [...this.livePeers].filter(
-      (peer) => keys.value(peer, key) === true && gossip.peers.get(peer)?.isReady,
-    )
+    const names = [...this.livePeers].filter((peer) => keys.value(peer, key) === true && peers.get(peer)?.isReady)
     if ((gossip.status.kind === 'ready' || names.length === 0) && keys.get(key) === true) names.push(gossip.name)
     this.#answerersByTopic.set(topic, names)
     return names
@@ -156,8 +172,7 @@ export class Directory {
 
   #update(names: Iterable<PeerName>): void {
     for (const peer of names) {
-      const [before, member] = [this.sightings.get(peer), this.gossip.peers.get(peer)]
-      const now = member && { ...member, listing: readListing(this.keys.value(peer, listingKey)) }
+      const [before, now] = [this.sightings.get(peer), this.sight(peer)]
       if (isSameSighting(before, now)) continue
       if (now === undefined) this.sightings.delete(peer)
       else this.sightings.set(peer, now)
