@@ -87,7 +87,10 @@ const commands = {
   },
   checksums: () => ({
     own: checksumOf(own),
-    listed: rooms.reduce((total, room) => total + checksumOf([...presence.list(room).values()].flat()), 0),
+    listed: rooms.reduce(
+      (total, room) => total + checksumOf(presence.list(room).items.flatMap(({ metas }) => metas)),
+      0,
+    ),
   }),
   /** The CPU time of a join or a leave on a node without peers, in a room with a subscriber of each stream. */
   async changeUs(roomSize: number): Promise<number> {

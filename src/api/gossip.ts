@@ -116,6 +116,8 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       gossip,
       updates$: gossip.streams.events$('updates'),
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
+      keys: (member, prefix) => this.#views.keys(member, prefix),
+      isCurrent$: (peer) => this.#isCurrent$(peer),
       report: this.driver.report,
       scheduler: this.environment.scheduler,
       clock: this.environment.clock,
@@ -185,6 +187,18 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     const isReady = this.status.kind === 'ready' && !this.isDraining
     const takesWork = isReady && !node.isObserver && !node.isViewStale(this.environment.clock())
     return candidates(node, takesWork, role)
+  }
+
+  /** Asking costs a connection to the peer, so a node asks only while this stream has a subscriber. An observer cannot ask. */
+  #isCurrent$(peer: PeerName): Observable<boolean> {
+    const check = (): boolean => {
+      const replica = this.streams.hasJoined ? this.node?.peers.get(peer) : undefined
+      if (replica?.status !== 'alive') return false
+      if (this.node?.isObserver === true) return true
+      if (replica.catchUp === undefined) this.driver.feed({ kind: 'catch-up', peer })
+      return replica.maxVersion >= (replica.catchUp?.version ?? Infinity)
+    }
+    return this.states.follow$([changes.status, changes.peers, changes.copies], check).pipe(distinctUntilChanged())
   }
 
   /** A node computes phi only when asked, so this stream asks while it has a subscriber. */

@@ -6,9 +6,10 @@ import { show } from '../lib/show.js'
 import type { AnyValues, Gossip, Namespace, Update } from './types.js'
 
 /** Access to all keys of a node by their full names. */
-interface AllKeys extends Pick<Namespace, 'report' | 'scheduler' | 'clock'> {
+interface AllKeys extends Pick<Namespace, 'isCurrent$' | 'report' | 'scheduler' | 'clock'> {
   readonly gossip: Pick<Gossip, 'set' | 'delete' | 'get' | 'value' | 'values$'>
   readonly updates$: Observable<Update<AnyValues>>
+  readonly keys: (member: PeerName, prefix: string) => IterableIterator<string>
   readonly entries: (member: PeerName, isWanted: (key: string) => boolean) => ReadonlyMap<string, Json>
 }
 
@@ -21,7 +22,7 @@ export const isReserved = (key: string): boolean => key.startsWith(reservedMark)
 export const prefixOf = (name: string): string => `${reservedMark}${name}/`
 
 /** The keys that begin with a NUL character, the name and a slash. */
-export const createNamespace = (name: string, { gossip, updates$, entries, ...rest }: AllKeys): Namespace => {
+export const createNamespace = (name: string, { gossip, updates$, entries, keys, ...rest }: AllKeys): Namespace => {
   if (typeof name !== 'string' || name === '' || name.includes('/')) {
     throw new ValueError(`the name of a namespace must be a non-empty string without "/", not ${show(name)}`)
   }
@@ -35,6 +36,7 @@ export const createNamespace = (name: string, { gossip, updates$, entries, ...re
     values$: (key) => gossip.values$(prefix + key),
     entries: (member) =>
       new Map([...entries(member, isInside)].map(([key, value]) => [key.slice(prefix.length), value])),
+    keys: (member) => keys(member, prefix),
     updates$: updates$.pipe(
       filter(({ key }) => isInside(key)),
       map((update) => ({ ...update, key: update.key.slice(prefix.length) })),

@@ -70,6 +70,13 @@ export class PeerViews<V extends object> {
     return values
   }
 
+  /** The keys of a member that have a value and begin with a prefix, without it. */
+  *keys(member: PeerName, prefix: string): IterableIterator<string> {
+    for (const { key, kind } of this.#stateOf(member)?.entries ?? []) {
+      if (kind === 'set' && key.startsWith(prefix)) yield key.slice(prefix.length)
+    }
+  }
+
   /** The value of each live member that has this key, in the order of their names. */
   byPeer<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Decoded<V[K]>> {
     const node = this.node()

@@ -1,8 +1,14 @@
 import { Observable, type Subscriber } from 'rxjs'
 import type { TaskQueue } from '../lib/in-order.js'
 
-/** The parts of a node's state other than values. `self` is this node's entry in `members`. */
-export const changes = { status: Symbol(), peers: Symbol(), self: Symbol(), pressure: Symbol() } as const
+/** The parts of a node's state other than values. `self` is this node's entry in `members`. `copies`: one has caught up. */
+export const changes = {
+  status: Symbol(),
+  peers: Symbol(),
+  self: Symbol(),
+  pressure: Symbol(),
+  copies: Symbol(),
+} as const
 
 /** One of `changes`, or a key whose value has changed on any member. */
 type Change = symbol | string

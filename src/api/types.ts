@@ -235,6 +235,16 @@ export interface Namespace extends Pick<
   Gossip,
   'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 > {
+  /** The keys of `entries`, read on demand. A caller may spread the iteration over time, and follow `updates$` meanwhile. */
+  keys(member: PeerName): IterableIterator<string>
+  /**
+   * Whether this node's copy of a peer is current: the state to a new subscriber, then each change. A subscriber makes the node ask the
+   * peer for its latest version, and gets `true` when the copy has reached it. From then on the copy is only as late as any write.
+   *
+   * `false` unless this node has joined and the peer is alive. The node asks again when the peer has recovered or restarted, and after
+   * its own pause above `pauseToleranceMs`. The stream emits `false` before the updates that follow these events.
+   */
+  isCurrent$(peer: PeerName): Observable<boolean>
   /** Emits a problem of the library on the node's `diagnostics$`. */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
   /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */

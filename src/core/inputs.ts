@@ -36,6 +36,8 @@ export type Input =
   | { readonly kind: 'seeds'; readonly seeds: readonly SeedAddress[] }
   /** The application could not reach a peer. */
   | { readonly kind: 'suspected'; readonly peer: PeerName }
+  /** Asks for evidence that the copy of a peer is current. */
+  | { readonly kind: 'catch-up'; readonly peer: PeerName }
   | { readonly kind: 'command'; readonly command: Command }
   | { readonly kind: 'message'; readonly message: Message; readonly origin: Origin }
   | { readonly kind: 'undecodable'; readonly error: WireError; readonly origin: Origin }

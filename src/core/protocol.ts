@@ -11,6 +11,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { catchUps } from './detection/catch-ups.js'
 import { doubts } from './detection/evidence.js'
 import { failures } from './detection/failures.js'
 import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
@@ -178,10 +179,12 @@ const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeS
     largePushTargets(pushes$, state, scheduler),
     inputs('suspected').pipe(filterMap(({ peer }) => state.peers.get(peer))),
   )
+  const toCatchUp$ = inputs('catch-up').pipe(filterMap(({ peer }) => state.peers.get(peer)))
   const outputs$ = merge(
     suspectNotices(suspects$, merged$, state),
     indirect$.pipe(ofKind('send', 'reply')),
     help(probeMessages$, outcomes$, ask, state, scheduler),
+    catchUps(toCatchUp$, { merged$, probeMessages$ }, ask, state, scheduler),
     refutations(heard$, state),
     suspicionRumors(suspects$, evaluations$, state),
     probes(toProbe$, ask, state),

@@ -1,12 +1,23 @@
-import { filter, merge, type Observable, take, tap } from 'rxjs'
+import {
+  AsyncSubject,
+  delay,
+  filter,
+  lastValueFrom,
+  merge,
+  mergeMap,
+  type Observable,
+  Subject,
+  Subscription,
+  take,
+  takeUntil,
+  tap,
+} from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import {
   ConfigError,
-  type Gossip,
   type Json,
   LifecycleError,
-  type MembershipEvent,
   type Namespace,
   type PeerName,
   type Schema,
@@ -14,13 +25,14 @@ import {
   type ValuesOf,
 } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import type { PresenceList } from '../lib/presence-list.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf, Members } from './members.js'
+import { type AnyGossip, followPeers$ } from './peers.js'
 import { Topics } from './topics.js'
-import type { Presence, PresenceChange, PresenceList, Tracked } from './types.js'
+import type { Presence, PresenceChange, PresenceOptions, Tracked } from './types.js'
 
-/** A node with any schema. */
-type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'membership$'>
+const maxGraceMs = 86_400_000
 
 /** A second presence on a node would write the same keys as the first. */
 const inUse = new WeakSet<AnyGossip>()
@@ -28,9 +40,7 @@ const inUse = new WeakSet<AnyGossip>()
 /**
  * Who is online in which room, on all nodes. Call it once for a node, before or after its start.
  *
- * @param options `schema` is an io-ts codec or a Standard Schema validator for the metadata. `track` refuses metadata that does not
- *   fit. A peer's entry that does not fit is hidden, and reported on `diagnostics$`. Without a schema, metadata is any JSON.
- * @throws `ConfigError` if the schema is invalid, `LifecycleError` if the node has a presence already.
+ * @throws `ConfigError` if an option is invalid, `LifecycleError` if the node has an open presence already.
  * @see docs/guides/presence.md
  * @example
  * const presence = createPresence(gossip, { schema: z.object({ typing: z.boolean() }) })
@@ -39,85 +49,99 @@ const inUse = new WeakSet<AnyGossip>()
  */
 export function createPresence<S extends Schema[string]>(
   gossip: AnyGossip,
-  options: { readonly schema: S },
+  options: PresenceOptions & { readonly schema: S },
 ): Presence<ValuesOf<{ meta: S }>['meta']>
-export function createPresence<M = Json>(
-  gossip: AnyGossip,
-  options?: { readonly schema?: Schema[string] | undefined },
-): Presence<M>
-export function createPresence(
-  gossip: AnyGossip,
-  options: { readonly schema?: Schema[string] | undefined } = {},
-): Presence<unknown> {
+export function createPresence<M = Json>(gossip: AnyGossip, options?: PresenceOptions): Presence<M>
+export function createPresence(gossip: AnyGossip, options: PresenceOptions = {}): Presence<unknown> {
   checkNode('createPresence', gossip)
-  checkOptionNames('createPresence', options, ['schema'])
-  const { schema } = options
+  checkOptionNames('createPresence', options, ['schema', 'graceMs'])
+  const { schema, graceMs = 0 } = options
   if (schema !== undefined && !isCodec(schema)) {
     throw new ConfigError(
       `option "schema" must be one io-ts codec or Standard Schema validator for the whole metadata, not ${show(schema)}`,
     )
   }
+  if (typeof graceMs !== 'number' || !(graceMs >= 0 && graceMs <= maxGraceMs)) {
+    throw new ConfigError(`option "graceMs" must be 0 to ${maxGraceMs} milliseconds, not ${show(graceMs)}`)
+  }
   if (inUse.has(gossip)) throw new LifecycleError('this node has a presence already: share it, and use several topics')
   inUse.add(gossip)
-  return new NodePresence(gossip, schema === undefined ? anyValue : valueCodecOf(schema))
+  return new NodePresence(gossip, schema === undefined ? anyValue : valueCodecOf(schema), graceMs)
 }
 
 /** Each entry is one key of the node that tracks it. So it has one writer, and it ends with that node's generation. */
 class NodePresence<M> implements Presence<M> {
   readonly #keys: Namespace
-  readonly #codec: ValueCodec
   readonly #topics = new Topics<M>()
   readonly #members: Members<M>
-  /** The entries that wait for the start, because the node may have no name before. */
-  readonly #beforeStart = new Map<string, Json>()
+  /** The keys of the entries that have not been unsubscribed. */
+  readonly #tracked = new Set<string>()
+  /** The keys whose grace begins. */
+  readonly #leaving = new Subject<string>()
+  /** Has a value if the presence became ready before its end. */
+  readonly #ready = new AsyncSubject<true>()
+  readonly #following = new Subscription()
+  /** `undefined` before the start. */
   #name: PeerName | undefined
   #serial = 0
-  #hasStopped = false
+  #isClosed = false
+  #closing: Promise<void> | undefined
 
-  constructor(gossip: AnyGossip, codec: ValueCodec) {
-    const keys = gossip.namespace('presence')
-    this.#keys = keys
-    this.#codec = codec
-    this.#members = new Members(this.#topics, codec, keys)
-    for (const { name, status } of gossip.peers.values()) {
-      if (status === 'alive') this.#members.add(name, keys.entries(name))
-    }
+  constructor(
+    private readonly gossip: AnyGossip,
+    private readonly codec: ValueCodec,
+    private readonly graceMs: number,
+  ) {
+    this.#keys = gossip.namespace('presence')
+    this.#members = new Members(this.#topics, codec, this.#keys)
+    this.#topics.holdLists()
     const started$ = gossip.members$.pipe(
       filter(({ size }) => size > 0),
       take(1),
+      mergeMap(() => this.#start$()),
     )
-    const stop = (): void => {
-      this.#hasStopped = true
-      this.#topics.complete()
+    const ready$ = gossip.status$.pipe(
+      filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
+      take(1),
+      mergeMap(() => followPeers$(gossip, this.#members, graceMs)),
+      tap(() => {
+        this.#ready.next(true)
+        this.#ready.complete()
+        this.#topics.releaseLists()
+      }),
+    )
+    const gone$ = this.#leaving.pipe(
+      delay(graceMs, this.#keys.scheduler),
+      tap((key) => this.#listOwn(key, undefined)),
+    )
+    const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
+    const end = (): void => {
+      this.#tracked.clear()
+      void this.close()
     }
-    merge(
-      started$.pipe(tap(() => this.#start(gossip.name))),
-      gossip.membership$.pipe(tap((event) => this.#follow(event))),
-      // Not the value of the update: after a membership event, `entries` has read the result of updates that are yet to be emitted.
-      keys.updates$.pipe(tap(({ peer, key }) => this.#members.update(peer, key, keys.value(peer, key)))),
-    ).subscribe({ complete: stop, error: stop })
+    this.#following.add(
+      merge(started$, ready$, gone$).pipe(takeUntil(stopped$)).subscribe({ complete: end, error: end }),
+    )
   }
 
   track(topic: string, id: string, meta: unknown): Tracked<M> {
     const key = keyOf(this.#serial++, checked('topic', topic), checked('id', id))
-    let isTracked = true
-    const update = (next: unknown): void => {
-      if (!isTracked || this.#hasStopped) return
+    const publish = (next: unknown): void => {
+      if (this.#isClosed) return
       try {
-        this.#keys.set(key, this.#codec.encode(next) as Json)
+        this.#keys.set(key, this.codec.encode(next) as Json)
       } catch (cause) {
         throw refusal(topic, id, cause)
       }
-      this.#listOwn(key)
+      this.#tracked.add(key)
+      // Reads the value back, so that this node lists exactly the JSON that its peers get.
+      this.#listOwn(key, this.#keys.get(key))
     }
-    const unsubscribe = (): void => {
-      if (!isTracked || this.#hasStopped) return
-      isTracked = false
-      this.#keys.delete(key)
-      this.#listOwn(key)
+    publish(meta)
+    return {
+      update: (next) => (this.#tracked.has(key) ? publish(next) : undefined),
+      unsubscribe: () => this.#untrack(key),
     }
-    update(meta)
-    return { update, unsubscribe }
   }
 
   list(topic: string): PresenceList<M> {
@@ -132,24 +156,45 @@ class NodePresence<M> implements Presence<M> {
     return this.#topics.changes$(checked('topic', topic))
   }
 
-  #start(name: PeerName): void {
-    this.#name = name
-    this.#members.add(name, this.#beforeStart)
-    this.#beforeStart.clear()
+  async ready(): Promise<void> {
+    if (await lastValueFrom(this.#ready, { defaultValue: false })) return
+    throw new LifecycleError('the presence was closed, or its node stopped, before it was ready')
   }
 
-  #follow({ kind, peer }: MembershipEvent): void {
-    const isAlive = kind === 'joined' || kind === 'recovered' || kind === 'restarted'
-    if (isAlive) this.#members.add(peer, this.#keys.entries(peer))
-    else this.#members.remove(peer)
+  close(): Promise<void> {
+    this.#isClosed = true
+    this.#ready.complete()
+    this.#topics.complete()
+    this.#following.unsubscribe()
+    const untracked$ = this.#members.inSlices$(this.#tracked.values(), (key) => this.#untrack(key))
+    return (this.#closing ??= untracked$.forEach(() => inUse.delete(this.gossip)))
   }
 
-  /** Reads the value back, so that this node lists exactly the JSON that its peers get. */
-  #listOwn(key: string): void {
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** Lists the entries from before the start, when the node may have had no name. */
+  #start$(): Observable<unknown> {
+    this.#name = this.gossip.name
+    this.#members.begin(this.#name).isCurrent = true
+    return this.#members.inSlices$(this.#tracked.values(), (key) => this.#listOwn(key, this.#keys.get(key)))
+  }
+
+  /** The key expires after the grace. So each node removes the entry at the same time, also one that starts meanwhile. */
+  #untrack(key: string): void {
+    if (!this.#tracked.delete(key)) return
     const json = this.#keys.get(key)
+    if (this.graceMs > 0 && this.#name !== undefined && json !== undefined) {
+      this.#keys.set(key, json, { ttlMs: this.graceMs })
+      return this.#leaving.next(key)
+    }
+    this.#keys.delete(key)
+    this.#listOwn(key, undefined)
+  }
+
+  #listOwn(key: string, json: Json | undefined): void {
     if (this.#name !== undefined) this.#members.update(this.#name, key, json)
-    else if (json === undefined) this.#beforeStart.delete(key)
-    else this.#beforeStart.set(key, json)
   }
 }
 
@@ -162,8 +207,8 @@ const checked = (what: 'topic' | 'id', text: unknown): string => {
 const limitReasons = {
   maxKeyBytes: 'topic and id together are too long',
   maxEntryBytes: 'the metadata is too large',
-  maxKeysPerPeer: 'this node is full',
-  maxStateBytes: 'this node is full',
+  maxKeysPerPeer: 'this node has too many entries',
+  maxStateBytes: 'the entries of this node are too large together',
 }
 
 /** Explains an error of the schema or of `set` in the terms of presence. */

@@ -5,4 +5,5 @@
  * @module
  */
 export { createPresence } from './create-presence.js'
-export type { Presence, PresenceChange, PresenceEntry, PresenceList, Tracked } from './types.js'
+export type { PresenceItem, PresenceList } from '../lib/presence-list.js'
+export type { Presence, PresenceChange, PresenceEntry, PresenceOptions, Tracked } from './types.js'

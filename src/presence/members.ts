@@ -1,3 +1,4 @@
+import { concat, filter, finalize, interval, map, type Observable, of, take, tap } from 'rxjs'
 import type { ValueCodec } from '../api/options/value-codec.js'
 import { jsonEqual } from '../core/lib/json.js'
 import type { Json, Namespace, PeerName } from '../index.js'
@@ -16,73 +17,108 @@ import type { PresenceEntry } from './types.js'
 export const keyOf = (serial: number, topic: string, id: string): string =>
   `${serial.toString(36).padStart(9, '0')}${topic.length}:${topic}${id}`
 
-const parseKey = (key: string): { readonly serial: string; readonly topic: string; readonly id: string } => {
-  const [head, serial, topicLength] = /^([\da-z]{9})(0|[1-9]\d*):/.exec(key) ?? []
+const parseKey = (key: string): { readonly topic: string; readonly id: string } => {
+  const [head, topicLength] = /^[\da-z]{9}(0|[1-9]\d*):/.exec(key) ?? []
   const topicEnd = (head?.length ?? 0) + Number(topicLength)
-  if (head === undefined || serial === undefined || topicEnd > key.length) throw new Error('its key is malformed')
-  return { serial, topic: key.slice(head.length, topicEnd), id: key.slice(topicEnd) }
+  if (head === undefined || topicEnd > key.length) throw new Error('its key is malformed')
+  return { topic: key.slice(head.length, topicEnd), id: key.slice(topicEnd) }
 }
 
-interface Member<M> {
-  /** By key. `json` is the metadata before the schema decodes it. */
-  readonly entries: Map<string, { readonly entry: PresenceEntry<M>; readonly json: Json }>
+/** How many entries change in one turn of the event loop. That takes a few milliseconds. */
+const sliceSize = 1000
+
+/** The time from one membership event of a live member to the next. */
+interface Session<M> {
+  readonly peer: PeerName
+  /** By key, with those of earlier sessions that are in their grace. `json` is the metadata before the schema decodes it. */
+  readonly entries: Map<string, { readonly entry: PresenceEntry<M>; readonly json: Json; session: Session<M> }>
+  /** Whether new entries may join. Listed ones change and leave at any time. */
+  isCurrent: boolean
   hasReportedInvalidEntry: boolean
 }
 
-/** Turns the keys of this node and of the live peers into the entries of the topics. */
+/** Turns the keys of this node and of its peers into the entries of the topics. */
 export class Members<M> {
-  readonly #live = new Map<PeerName, Member<M>>()
+  /** The latest session of each member. */
+  readonly #sessions = new Map<PeerName, Session<M>>()
 
   constructor(
     private readonly topics: Topics<M>,
     private readonly codec: ValueCodec,
-    private readonly keys: Pick<Namespace, 'report' | 'scheduler'>,
+    private readonly keys: Pick<Namespace, 'value' | 'report' | 'scheduler'>,
   ) {}
 
-  /** Lists a member with these values. They replace those of its earlier generation. */
-  add(peer: PeerName, values: Iterable<readonly [string, Json]>): void {
-    // A new generation uses the same refs again, perhaps in other topics. So all old entries leave before a new one joins.
-    this.remove(peer)
-    this.#live.set(peer, { entries: new Map(), hasReportedInvalidEntry: false })
-    for (const [key, json] of values) this.#write(peer, key, json)
-    this.topics.emit()
+  begin(peer: PeerName): Session<M> {
+    const entries = this.#sessions.get(peer)?.entries ?? (new Map() as Session<M>['entries'])
+    const session = { peer, entries, isCurrent: false, hasReportedInvalidEntry: false }
+    this.#sessions.set(peer, session)
+    return session
   }
 
-  remove(peer: PeerName): void {
-    for (const { entry } of this.#live.get(peer)?.entries.values() ?? []) this.topics.remove(entry)
-    this.#live.delete(peer)
-    this.topics.emit()
+  /** Lists these keys of a peer. Emits at the end. */
+  read$(session: Session<M>, keys: Iterator<string>): Observable<unknown> {
+    return this.inSlices$(keys, (key) => this.#write(session, key, this.keys.value(session.peer, key)))
   }
 
-  /** A key has a new value, or none. Ignored unless the member is listed: gossip also brings the last writes of a failed peer. */
+  /** Removes the entries that no later session has found again. Emits at the end. */
+  end$(session: Session<M>): Observable<unknown> {
+    const { peer, entries } = session
+    return this.inSlices$(entries.entries(), ([key, listed]) => {
+      if (listed.session === session) this.#write(session, key, undefined)
+    }).pipe(tap(() => this.#sessions.get(peer) === session && this.#sessions.delete(peer)))
+  }
+
+  /** A key has a new value, or none. */
   update(peer: PeerName, key: string, json: Json | undefined): void {
-    this.#write(peer, key, json)
+    const session = this.#sessions.get(peer)
+    if (session !== undefined) this.#write(session, key, json)
     this.topics.emit()
   }
 
-  #write(peer: PeerName, key: string, json: Json | undefined): void {
-    const member = this.#live.get(peer)
-    if (member === undefined) return
-    const before = member.entries.get(key)
+  /** Makes one change for each item: the first slice at once, and each further one in its own turn. Emits at the end. */
+  inSlices$<T>(items: Iterator<T>, change: (item: T) => void): Observable<unknown> {
+    const changeSlice = (): boolean => {
+      for (let count = 0; count < sliceSize; count++) {
+        const item = items.next()
+        if (item.done === true) return true
+        change(item.value)
+      }
+      return false
+    }
+    return concat(of(0), interval(0, this.keys.scheduler)).pipe(
+      map(changeSlice),
+      tap({ subscribe: () => this.topics.holdLists(), next: () => this.topics.emit() }),
+      filter((isDone) => isDone),
+      take(1),
+      finalize(() => this.topics.releaseLists()),
+    )
+  }
+
+  #write(session: Session<M>, key: string, json: Json | undefined): void {
+    const before = session.entries.get(key)
+    if (before === undefined && !session.isCurrent) return
+    if (before !== undefined && session.isCurrent) before.session = session
     if (json !== undefined) {
       if (before !== undefined && jsonEqual(before.json, json)) return
-      const entry = this.#decode(member, peer, key, json)
+      const entry = this.#decode(session, key, json)
       if (entry !== undefined) {
-        member.entries.set(key, { entry, json })
+        session.entries.set(key, { entry, json, session: before?.session ?? session })
         return this.topics.put(entry)
       }
     }
-    member.entries.delete(key)
+    session.entries.delete(key)
     if (before !== undefined) this.topics.remove(before.entry)
   }
 
-  #decode(member: Member<M>, peer: PeerName, key: string, json: Json): PresenceEntry<M> | undefined {
+  #decode(session: Session<M>, key: string, json: Json): PresenceEntry<M> | undefined {
+    const { peer } = session
     try {
-      const { serial, topic, id } = parseKey(key)
-      return { topic, id, ref: `${peer}/${serial}`, peer, meta: this.codec.decode(json) as M }
+      const { topic, id } = parseKey(key)
+      // The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace.
+      return { topic, id, ref: `${peer}/${key}`, peer, meta: this.codec.decode(json) as M }
     } catch (cause) {
-      if (member.hasReportedInvalidEntry) return undefined
-      member.hasReportedInvalidEntry = true
+      if (session.hasReportedInvalidEntry) return undefined
+      session.hasReportedInvalidEntry = true
       const message =
         `${peer} tracks the invalid presence entry ${show(key)} (${reasonOf(cause)}): this node hides all such entries; ` +
         'use compatible schemas on all nodes'

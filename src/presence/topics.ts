@@ -1,8 +1,11 @@
-import { concatMap, defer, filter, map, merge, type Observable, of, Subject } from 'rxjs'
+import { concatMap, defer, filter, merge, type Observable, of, Subject } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { MapView, SortedMap } from '../lib/sorted-map.js'
+import { filterMap } from '../core/lib/operators.js'
+import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
-import type { PresenceChange, PresenceEntry, PresenceList } from './types.js'
+import { SortedMap } from '../lib/sorted-map.js'
+import { List, type PresenceList } from '../lib/presence-list.js'
+import type { PresenceChange, PresenceEntry } from './types.js'
 
 /** The entries of one topic, by id and then by ref. */
 type Entries<M> = SortedMap<SortedMap<PresenceEntry<M>>>
@@ -13,6 +16,8 @@ interface Batch<M> {
   readonly sequence: number
   readonly entries: Entries<M>
   readonly changes: Iterable<PresenceChange<M>>
+  /** Whether `list$` may show the entries. */
+  readonly isComplete: boolean
 }
 
 /** The index of all entries by topic, and its streams. `put` and `remove` change the index at once, and `emit` tells subscribers. */
@@ -24,6 +29,8 @@ export class Topics<M> {
   readonly #subscribers = new KeyedSubject<Batch<M>>()
   /** The number of the latest `emit`. */
   #sequence = 0
+  /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
+  readonly #held = { topics: new Set<string>(), reasons: 0 }
 
   constructor() {
     // eslint-disable-next-line rxjs-x/no-ignored-error -- the subject never errors
@@ -34,11 +41,13 @@ export class Topics<M> {
   }
 
   list(topic: string): PresenceList<M> {
-    return new List(this.#entriesOf(topic))
+    return new List(this.#entriesOf(topic), metasOf)
   }
 
   list$(topic: string): Observable<PresenceList<M>> {
-    return this.#batches$(topic).pipe(map(({ entries }) => new List(entries)))
+    return this.#batches$(topic).pipe(
+      filterMap(({ entries, isComplete }) => (isComplete ? new List(entries, metasOf) : undefined)),
+    )
   }
 
   changes$(topic: string): Observable<PresenceChange<M>> {
@@ -72,15 +81,22 @@ export class Topics<M> {
 
   emit(): void {
     if (this.#pending.size === 0) return
-    const sequence = ++this.#sequence
-    const batches = [...this.#pending].map(([topic, changes]) => ({
-      topic,
-      sequence,
-      entries: this.#entriesOf(topic),
-      changes,
-    }))
+    this.#sequence += 1
+    const batches = [...this.#pending].map(([topic, changes]) => this.#batchOf(topic, changes))
     this.#pending.clear()
-    this.#batches.next(batches)
+    inEmptyContext(() => this.#batches.next(batches))
+  }
+
+  /** Keeps `list$` from emitting until `releaseLists`, because the lists are incomplete or in the middle of a large change. */
+  holdLists(): void {
+    this.#held.reasons += 1
+  }
+
+  releaseLists(): void {
+    if (--this.#held.reasons > 0) return
+    for (const topic of this.#held.topics) this.#pendingOf(topic)
+    this.#held.topics.clear()
+    this.emit()
   }
 
   complete(): void {
@@ -90,12 +106,17 @@ export class Topics<M> {
   /** The current entries as one batch of joins, then all later batches. */
   #batches$(topic: string): Observable<Batch<M>> {
     return defer(() => {
-      const entries = this.#entriesOf(topic)
-      const current = { topic, sequence: this.#sequence, entries, changes: joinsOf(entries) }
+      const current = this.#batchOf(topic, joinsOf(this.#entriesOf(topic)))
       // Earlier batches may still wait for their delivery. The current entries contain them already.
       const later$ = this.#subscribers.of$(topic).pipe(filter(({ sequence }) => sequence > current.sequence))
       return merge(later$, of(current)).pipe(inOrder())
     })
+  }
+
+  #batchOf(topic: string, changes: Batch<M>['changes']): Batch<M> {
+    const isComplete = this.#held.reasons === 0
+    if (!isComplete) this.#held.topics.add(topic)
+    return { topic, sequence: this.#sequence, entries: this.#entriesOf(topic), changes, isComplete }
   }
 
   #entriesOf(topic: string): Entries<M> {
@@ -115,33 +136,6 @@ function* joinsOf<M>(entries: Entries<M>): Generator<PresenceChange<M>> {
       yield { kind: 'joined', ...entry, isFirst }
       isFirst = false
     }
-  }
-}
-
-/** Builds the array of an id only when it is read. So a change is also cheap for an id with many entries, such as "anonymous". */
-class List<M> extends MapView<readonly M[]> {
-  readonly #entries: Entries<M>
-
-  constructor(entries: Entries<M>) {
-    super()
-    this.#entries = entries
-  }
-
-  get size(): number {
-    return this.#entries.size
-  }
-
-  override has(id: string): boolean {
-    return this.#entries.has(id)
-  }
-
-  get(id: string): readonly M[] | undefined {
-    const ofId = this.#entries.get(id)
-    return ofId && metasOf(ofId)
-  }
-
-  *entries(): MapIterator<[string, readonly M[]]> {
-    for (const [id, ofId] of this.#entries) yield [id, metasOf(ofId)]
   }
 }
 

@@ -1,14 +1,23 @@
 import type { Observable, Unsubscribable } from 'rxjs'
 import type { Writable } from '../api/types.js'
-import type { Json, PeerName } from '../index.js'
+import type { Json, PeerName, Schema } from '../index.js'
+import type { PresenceList } from '../lib/presence-list.js'
 
-/**
- * Who is present in a topic: for each id the metadata of its entries, such as one for each browser tab. All nodes show the ids and
- * their metadata in the same order.
- *
- * A list never changes. It has the methods of a `ReadonlyMap`, but is no instance of `Map`: `new Map(list)` makes one.
- */
-export type PresenceList<M> = ReadonlyMap<string, readonly M[]>
+/** The options of `createPresence`. Give all nodes the same. */
+export interface PresenceOptions {
+  /**
+   * An io-ts codec or a Standard Schema validator for the metadata. `track` refuses metadata that fails validation. Such an entry of a
+   * peer is hidden, and reported on `diagnostics$`. Without a schema, metadata is any JSON.
+   */
+  readonly schema?: Schema[string] | undefined
+  /**
+   * How long an entry stays listed after `unsubscribe`, and after its node has left, failed or restarted. In milliseconds, at most a
+   * day. A user who reconnects within this time, to any server, never leaves the list.
+   *
+   * @defaultValue `0`
+   */
+  readonly graceMs?: number | undefined
+}
 
 /** The result of one call of `track`, on any node. */
 export interface PresenceEntry<M> {
@@ -49,27 +58,27 @@ export interface Tracked<M> extends Unsubscribable {
    * @throws `ValueError` if the metadata is invalid or too large. The entry keeps its metadata then.
    */
   update(meta: Writable<M>): void
-  /** Removes the entry on all nodes. Idempotent. */
+  /** Removes the entry on all nodes, after `graceMs`. Idempotent. */
   unsubscribe(): void
 }
 
 /**
  * The entries of this node and of all live peers, by topic. `M` is the type of their metadata.
  *
- * The entries of a peer leave when it fails, leaves or restarts. They join again when it recovers.
+ * The entries of a peer leave `graceMs` after it fails, leaves or restarts. They join only when this node's copy of the peer is current.
  *
- * The streams never error, and complete when the node stops. A subscriber may call any method: it gets the resulting change after
+ * The streams never error, and complete on `close` and when the node stops. A subscriber may call any method: it gets the resulting change after
  * all subscribers have received the current one.
  */
-export interface Presence<M = Json> {
+export interface Presence<M = Json> extends AsyncDisposable {
   /**
-   * Adds an entry. This node lists it at once, or from its start on if it has not started yet. After the node has stopped, the call
-   * does nothing.
+   * Adds an entry. This node lists it at once, or from its start on if it has not started yet. After `close` or the node's stop, the
+   * call does nothing.
    *
    * @param topic For example a room.
    * @param id For example a user. An id may have many entries in a topic, on any nodes.
-   * @throws `ValueError` if topic and id are too long, the metadata is invalid or too large, or the node is full. Its `limit` names
-   *   the limit that was exceeded, if any. Nothing has changed then.
+   * @throws `ValueError` if topic and id are too long, the metadata is invalid or too large, or presence has used its share of
+   *   the node's limits. Its `limit` names the limit, if any. Nothing has changed then.
    * @example
    * const tracked = presence.track('room:1', user.id, { typing: false })
    * socket.on('close', () => tracked.unsubscribe())
@@ -81,8 +90,20 @@ export interface Presence<M = Json> {
    * @throws `ValueError` if the topic is not a string. `list$` and `changes$` do the same.
    */
   list(topic: string): PresenceList<M>
-  /** `list`: the current one to a new subscriber, then one for each change. All entries of a failed peer leave in one change. */
+  /**
+   * `list`: the current one to a new subscriber, then one for each change. The first list waits for `ready`. All entries of a peer
+   * leave or return in one list, although `list` and `changes$` show a thousand in each turn of the event loop.
+   */
   list$(topic: string): Observable<PresenceList<M>>
   /** The changes of a topic. A new subscriber first gets `joined` for each current entry. */
   changes$(topic: string): Observable<PresenceChange<M>>
+  /**
+   * Resolves when the lists are complete: the node has joined and lists the current entries of its live peers. If other nodes still
+   * list the entries of a server that went before this node joined, it also waits for the end of their `graceMs`.
+   *
+   * Rejects with a `LifecycleError` if the presence is closed or the node stops before.
+   */
+  ready(): Promise<void>
+  /** Unsubscribes all entries of this node, and completes the streams. The node goes on. Idempotent. */
+  close(): Promise<void>
 }

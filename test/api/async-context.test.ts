@@ -4,6 +4,7 @@ import { filter, firstValueFrom, merge, type Observable, of, Subject, take, tap,
 import { openChannels } from '../../src/api/channels.js'
 import type { GossipInstance } from '../../src/api/gossip.js'
 import type * as AsyncContext from '../../src/lib/async-context.js'
+import { createPresence } from '../../src/presence/index.js'
 
 const request = new AsyncLocalStorage<string>()
 
@@ -98,7 +99,7 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
   const record = (name: keyof typeof stores) => (): true => (stores[name].add(request.getStore()), true)
   const map = { get: () => 1, value$: () => of(1), entries: () => new Map(), changes$: changes }
-  const presence = { list: () => new Map([['ada', [1]]]), changes$: () => changes }
+  const presence = createPresence<number>(ada)
   const feed$ = clusterFeed(ada, {
     maps: { flags: { from: map, keys: record('keys') } },
     presence: { from: presence, url: '/?topic=lobby', allow: () => true, select: record('select') },
@@ -107,6 +108,7 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   const observer = { next: record('subscriber'), complete: record('subscriber') }
   request.run('browser', () => feed$.pipe(tap(observer)).subscribe(messages))
 
+  request.run('writer', () => presence.track('lobby', 'ada', 1))
   request.run('writer', () => changes.next({ kind: 'joined', key: 'beta', id: 'ada', meta: 1 }))
   await firstValueFrom(messages)
   await request.run('leave', () => ada.leave())

@@ -42,8 +42,9 @@ const said: Record<string, readonly RegExp[]> = {
     /^20 of 20 hold somekey, 0 of 20 hold the lease\.$/m,
   ],
   presence: [
-    /^ada sees: ada is online\n(.*\n)*ada sees: bob is online\n(.*\n)*ada sees: bob is offline$/m,
-    /^a name of 600 letters: 400 .*too long \(limits\.maxKeyBytes = 512\)$/m,
+    /^ada sees: ada is online\n(.*\n)*ada sees: bob is online\nbob has reconnected.*\nada sees: bob is offline$/m,
+    /^\/\/: 400 invalid path$/m,
+    /^\/lobby\?user=xxx: 400 .*too long \(limits\.maxKeyBytes = 512\)$/m,
   ],
   sharding: [/^cem: \w+ holds tea, milk, honey$/m, /^bob owned (\d\d) of 120 carts; \1 have moved$/m],
   'scheduled-jobs': [

@@ -1,16 +1,13 @@
+import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
 import { ConfigError, type GossipOptions, LifecycleError, ValueError } from 'grapevine-rx'
 import { createPresence, type PresenceChange } from 'grapevine-rx/presence'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { map, merge, type Observable, take } from 'rxjs'
+import { z } from 'zod'
+import { idsOf, record } from './support.js'
 import { read } from '../docs/support.js'
-
-const record = <T>(stream$: Observable<T>): T[] => {
-  const values: T[] = []
-  stream$.subscribe((value) => values.push(value))
-  return values
-}
 
 const told = (changes$: Observable<PresenceChange<unknown>>): string[] =>
   record(changes$.pipe(map(({ kind, id, meta }) => `${kind} ${id} ${String(meta)}`)))
@@ -38,12 +35,12 @@ test('a node lists its own entries at once, and then both nodes show the same li
   onB.track('room', 'ada', 'tablet')
   onA.track('room', 'ada', 'desktop')
   onA.track('other room', 'bob', 'phone')
-  expect([...onA.list('room')]).toEqual([['ada', ['desktop']]])
+  expect([...onA.list('room')]).toEqual([{ id: 'ada', metas: ['desktop'] }])
   cluster.advanceBy(1000)
   for (const presence of [onA, onB]) {
     expect([...presence.list('room')]).toEqual([
-      ['ada', ['desktop', 'tablet']],
-      ['zoe', ['phone']],
+      { id: 'ada', metas: ['desktop', 'tablet'] },
+      { id: 'zoe', metas: ['phone'] },
     ])
   }
 })
@@ -87,20 +84,7 @@ test.each(['crash', 'leave', 'restart'] as const)('after a %s, all entries of th
   const lists = record(onA.list$('room'))
   cluster[end]('b')
   cluster.advanceBy(15_000)
-  expect(lists.map((list) => [...list.keys()].join())).toEqual(['ada,bob,cem,dan', 'dan'])
-})
-
-test('the current entries of a failed peer return when it recovers', () => {
-  const { cluster, onA, onB } = startTwo()
-  onB.track('room', 'ada', 'idle')
-  const bob = onB.track('room', 'bob', 'idle')
-  cluster.network.partition(['a'], ['b'])
-  cluster.advanceBy(15_000)
-  expect(onA.list('room').size).toBe(0)
-  bob.unsubscribe()
-  cluster.network.heal()
-  cluster.advanceBy(15_000)
-  expect([...onA.list('room')]).toEqual([['ada', ['idle']]])
+  expect(lists.map((list) => idsOf(list).join())).toEqual(['ada,bob,cem,dan', 'dan'])
 })
 
 test('a presence that is created late lists the entries of live peers, and none of a peer that has left', () => {
@@ -111,7 +95,9 @@ test('a presence that is created late lists the entries of live peers, and none 
   cluster.advanceBy(3000)
   cluster.leave('b')
   cluster.advanceBy(1000)
-  expect([...createPresence(c).list('room').keys()]).toEqual(['ada'])
+  const onC = createPresence(c)
+  cluster.advanceBy(100)
+  expect(idsOf(onC.list('room'))).toEqual(['ada'])
 })
 
 test('entries that are tracked before the start join at the start', () => {
@@ -123,7 +109,7 @@ test('entries that are tracked before the start join at the start', () => {
   cluster.run('c')
   expect(changes).toEqual(['joined ada typing'])
   cluster.advanceBy(3000)
-  expect([...onA.list('room')]).toEqual([['ada', ['typing']]])
+  expect([...onA.list('room')]).toEqual([{ id: 'ada', metas: ['typing'] }])
 })
 
 test('when the node stops, the streams complete, and later calls neither throw nor report', () => {
@@ -163,7 +149,8 @@ test('topics and ids with any characters stay apart, and are hidden from the app
   const texts = ['', '1', '1:', ':1', '/', '\0', '__proto__', '😀', '\ud83d', '\ude00']
   for (const topic of texts) for (const id of texts) onA.track(topic, id, topic)
   cluster.advanceBy(3000)
-  for (const topic of texts) expect(new Map(onB.list(topic))).toEqual(new Map(texts.map((id) => [id, [topic]])))
+  for (const topic of texts)
+    expect(onB.list(topic).items).toEqual([...texts].sort().map((id) => ({ id, metas: [topic] })))
   expect(updates).toEqual([])
 })
 
@@ -193,7 +180,7 @@ test('a full node refuses a new entry and names the limit, but updates its entri
   const ada = onA.track('room', 'ada', 'idle')
   const error = refusalOf(() => Array.from({ length: 20 }, (_, i) => onA.track('crowd', `user-${i}`, '')))
   expect(error.limit).toEqual({ name: 'maxKeysPerPeer', max: 20 })
-  expect(error.message).toMatch(/this node is full \(limits.maxKeysPerPeer = 20\)/)
+  expect(error.message).toMatch(/this node has too many entries \(limits.maxKeysPerPeer = 20\)/)
   ada.update('typing')
   expect(onA.list('room').get('ada')).toEqual(['typing'])
 })
@@ -204,7 +191,9 @@ test('a refused update keeps the metadata, and a later change of the tracked obj
   const tracked = presence.track('room', 'ada', meta)
   meta.n = NaN
   expect(() => tracked.update(meta)).toThrow(/the metadata is invalid: the value.n is NaN/)
-  expect(inspect(presence.list('room'))).toBe("Map(1) { 'ada' => [ { n: 1 } ] }")
+  expect(inspect(presence.list('room'), { depth: 5, compact: 5 })).toBe(
+    "{ size: 1, items: [ { id: 'ada', metas: [ { n: 1 } ] } ] }",
+  )
 })
 
 test('entries of a peer with another schema or a malformed key are hidden, and reported once', () => {
@@ -221,10 +210,67 @@ test('entries of a peer with another schema or a malformed key are hidden, and r
   expect(events).toMatchObject([{ kind: 'joined' }, { kind: 'left' }, { kind: 'value-refused', peer: 'c:7000' }])
 })
 
-test('createPresence refuses an object of codecs as schema, and a second presence on a node', () => {
+test('createPresence refuses invalid options, and a second presence on a node', () => {
   const { a } = startTwo()
   expect(() => createPresence(a, { schema: { typing: t.boolean } as never })).toThrow(ConfigError)
+  for (const graceMs of [-1, NaN, Infinity, '5000' as never]) {
+    expect(() => createPresence(a, { graceMs })).toThrow(/"graceMs" must be 0 to 86400000 milliseconds/)
+  }
   expect(() => createPresence(a)).toThrow(LifecycleError)
+})
+
+test('closing removes the entries on all nodes, completes the streams, and allows a new presence', async () => {
+  const { cluster, a, onA, onB } = startTwo()
+  const complete = jest.fn()
+  {
+    await using presence = onA
+    presence.track('room', 'ada', '')
+    presence.list$('room').subscribe({ complete })
+    cluster.advanceBy(1000)
+    expect(idsOf(onB.list('room'))).toEqual(['ada'])
+  }
+  onA.track('room', 'bob', '')
+  createPresence(a).track('room', 'cem', '')
+  await onA.close()
+  cluster.advanceBy(1000)
+  expect([complete.mock.calls.length, idsOf(onB.list('room'))]).toEqual([1, ['cem']])
+})
+
+test('large entries are refused before they fill the peers, so other users and the drain still arrive', () => {
+  const { cluster, a, b, onA, onB } = startTwo({ limits: { maxStateBytes: 500_000 } })
+  const meta = 'x'.repeat(8000)
+  const error = refusalOf(() => Array.from({ length: 100 }, (_, i) => onA.track('room', `user-${i}`, meta)))
+  expect(error.limit).toEqual({ name: 'maxStateBytes', max: 500_000 })
+  void a.drain()
+  cluster.advanceBy(1000)
+  onB.track('elsewhere', 'ada', meta)
+  cluster.advanceBy(1000)
+  expect(onB.list('room')).toEqual(onA.list('room'))
+  expect([b.peers.get(a.name)?.isDraining, onA.list('elsewhere').size]).toEqual([true, 1])
+})
+
+test('the transform of a schema is applied once on each node', () => {
+  const cluster = new SimulatedCluster()
+  const schema = z.number().transform((euros) => euros * 100)
+  const presences = cluster.startMany(['a', 'b']).map((node) => createPresence(node, { schema }))
+  presences[0]?.track('room', 'ada', 19)
+  cluster.advanceBy(3000)
+  expect(presences.map((presence) => presence.list('room').get('ada'))).toEqual([[1900], [1900]])
+})
+
+test('assertions, marble tests and JSON see the content of a list', () => {
+  const { cluster, onA, onB } = startTwo()
+  onA.track('kitchen', 'ada', 'idle')
+  onA.track('cellar', 'ada', 'typing')
+  cluster.advanceBy(1000)
+  const [kitchen, cellar, items] = [onA.list('kitchen'), onA.list('cellar'), [{ id: 'ada', metas: ['idle'] }]]
+  assert.deepEqual(kitchen, onB.list('kitchen'))
+  assert.notDeepEqual(kitchen, cellar)
+  expect(JSON.parse(JSON.stringify(kitchen))).toEqual({ size: 1, items })
+  const expectList = (l: unknown) => () =>
+    withCluster({ cluster }, ({ expectStream }) => expectStream(onA.list$('kitchen')).toBe('l-', { l }))
+  for (const right of [kitchen, items, new Map([['ada', ['idle']]])]) expect(expectList(right)).not.toThrow()
+  for (const wrong of [cellar, onA.list('attic'), [], new Map()]) expect(expectList(wrong)).toThrow()
 })
 
 test('the handler in the guide is that of the example', () => {

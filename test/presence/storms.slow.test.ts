@@ -40,7 +40,7 @@ class Process {
 
   get listed(): string[] {
     return topics.flatMap((topic) =>
-      [...this.presence.list(topic)].flatMap(([id, metas]) => metas.map((meta) => lineOf(topic, id, meta))),
+      [...this.presence.list(topic)].flatMap(({ id, metas }) => metas.map((meta) => lineOf(topic, id, meta))),
     )
   }
 

@@ -50,8 +50,8 @@ import { authorization, user } from './user'
     </nav>
     <h1>{{ room() }}</h1>
     <ul aria-label="online">
-      @for (entry of online(); track entry[0]) {
-        <li>{{ entry[0] }}</li>
+      @for (user of online(); track user.id) {
+        <li>{{ user.id }}</li>
       }
     </ul>
     <div role="log">

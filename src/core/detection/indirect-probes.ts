@@ -40,6 +40,7 @@ export interface Unreached {
 export interface ProbeMessage {
   readonly peer: Replica
   readonly result: IndirectProbe['result']
+  readonly version: number
   readonly sender: PeerName
   readonly origin: Origin
 }
@@ -50,9 +51,9 @@ type ProbeState = State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>
 export const probeMessages = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<ProbeMessage> =>
   merged$.pipe(
     filterMap(({ message, origin }) =>
-      (message as RumorMessage).probes?.flatMap(({ name, generation, result }) => {
+      (message as RumorMessage).probes?.flatMap(({ name, generation, result, version }) => {
         const peer = peers.get(name)
-        return peer?.generation === generation ? { peer, result, sender: message.sender.name, origin } : []
+        return peer?.generation === generation ? { peer, result, version, sender: message.sender.name, origin } : []
       }),
     ),
     mergeMap(identity),
@@ -106,10 +107,7 @@ export const indirectProbes = (
       filter(isInDoubt),
       map((): Unreached => ({ kind: 'unreached', peer, unreachableFrom: [...unreachableFrom] })),
     )
-    const requests = helpers.flatMap((helper) =>
-      probeMessage(state, peer, undefined).map((message) => sendTo(helper, message)),
-    )
-    return merge(requests, unreached$)
+    return merge(helpRequests(state, peer, helpers), unreached$)
   }
 
   return evaluations$.pipe(
@@ -153,7 +151,7 @@ export const help = (
 }
 
 /** Each helper needs two exchanges without loss: one with this node and one with the peer. So a lossy network needs more helpers. */
-const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>, peer: Replica): Replica[] => {
+export const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>, peer: Replica): Replica[] => {
   const needed = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - lossRate.estimate.rate) ** 2))
   const count = Math.max(minHelpers, Math.min(maxHelpers, needed))
   return peers.live
@@ -162,5 +160,9 @@ const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>,
     .slice(0, count)
 }
 
-const probeMessage = (state: State<'own'>, { name, generation }: Replica, result: IndirectProbe['result']) =>
-  smallRumor(state, { probes: [{ name, generation, result }] })
+/** Asks the helpers to probe a peer. */
+export const helpRequests = (state: State<'own'>, peer: Replica, helpers: readonly Replica[]): Outgoing[] =>
+  helpers.flatMap((helper) => probeMessage(state, peer, undefined).map((message) => sendTo(helper, message)))
+
+const probeMessage = (state: State<'own'>, peer: Replica, result: IndirectProbe['result']) =>
+  smallRumor(state, { probes: [{ name: peer.name, generation: peer.generation, result, version: peer.heardVersion }] })

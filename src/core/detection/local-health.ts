@@ -127,6 +127,7 @@ export const viewRefreshes = (
   const refresh$ = (): Observable<Request> => {
     const lastBefore = requests.last
     setStale(true)
+    for (const peer of peers.live) peer.catchUp = undefined
     raiseHeartbeat(state)
     const refreshed$ = merged$.pipe(
       filter(({ message, hasAllPeers }) => hasAllPeers && message.type === 'reply' && message.exchange > lastBefore),

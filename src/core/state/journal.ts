@@ -18,6 +18,8 @@ export type Effect =
   | { readonly kind: 'heartbeat'; readonly heartbeat: Heartbeat }
   /** The peers changed, or the candidates for ownership did. A step has at most one, after its other effects. */
   | { readonly kind: 'peers' }
+  /** The copy of a peer has become current, after a `catch-up`. */
+  | { readonly kind: 'caught-up' }
   | { readonly kind: 'pressure'; readonly pressure: Pressure }
   /** The phi of each live peer, after a `sample`. */
   | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }

@@ -31,14 +31,15 @@ export const applyMessage = (known: FeedState, message: ClusterFeedMessage): Fee
     members,
     values: applyChanges(state.values, message.values),
     maps: applyChanges(state.maps, message.maps),
-    presence: applyChanges(state.presence, message.presence),
+    presence: applyChanges(state.presence, message.presence, known.presence),
     refusedTopics: message.refusedTopics ?? state.refusedTopics,
   }
 }
 
-const applyChanges = (before: Maps, changes: readonly MapChanges[] = []): Maps =>
+/** @param known The maps to which changes apply that are not whole. */
+const applyChanges = (before: Maps, changes: readonly MapChanges[] = [], known = before): Maps =>
   changes.reduce((maps, { name, isWhole, set, deleted }) => {
-    let map = (isWhole ? undefined : maps.get(name)) ?? SortedMap.empty()
+    let map = (isWhole ? undefined : known.get(name)) ?? SortedMap.empty()
     for (const [key, value] of set) map = map.with(key, value)
     for (const key of deleted) map = map.without(key)
     return map.size === 0 ? maps.without(name) : maps.with(name, map)

@@ -39,7 +39,10 @@ export interface ClusterFeedMessage {
   readonly values?: readonly MapChanges[]
   /** The entries of shared maps. */
   readonly maps?: readonly MapChanges[]
-  /** The lists of presence topics. A key is an id, and its value is the array of its metadata. */
+  /**
+   * The lists of presence topics. A key is an id, and its value is the array of its metadata. A list that is not whole changes the
+   * known one even in an `all` message: the server has just started, and sends the whole list as soon as it has it.
+   */
   readonly presence?: readonly MapChanges[]
   /** The requested topics that this browser may not see. Only in the first message. */
   readonly refusedTopics?: readonly string[]

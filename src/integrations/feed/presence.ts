@@ -1,4 +1,5 @@
-import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, tap } from 'rxjs'
+import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, take, tap } from 'rxjs'
+import type { PresenceList } from '../../lib/presence-list.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { topicParameter } from './message.js'
 import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
@@ -15,7 +16,8 @@ interface Change<M> {
 export interface PresenceFeedOptions<M> {
   /** The result of `createPresence`. */
   readonly from: {
-    list(topic: string): ReadonlyMap<string, readonly M[]>
+    list(topic: string): PresenceList<M>
+    list$(topic: string): Observable<unknown>
     changes$(topic: string): Observable<Change<M>>
   }
   /** The URL of the browser's request, such as `request.url`. Each query parameter `topic` asks for one topic; at most 100 count. */
@@ -63,7 +65,10 @@ const presencePart = <M>(
     return visible.length > 0 ? visible : undefined
   }
   const entries = (topic: string): readonly (readonly [string, unknown])[] =>
-    entriesOf(from.list(topic).keys(), (id) => get(topic, id))
+    entriesOf(
+      Array.from(from.list(topic), ({ id }) => id),
+      (id) => get(topic, id),
+    )
   const changed = new ChangedKeys({ get, entries }, topics)
 
   /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
@@ -77,8 +82,21 @@ const presencePart = <M>(
       filter((change) => isVisible(topic, change)),
       tap(({ id }) => changed.add(topic, id)),
     )
+  // The lists of a new server are incomplete until `list$` emits. They must not replace what the browser has from its last server.
+  const complete = new Set<string>()
+  const completionOf$ = (topic: string): Observable<unknown> =>
+    from.list$(topic).pipe(
+      take(1),
+      tap(() => {
+        complete.add(topic)
+        changed.addWhole(topic)
+      }),
+    )
   return {
-    changes$: merge(...topics.map(changesOf$)),
-    take: () => ({ presence: changed.take(), refusedTopics: refusedTopics.splice(0) }),
+    changes$: merge(...topics.map(changesOf$), ...topics.map(completionOf$)),
+    take: () => ({
+      presence: changed.take().map((list) => ({ ...list, isWhole: list.isWhole && complete.has(list.name) })),
+      refusedTopics: refusedTopics.splice(0),
+    }),
   }
 }

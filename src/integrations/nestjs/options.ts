@@ -4,6 +4,7 @@ import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptionNames } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
 import type { MessagesOptions } from '../../messages/index.js'
+import type { PresenceOptions } from '../../presence/index.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions {
@@ -34,7 +35,7 @@ export interface GossipFeatureOptions {
   /** The options of `createMessages`, for `MessagesService`. */
   readonly messages?: Omit<MessagesOptions, 'startup'> | undefined
   /** The options of `createPresence`, for `PresenceService`. */
-  readonly presence?: { readonly schema?: Schema[string] | undefined } | undefined
+  readonly presence?: PresenceOptions | undefined
   /** The options of `createJobs`, for `JobsService` and `@ScheduledJob`. */
   readonly jobs?: JobsOptions | undefined
   readonly shutdown?: ShutdownOptions | undefined

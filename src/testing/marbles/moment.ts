@@ -1,3 +1,5 @@
+import { List } from '../../lib/presence-list.js'
+
 /** One event of a marble diagram or a stream. */
 export interface Moment {
   /** Since the beginning of the diagram. */
@@ -26,7 +28,7 @@ interface AsymmetricMatcher {
 
 /**
  * Whether a received value matches the expected one. Plain objects may have additional properties. Arrays, maps and
- * sets must match completely. Asymmetric matchers of Jest and Vitest work, too.
+ * sets must match completely. A presence list matches its items, or a map of them. Asymmetric matchers of Jest and Vitest work, too.
  *
  * @example
  * isAlike({ peer: 'a:7000' }, failure) // whatever its phi
@@ -35,10 +37,12 @@ export const isAlike = (expected: unknown, received: unknown): boolean => {
   if (Object.is(expected, received)) return true
   if (isMatcher(expected)) return expected.asymmetricMatch(received)
   if (!isObject(expected) || !isObject(received)) return false
+  if (received instanceof List && Array.isArray(expected)) return isAlike(expected, received.items)
   if (Array.isArray(expected)) {
     return Array.isArray(received) && expected.length === received.length && isAlikeIn(expected, received)
   }
-  if (expected instanceof Map) return received instanceof Map && isAlikeMap(expected, received)
+  if (expected instanceof Map)
+    return (received instanceof Map || received instanceof List) && isAlikeMap(expected, received)
   if (expected instanceof Set) {
     return (
       received instanceof Set && expected.size === received.size && [...expected].every((item) => received.has(item))
@@ -54,7 +58,10 @@ type Fields = Readonly<Record<string, unknown>>
 const isAlikeIn = (expected: Fields | readonly unknown[], received: Fields | readonly unknown[]): boolean =>
   Object.entries(expected).every(([key, value]) => isAlike(value, (received as Fields)[key]))
 
-const isAlikeMap = (expected: ReadonlyMap<unknown, unknown>, received: ReadonlyMap<unknown, unknown>): boolean =>
+const isAlikeMap = (
+  expected: ReadonlyMap<unknown, unknown>,
+  received: Pick<ReadonlyMap<unknown, unknown>, 'size' | 'has' | 'get'>,
+): boolean =>
   expected.size === received.size &&
   [...expected].every(([key, value]) => received.has(key) && isAlike(value, received.get(key)))
 

@@ -8,7 +8,7 @@ import { inFramesOf, rumor, type Scene } from '../support/scene.js'
 import { generationAt } from '../support/settings.js'
 
 const probe = (sender: string, result: IndirectProbe['result'], generation = generationAt(0)) =>
-  rumor(sender, { probes: [{ name: 'p', generation, result }] })
+  rumor(sender, { probes: [{ name: 'p', generation, result, version: 0 }] })
 
 describe('a node whose probe of p has failed', () => {
   /** Each `h` of the evaluations has a phi of `suspectPhi`, each `l` a lower one. */

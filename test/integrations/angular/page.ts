@@ -21,8 +21,8 @@ class Session {
 @Component({
   selector: 'app-room',
   template: `
-    @for (user of online(); track user[0]) {
-      {{ user[0] }} on {{ user[1].join(' and ') }};
+    @for (user of online(); track user.id) {
+      {{ user.id }} on {{ user.metas.join(' and ') }};
     }
   `,
 })

@@ -152,6 +152,7 @@ export const indirectProbe: fc.Arbitrary<IndirectProbe> = fc.record({
   name,
   generation,
   result: fc.constantFrom(undefined, 'ack' as const, 'unreachable' as const),
+  version: count,
 })
 
 const rows = fc.array(row, { maxLength: 8 })

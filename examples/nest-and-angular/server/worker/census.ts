@@ -18,7 +18,7 @@ export class Census {
     const at = scheduledAt.toISOString()
     console.log(`census ${at} begins`)
     await setTimeout(300) // stands for slow work, such as sending a report
-    const online = new Set(rooms.flatMap((room) => [...this.presence.list(room).keys()])).size
+    const online = new Set(rooms.flatMap((room) => this.presence.list(room).items.map(({ id }) => id))).size
     this.statistics.set('census', { at, online })
     console.log(`census ${at} ends: ${online} online`)
   }

@@ -11,7 +11,7 @@ import { isBehind, isStatusNewer, type MissingDelta, missingDelta } from './miss
 export interface Comparison {
   /** Rows that request what this node lacks. */
   readonly requests: readonly DigestRow[]
-  /** Rows of peers of which this node knows a newer heartbeat or status. */
+  /** Rows of peers of which this node knows a newer heartbeat or status, and its own if the other node declines its writes. */
   readonly newer: readonly DigestRow[]
   /** What the other node lacks. */
   readonly missing: readonly MissingDelta[]
@@ -31,9 +31,10 @@ export const compare = (
     }
     const delta = missingDelta(peer, row)
     // A later generation may have a smaller state, for which the other node has the capacity.
-    if (delta !== undefined && !(row.generation === peer.generation && declined.includes(row.name))) missing.push(delta)
+    const isDeclined = delta !== undefined && row.generation === peer.generation && declined.includes(row.name)
+    if (delta !== undefined && !isDeclined) missing.push(delta)
     if (isBehind(peer, row)) requests.push(digestRowOf(peer, now.monotonicMs))
-    else if (isStatusNewer(peer, row)) newer.push(digestRowOf(peer, now.monotonicMs))
+    else if (isStatusNewer(peer, row) || (isDeclined && peer === own)) newer.push(digestRowOf(peer, now.monotonicMs))
   }
   if (complete) {
     const listed = new Set(rows.map(({ name }) => name))

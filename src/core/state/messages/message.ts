@@ -139,6 +139,8 @@ export interface IndirectProbe {
   readonly generation: Generation
   /** `undefined` asks for the probe. `ack`: the peer answered. `unreachable`: no connection to it could be made. */
   readonly result: 'ack' | 'unreachable' | undefined
+  /** The highest version of the peer that the sender has heard of. After an ack, it is at least the peer's own at that time. */
+  readonly version: number
 }
 
 /** Deltas that are pushed without a digest, suspicions, and indirect probes. A delta without entries announces a version. */

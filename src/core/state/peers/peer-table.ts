@@ -124,6 +124,7 @@ export class PeerTable {
     this.#groupOf(replica.status).delete(replica)
     this.#groupOf(status).add(replica)
     replica.status = status
+    replica.catchUp = undefined
     replica.statusSinceMs = sinceMs
     replica.changedMs = this.regroupedMs = this.environment.now.monotonicMs
   }

@@ -76,6 +76,11 @@ export class Replica implements PeerState {
   /** The last failure of the peer. It outlasts a recovery and a restart. */
   lastFailure: Failure | undefined
   lag: Lag | undefined
+  /**
+   * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the
+   * peer's status changed, and since its own last long pause.
+   */
+  catchUp: { version: number } | undefined
   pushed: Pushed | undefined
 
   constructor(

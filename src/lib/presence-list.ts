@@ -1,0 +1,56 @@
+// Browsers get this file, too, so it imports nothing.
+
+/** An id that is present, with the metadata of its entries, such as one for each browser tab. */
+export interface PresenceItem<M> {
+  readonly id: string
+  readonly metas: readonly M[]
+}
+
+/** Who is present in a topic. A list never changes. All nodes show the ids and their metadata in the same order. */
+export interface PresenceList<M> extends Iterable<PresenceItem<M>> {
+  /** The number of ids. */
+  readonly size: number
+  /** The items as an array, built on each read. The other members copy nothing. */
+  readonly items: readonly PresenceItem<M>[]
+  has(id: string): boolean
+  /** The metadata of an id's entries; `undefined` if it has none. */
+  get(id: string): readonly M[] | undefined
+}
+
+/** Builds the array of an id only when it is read. So a change is also cheap for an id with many entries, such as "anonymous". */
+export class List<M, V> implements PresenceList<M> {
+  readonly size: number
+  declare readonly items: readonly PresenceItem<M>[]
+  readonly #byId: ReadonlyMap<string, V>
+  readonly #metasOf: (value: V) => readonly M[]
+
+  constructor(byId: ReadonlyMap<string, V>, metasOf: (value: V) => readonly M[]) {
+    this.size = byId.size
+    this.#byId = byId
+    this.#metasOf = metasOf
+    // An own property, because assertions and `JSON.stringify` see no others.
+    Object.defineProperty(this, 'items', { enumerable: true, get: itemsOf })
+  }
+
+  has(id: string): boolean {
+    return this.#byId.has(id)
+  }
+
+  get(id: string): readonly M[] | undefined {
+    const value = this.#byId.get(id)
+    return value === undefined ? undefined : this.#metasOf(value)
+  }
+
+  *[Symbol.iterator](): Iterator<PresenceItem<M>> {
+    for (const [id, value] of this.#byId) yield { id, metas: this.#metasOf(value) }
+  }
+
+  /** Lets `console.log` show the items. */
+  [Symbol.for('nodejs.util.inspect.custom')](): unknown {
+    return { ...this }
+  }
+}
+
+function itemsOf(this: Iterable<unknown>): unknown[] {
+  return [...this]
+}
