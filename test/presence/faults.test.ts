@@ -1,4 +1,4 @@
-import { clusterFeed, LifecycleError } from 'grapevine-rx'
+import { clusterFeed, type Gossip, LifecycleError } from 'grapevine-rx'
 import { createPresence, type Presence, type PresenceOptions } from 'grapevine-rx/presence'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { filter, map } from 'rxjs'
@@ -151,7 +151,7 @@ describe('with graceMs', () => {
       c.track('room', 'bob', {})
       cluster.advanceBy(1000)
       let [page, shown] = [emptyState, [] as string[]]
-      const connect = (node: Parameters<typeof clusterFeed>[0], from: Presence) =>
+      const connect = (node: Gossip, from: Presence) =>
         clusterFeed(node, { presence: { from, url: '/?topic=room', allow: () => true } }).subscribe((message) => {
           page = applyMessage(page, message)
           const ids = [...(page.presence.get('room')?.keys() ?? [])].join()

@@ -18,6 +18,7 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, 
       port: GOSSIP_PORT,
       seeds: GOSSIP_SEEDS,
       encryptionKeys: GOSSIP_KEY ? [GOSSIP_KEY] : undefined,
+      presence: { graceMs: 5000 }, // a user who reconnects to another server stays in the list
       shutdown: { delayMs: 2000 }, // longer than your load balancer needs to notice that /ready fails
     }),
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
