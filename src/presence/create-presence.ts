@@ -1,8 +1,7 @@
 import {
-  AsyncSubject,
   delay,
   filter,
-  lastValueFrom,
+  firstValueFrom,
   merge,
   mergeMap,
   type Observable,
@@ -78,8 +77,6 @@ class NodePresence<M> implements Presence<M> {
   readonly #tracked = new Set<string>()
   /** The keys whose grace begins. */
   readonly #leaving = new Subject<string>()
-  /** Has a value if the presence became ready before its end. */
-  readonly #ready = new AsyncSubject<true>()
   readonly #following = new Subscription()
   /** `undefined` before the start. */
   #name: PeerName | undefined
@@ -94,7 +91,7 @@ class NodePresence<M> implements Presence<M> {
   ) {
     this.#keys = gossip.namespace('presence')
     this.#members = new Members(this.#topics, codec, this.#keys)
-    this.#topics.holdLists()
+    this.#topics.holdLists() // until the presence is ready
     const started$ = gossip.members$.pipe(
       filter(({ size }) => size > 0),
       take(1),
@@ -104,11 +101,7 @@ class NodePresence<M> implements Presence<M> {
       filter(({ kind }) => kind !== 'idle' && kind !== 'joining'),
       take(1),
       mergeMap(() => followPeers$(gossip, this.#members, graceMs)),
-      tap(() => {
-        this.#ready.next(true)
-        this.#ready.complete()
-        this.#topics.releaseLists()
-      }),
+      tap(() => this.#topics.releaseLists()),
     )
     const gone$ = this.#leaving.pipe(
       delay(graceMs, this.#keys.scheduler),
@@ -157,13 +150,13 @@ class NodePresence<M> implements Presence<M> {
   }
 
   async ready(): Promise<void> {
-    if (await lastValueFrom(this.#ready, { defaultValue: false })) return
+    // All topics are released together, so the first list of any topic tells.
+    if ((await firstValueFrom(this.list$(''), { defaultValue: undefined })) !== undefined) return
     throw new LifecycleError('the presence was closed, or its node stopped, before it was ready')
   }
 
   close(): Promise<void> {
     this.#isClosed = true
-    this.#ready.complete()
     this.#topics.complete()
     this.#following.unsubscribe()
     const untracked$ = this.#members.inSlices$(this.#tracked.values(), (key) => this.#untrack(key))

@@ -23,7 +23,10 @@ import { messageOf } from '../lib/show.js'
 import type { Members } from './members.js'
 
 /** A node with any schema. */
-export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'status$' | 'membership$'>
+export type AnyGossip = Pick<
+  Gossip,
+  'name' | 'namespace' | 'peers' | 'members$' | 'status$' | 'membership$' | 'diagnostics$'
+>
 
 /**
  * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
@@ -43,23 +46,27 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
     }
   }
 
-  /** Follows a peer until its next membership event. Emits whenever nothing of it is missing in the lists. */
+  /** Follows a peer until its next membership event. Emits whenever the lists need not wait for it. */
   const follow$ = (peer: PeerName): Observable<unknown> => {
     const session = members.begin(peer)
     // Asking takes a connection, so a peer without entries is asked only if it may have a flag.
     const asksAtOnce = graceMs > 0 || keys.keys(peer).next().done !== true
-    const alive$ = (asksAtOnce ? of(undefined) : written.of$(peer).pipe(take(1))).pipe(
+    const listed$ = (asksAtOnce ? of(undefined) : written.of$(peer).pipe(take(1))).pipe(
       switchMap(() => keys.isCurrent$(peer)),
       tap((isCurrent) => (session.isCurrent = isCurrent)),
       switchMap((isCurrent) => (isCurrent ? members.read$(session, keys.keys(peer)) : EMPTY)),
-      takeUntil(gossip.membership$.pipe(filter((event) => event.peer === peer))),
     )
+    // A copy that cannot catch up, for example because this node is full, must not hold back the lists of all others.
+    const lagging$ = gossip.diagnostics$.pipe(
+      filter((found) => found.kind === 'replication-lag' && found.peer === peer),
+    )
+    const nextEvent$ = gossip.membership$.pipe(filter((event) => event.peer === peer))
     const gone$ = defer(() => {
       session.isCurrent = false
       if (graceMs > 0 && session.entries.size > 0) raiseFlag()
       return grace$.pipe(mergeMap(() => members.end$(session)))
     })
-    return concat(asksAtOnce ? EMPTY : of(0), alive$, gone$)
+    return concat(asksAtOnce ? EMPTY : of(0), merge(listed$, lagging$).pipe(takeUntil(nextEvent$)), gone$)
   }
 
   const updates$ = keys.updates$.pipe(

@@ -66,6 +66,21 @@ test('the values of live peers reduce the share, and those of a failed peer do n
   expect(fill(b).count).toBe(alone)
 })
 
+test('on a congested link, a small namespace and the drain do not wait for the backlog of a large one', () => {
+  const cluster = new SimulatedCluster({ link: { bytesPerSecond: 100_000 } })
+  const [a, b] = cluster.startMany(['a', 'b'])
+  cluster.advanceBy(3000)
+  for (let i = 0; i < 1000; i++) {
+    a.namespace('greedy').set(`key-${i}`, large) // twice as much as the link carries
+    cluster.advanceBy(10)
+  }
+  a.namespace('small').set('key', 1)
+  void a.drain()
+  cluster.advanceBy(1000)
+  expect([b.namespace('small').value(a.name, 'key'), b.peers.get(a.name)?.isDraining]).toEqual([1, true])
+  expect(b.namespace('greedy').entries(a.name).size).toBeLessThan(600)
+})
+
 test('a full share refuses a larger value, and takes a smaller one', () => {
   const { a } = startThree()
   fill(a)

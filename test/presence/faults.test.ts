@@ -100,6 +100,29 @@ test('ready waits for a silent peer until it has failed, and rejects after close
   await expect(early.ready()).rejects.toThrow(LifecycleError)
 })
 
+test('a peer whose entries do not fit holds back the lists only until its lag is reported', () => {
+  const { cluster, b, c } = startThree()
+  b.track('room', 'ada', {})
+  trackMany(c, 50)
+  cluster.advanceBy(1000)
+  const lists = record(
+    createPresence(cluster.start('d', { options: { limits: { maxKeysPerPeer: 10 } } })).list$('room'),
+  )
+  cluster.advanceBy(25_000)
+  expect(lists.map(idsOf)).toEqual([['ada']])
+})
+
+test('an observer lists the entries of the members', () => {
+  const { cluster, c } = startThree()
+  c.track('room', 'ada', {})
+  const observer = createPresence(cluster.start('d', { seeds: ['a'], options: { observer: true } }), { graceMs: 1000 })
+  cluster.advanceBy(3000)
+  expect(record(observer.list$('room')).map(idsOf)).toEqual([['ada']])
+  cluster.leave('c')
+  cluster.advanceBy(5000)
+  expect(observer.list('room').size).toBe(0)
+})
+
 test('the entries of a large peer leave and return a thousand in each turn, and list$ emits only the result', () => {
   const { cluster, a, c } = startThree()
   trackMany(c, 2500)

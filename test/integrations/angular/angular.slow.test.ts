@@ -177,6 +177,49 @@ it.each([
   240_000,
 )
 
+it('a page keeps a user in the list while both move to a server that has just started', async () => {
+  const contents = `
+    import '@angular/compiler'
+    import { effect, provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
+    import { createApplication } from '@angular/platform-browser'
+    import { injectPresence, provideGossip } from './src/integrations/angular/index.js'
+    const providers = [provideZonelessChangeDetection(), provideGossip({ url: '/cluster', headers: () => ({ authorization: 'Bearer secret' }) })]
+    createApplication({ providers }).then(({ injector }) => runInInjectionContext(injector, () => {
+      const online = injectPresence('lobby')
+      effect(() => document.body.append(online().items.map(({ id }) => id).join() + ';'))
+    }))`
+  const stdin = { contents, resolveDir: join(__dirname, '../../..') }
+  const [script] = buildSync({ bundle: true, write: false, stdin }).outputFiles
+  const startServer = async (...seeds: string[]) => {
+    const gossip = createGossip({ cluster: 'deploy', seeds })
+    const presence = createPresence(gossip, { graceMs: 4000 })
+    await gossip.start()
+    return { gossip, presence, seed: `127.0.0.1:${gossip.address.port}` }
+  }
+  const survivor = await startServer()
+  let current = await startServer(survivor.seed)
+  for (const user of ['ada', 'bob']) current.presence.track('lobby', user, {})
+  const server = await serve({ html: '<body><script src=/page.js></script>', script: script!.text }, (url) =>
+    clusterFeed(current.gossip, { presence: { from: current.presence, url, allow: () => true } }),
+  )
+  const page = await browser.newPage()
+  await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
+  await page.getByText('ada,bob;').waitFor()
+
+  await current.gossip.leave()
+  current = await startServer(survivor.seed)
+  current.presence.track('lobby', 'cem', {})
+  await page.getByText('cem;').waitFor() // the page has connected to the new server, and ada has not
+  survivor.presence.track('lobby', 'ada', {})
+  await page.getByText(';ada,cem;').waitFor()
+
+  const shown = (await page.locator('body').innerText()).split(';')
+  expect(shown.filter((ids, i) => ids !== shown[i - 1])).toEqual(['', 'ada,bob', 'ada,bob,cem', 'ada,cem', ''])
+  await page.close()
+  server.close().closeAllConnections()
+  await Promise.all([current.gossip.stop(), survivor.gossip.stop()])
+})
+
 it('a page sends its cookies to a feed of another origin only with withCredentials, and keeps the latest 100 events', async () => {
   const contents = `
     import '@angular/compiler'

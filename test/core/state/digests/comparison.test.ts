@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { rememberedGeneration } from '../../../../src/core/state/digests/comparison.js'
+import { compare, rememberedGeneration } from '../../../../src/core/state/digests/comparison.js'
 import type { DigestMessage } from '../../../../src/core/state/messages/message.js'
 import { addressOf, row } from '../../support/make.js'
 import { generationAt } from '../../support/settings.js'
@@ -40,4 +40,12 @@ test('a sender learns of a higher heartbeat under its name', () => {
     return rememberedGeneration({ ...digestOf(generationAt(1000)), rows }, peers)?.heartbeat
   }
   expect([4, 5, 6].map(told)).toEqual([5, undefined, undefined])
+})
+
+test('a probe that declines the writes of a node still learns its version, although the heartbeat is the same', () => {
+  const state = stateOn(new VirtualTimeScheduler())
+  const { name, generation, heartbeat } = state.own
+  state.own.set({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 10 }, 0)
+  const { missing, newer } = compare(state, { rows: [row({ name, generation, heartbeat })], declined: [name] })
+  expect([missing, newer]).toMatchObject([[], [{ name, maxVersion: 1 }]])
 })

@@ -82,10 +82,9 @@ export const slowProvider = async () => {
   const module = moduleOf({ imports: [nodeBeside(seed, 'app')], providers: [Listener, database] })
   const app = await NestFactory.createApplicationContext(module, quiet)
   app.get<GossipService>(GossipService).updates$.subscribe(({ key }) => seen.afterStart.push(key))
-  const online = app
-    .get<PresenceService>(PresenceService)
-    .list('room')
-    .items.map(({ id }) => id)
+  const presence = app.get<PresenceService>(PresenceService)
+  await presence.ready()
+  const online = presence.list('room').items.map(({ id }) => id)
   const result = { ...structuredClone(seen), online, answer: await answer }
   await Promise.all([app.close(), seed.leave()])
   return result
