@@ -23,7 +23,7 @@ groups:
           severity: critical
         annotations:
           summary: 'A node of {{ $labels.job }} sees only {{ $value }} live members'
-          description: Some nodes cannot reach each other, or have founded separate clusters. Check the network and the seeds.
+          description: Some nodes cannot reach each other, or have bootstrapped separate clusters. Check the network and the seeds.
 
       # The nodes remember a failed member for an hour, even if a pod with another name has replaced it. So a process must also be
       # missing: a target stays down, or the cluster has become smaller since the failure.

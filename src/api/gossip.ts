@@ -118,6 +118,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
       keys: (member, prefix) => this.#views.keys(member, prefix),
       isCurrent$: (peer) => this.#isCurrent$(peer),
+      membersKnown$: this.membersKnown$,
       report: this.driver.report,
       scheduler: this.environment.scheduler,
       clock: this.environment.clock,

@@ -84,6 +84,9 @@ export abstract class Lifecycle<V extends object> {
   readonly #stopped$ = this.status$.pipe(filter(({ kind }) => kind === 'stopped'))
   /** Emits once, also to later subscribers, and also if the node joins while it drains. */
   readonly #joined$ = this.states.follow$([changes.status], () => this.streams.hasJoined).pipe(filter(Boolean), take(1))
+  protected readonly membersKnown$ = this.states
+    .follow$([changes.status], () => this.streams.hasJoined && this.node?.knowsMembers === true)
+    .pipe(filter(Boolean), take(1))
   #bound: Address | undefined
   #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */

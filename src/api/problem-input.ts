@@ -9,10 +9,10 @@ type ProblemInput = Extract<Input, { kind: 'unreachable' | 'disconnected' | 'uns
  *
  * Reports about inbound connections are throttled by host, because each connection has a different source port.
  */
-export const problemInput = ({ kind, address, outbound, detail }: TransportProblem): ProblemInput => {
+export const problemInput = ({ kind, address, outbound, refused, detail }: TransportProblem): ProblemInput => {
   switch (kind) {
     case 'unreachable':
-      return { kind, address, detail }
+      return { kind, address, detail, isClosed: refused }
     case 'disconnected':
       return { kind, address }
     case 'not-sent':

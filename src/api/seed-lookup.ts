@@ -62,12 +62,12 @@ export interface SeedContext extends Place, SeedSourceContext {
 /**
  * Each new list of seeds for a running node.
  *
- * Until it has joined, the node gets every address of every name: it must not found a cluster while one of them is untried. Afterwards it
+ * Until it has joined, the node gets every address of every name: it must not bootstrap a cluster while one of them is untried. Afterwards it
  * gets the names, and each attempt takes one of their addresses at random.
  */
 export function seedLists(context: SeedContext): Observable<readonly SeedAddress[]> {
   const { config, joined$, advertised } = context
-  // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait for founding.
+  // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait before a bootstrap.
   const resolved = new Map<string, readonly string[]>()
   return (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, context)).pipe(
     distinctUntilChanged(isDeepStrictEqual, (seeds) => new Set(seeds.map(formatAddress))),

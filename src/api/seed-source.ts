@@ -43,7 +43,7 @@ export interface SeedSourceContext {
  * The usable lists of a source of seeds. It never errors: the node reports each problem, keeps its last list, and asks again.
  *
  * An empty list does not replace an earlier one, because a registry that has restarted knows nobody for a while. As the first list
- * it counts, so that `bootstrap` lets a node found a cluster that is registered only when it is ready.
+ * it counts, so that `bootstrap` lets a node bootstrap a cluster that is registered only when it is ready.
  */
 export function listsOf(seedSource: SeedSource, context: SeedSourceContext): Observable<readonly SeedAddress[]> {
   const { scheduler, hasJoined } = context

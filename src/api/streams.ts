@@ -127,6 +127,7 @@ export class Streams<V extends object> {
     else if (effect.kind === 'own-update') states.change(isMemberKey(effect.key) ? changes.self : effect.key)
     else if (effect.kind === 'peers' || effect.kind === 'pressure') states.change(changes[effect.kind])
     else if (effect.kind === 'caught-up') states.change(changes.copies)
+    else if (effect.kind === 'members-known') states.change(changes.status)
     else if (effect.kind === 'draining') this.#setStatus({ kind: 'draining' })
   }
 

@@ -245,6 +245,11 @@ export interface Namespace extends Pick<
    * its own pause above `pauseToleranceMs`. The stream emits `false` before the updates that follow these events.
    */
   isCurrent$(peer: PeerName): Observable<boolean>
+  /**
+   * Emits once when the node has joined and knows the running members, also to later subscribers. A node that is its own only seed joins
+   * at once, so this waits 3 s in which running members dial it. Completes without a value if the node stops before.
+   */
+  readonly membersKnown$: Observable<unknown>
   /** Emits a problem of the library on the node's `diagnostics$`. */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
   /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */

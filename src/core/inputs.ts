@@ -41,8 +41,8 @@ export type Input =
   | { readonly kind: 'command'; readonly command: Command }
   | { readonly kind: 'message'; readonly message: Message; readonly origin: Origin }
   | { readonly kind: 'undecodable'; readonly error: WireError; readonly origin: Origin }
-  /** No connection to an address could be made: it was refused, or timed out. */
-  | { readonly kind: 'unreachable'; readonly address: string; readonly detail: string }
+  /** No connection to an address could be made: it was refused, or timed out. `isClosed`: the host refused it. */
+  | { readonly kind: 'unreachable'; readonly address: string; readonly detail: string; readonly isClosed?: boolean }
   /** The other side closed a connection that this node had opened. Its process may have ended. */
   | { readonly kind: 'disconnected'; readonly address: string }
   /** Nothing could be sent to an address, because this process lacks a resource such as a file descriptor. */

@@ -1,7 +1,7 @@
 import { Subject } from 'rxjs'
 import { type Delay, exceedsTolerance, timerToleranceMs } from './detection/local-health.js'
 import type { Input, Inputs } from './inputs.js'
-import { foundsAtOnce } from './joining/joining.js'
+import { joinIfAlone } from './joining/joining.js'
 import { type Address, isSameAddress } from './lib/address.js'
 import { type Instant, SuspendedTime } from './lib/clock.js'
 import type { Json } from './lib/json.js'
@@ -54,7 +54,7 @@ export class GossipNode implements WatchedNode {
   ) {
     const scheduler = (this.#scheduler = new NodeScheduler(now, timerToleranceMs(settings)))
     const state = (this.#state = initialState({ settings, sizes, random, now: scheduler }, identity))
-    state.joining.hasJoined = !settings.isObserver && foundsAtOnce(state)
+    if (!settings.isObserver) joinIfAlone(state)
     this.own = state.own
     this.peers = state.peers
     this.writes = state.writes
@@ -101,9 +101,14 @@ export class GossipNode implements WatchedNode {
     return this.#state.settings.isObserver
   }
 
-  /** Whether this node has found the cluster and holds its state, or has founded one. */
+  /** Whether this node has found the cluster and holds its state, or has bootstrapped one. */
   get hasJoined(): boolean {
     return this.#state.joining.hasJoined
+  }
+
+  /** Whether this node has joined, and knows the members that ran before it. Only a sole seed learns that later than it joins. */
+  get knowsMembers(): boolean {
+    return this.hasJoined && !this.#state.joining.awaitsMembers
   }
 
   /** Whether this node waits for the answer of a process that may have its name. */

@@ -28,9 +28,10 @@ import {
   suspicionRumors,
 } from './detection/suspicions.js'
 import { type Inputs, reportProblem, write } from './inputs.js'
+import { selfChecks } from './joining/bootstrap.js'
 import { gate } from './joining/gate.js'
 import { checkOwnName, laterProcesses } from './joining/identity.js'
-import { joining, joinRequests, recordJoinProgress } from './joining/joining.js'
+import { joining, joinRequests, membersOfSoleSeed, recordJoinProgress } from './joining/joining.js'
 import { establishment, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
@@ -206,6 +207,8 @@ const membership = (streams: Streams, failures$: Observable<unknown>, state: Nod
     seedSearch(merge(firstRound$, misses$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
     reports(seedResults(outcomes$, state), state),
     joining(merged$, steps$, state, scheduler),
+    membersOfSoleSeed(steps$, state, scheduler),
+    selfChecks(outcomes$, ask, state),
     establishment(merged$, state),
     nameRefusals(outcomes$, state),
     laterProcesses(merged$, ask, state, scheduler),

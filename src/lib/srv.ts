@@ -11,7 +11,7 @@ export interface SrvName {
 /**
  * Returns the `host:port` of each SRV record, or none if the name server says that there is no record. Rejects if it gives no answer.
  *
- * Priorities and weights do not count, because a node must try all seeds before it founds a cluster.
+ * Priorities and weights do not count, because a node must try all seeds before it bootstraps a cluster.
  */
 export const lookUpSrv = async ({ name, server }: SrvName, signal: AbortSignal): Promise<readonly string[]> => {
   const resolver = new Resolver({ timeout: 1000, tries: 2 })

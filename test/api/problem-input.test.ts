@@ -10,7 +10,7 @@ const problem = (kind: TransportProblem['kind'], refused = false): TransportProb
 })
 
 test('an unreachable address becomes an input for the failure detector', () => {
-  const input = { kind: 'unreachable', address: 'b:9000', detail: 'so it was' }
+  const input = { kind: 'unreachable', address: 'b:9000', detail: 'so it was', isClosed: true }
   expect(problemInput(problem('unreachable', true))).toEqual(input)
 })
 

@@ -89,7 +89,7 @@ describe('behind one DNS name', () => {
     starts * 30_000,
   )
 
-  test('a pod with the wrong key owns nothing, although it may found a cluster at once', async () => {
+  test('a pod with the wrong key owns nothing, although it may bootstrap a cluster at once', async () => {
     const old = createGossip(
       { cluster: 'test', host: hosts[0]!, port, encryptionKeys: keyOf(1) },
       { transport: nssocketTransport() },

@@ -71,7 +71,8 @@ describe('docs/reference/api.md lists', () => {
   })
 
   it('every member of a gossip', () => {
-    const source = read('src/api/types.ts') + read('src/api/lifecycle-types.ts')
+    const source =
+      read('src/api/types.ts').replace(/export interface Namespace.*/s, '') + read('src/api/lifecycle-types.ts')
     const body = source.slice(source.indexOf('export interface Gossip<'))
     const members = [...body.matchAll(/^ {2}(?:readonly )?([\w$]+)(?=[<(:])/gm)].map(([, name = '']) => name)
     const named = [...spans].map((span) => /^[\w$]+/.exec(span)?.[0])
@@ -105,7 +106,8 @@ describe('docs/reference/api.md lists', () => {
 
 describe('the streams in docs/reference/api.md', () => {
   it('are complete', () => {
-    const source = read('src/api/types.ts') + read('src/api/lifecycle-types.ts')
+    const source =
+      read('src/api/types.ts').replace(/export interface Namespace.*/s, '') + read('src/api/lifecycle-types.ts')
     const streams = [...source.matchAll(/^ {2}(?:readonly )?(\w+\$)/gm)].map(([, name = '']) => name)
     const documented = rowsUnder(api, /^stream$/).map(([name = '']) => name.replace(/\(.*/, ''))
     expect([...new Set(streams)].sort()).toEqual([...documented].sort())

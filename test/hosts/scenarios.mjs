@@ -110,10 +110,10 @@ const foundThroughSrv = async ({ network, hosts, nodes, spawn, until }) => {
   const members = hosts.slice(0, 3)
   nodes.push(...members.map((host) => spawn(host, { seeds: 'srv:cluster.test', advertise: host.ip })))
   await until('each node reports that the name server is silent', () => nodes.every(({ lacksSeeds }) => lacksSeeds))
-  if (nodes.some(({ hasJoined }) => hasJoined)) throw new Error('a node has founded a cluster without any seeds')
+  if (nodes.some(({ hasJoined }) => hasJoined)) throw new Error('a node has bootstrapped a cluster without any seeds')
   network.startNameServer(members, 7000)
   await until(
-    'they found one cluster through SRV records',
+    'they bootstrap one cluster through SRV records',
     () => isWhole(nodes) && nodes.every(({ hasJoined }) => hasJoined),
   )
 }

@@ -106,13 +106,13 @@ plane.kubectl(['apply', '--filename=-'], deployment)
 await until('the Deployment has three pods', () => pendingPods().length === 3)
 const [old, ...staying] = pendingPods().map(startPod)
 await until('without the role, each pod reports the refusal', () => haveReported(pods, /forbidden.*waits for seeds/s))
-await delay(5000) // longer than a founding takes
+await delay(5000) // longer than a bootstrap takes
 await check(
-  'and founds no cluster',
+  'and bootstraps no cluster',
   pods.every(({ status }) => status === 'joining'),
 )
 plane.kubectl(['apply', '--filename=-'], manifestOf('Role'))
-await until('with the role, the pods found one cluster, although none is ready', () => areOneCluster(pods))
+await until('with the role, the pods bootstrap one cluster, although none is ready', () => areOneCluster(pods))
 
 plane.kubectl(['delete', 'pod', old.name])
 old.process.kill('SIGTERM')

@@ -28,6 +28,7 @@ import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Diagnostic } from '../state/events.js'
 import { isSearching } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
+import type { Failure } from '../state/peers/seeds.js'
 
 type SeedState = DigestState & State<'seeds' | 'joining'>
 
@@ -93,7 +94,7 @@ export const seedResults = (
     filterMap((outcome): Diagnostic | undefined => {
       const { seeds, joining, now } = state
       const address = formatAddress(outcome.request.to)
-      const failed = (result: 'unreachable' | 'silent', detail: string): Diagnostic | undefined => {
+      const failed = (result: Failure, detail: string): Diagnostic | undefined => {
         if (!seeds.failed(address, result, joining.hasJoined) || !isSearching(state)) return undefined
         const message = `the seed ${address} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
         return { kind: 'unreachable', message, address }
@@ -108,7 +109,9 @@ export const seedResults = (
           return undefined
         }
         case 'unreachable':
-          return outcome.after === 'timed-out' ? undefined : failed('unreachable', outcome.detail)
+          return outcome.after === 'timed-out'
+            ? undefined
+            : failed(outcome.isClosed === true ? 'closed' : 'unreachable', outcome.detail)
         case 'timed-out':
           return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)
         case 'echoed': {

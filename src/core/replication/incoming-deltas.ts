@@ -63,8 +63,9 @@ const mergeMessage = (state: MergeState & State<'offers'>, { message, origin, re
     (name === sender && (toVersion === senderMaxVersion || peers.get(name)?.generation !== message.sender.generation))
 
   const peersBefore = peers.size
-  mergeAddress(state, message.sender)
-  for (const row of message.type === 'digest' || message.type === 'reply' ? message.rows : []) {
+  const rows = message.type === 'digest' || message.type === 'reply' ? message.rows : []
+  mergeAddress(state, message.sender, rows)
+  for (const row of rows) {
     if (row.name !== own.name) record(mergeRow(state, row, sender), false)
     else if (row.generation !== 0) aboutOwnName.push(row)
   }

@@ -22,10 +22,19 @@ export type PeerChange = { readonly peer: Replica } & (
 /** The parts of the state that a merge reads and changes. */
 export type MergeState = State<'own' | 'peers' | 'deadlines' | 'lossRate' | 'health'>
 
-/** Takes the address from a message of the peer itself, or from a newer copy of its state. */
-export const mergeAddress = ({ peers, journal }: State<'peers'>, { name, generation, address }: Sender): void => {
+/**
+ * Takes the address from a message of the peer itself, or from a newer copy of its state.
+ *
+ * @param rows Those of the message. An old version of the peer shows that the message was delayed, and may predate a move.
+ */
+export const mergeAddress = (
+  { peers, journal }: State<'peers'>,
+  { name, generation, address }: Sender,
+  rows: readonly DigestRow[] = [],
+): void => {
   const replica = peers.get(name)
   if (replica?.generation !== generation || isSameAddress(replica.address, address)) return
+  if (rows.some((row) => row.name === name && row.maxVersion < replica.heardVersion)) return
   replica.address = address
   journal.emit({ kind: 'peers' })
 }

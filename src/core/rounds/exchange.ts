@@ -39,8 +39,8 @@ export type Answer =
   | ({ readonly kind: 'refused' } & Incoming<RefusalMessage>)
   /** The address led to this node itself. */
   | { readonly kind: 'echoed' }
-  /** No connection could be made. */
-  | { readonly kind: 'unreachable'; readonly detail: string }
+  /** No connection could be made. `isClosed`: the host refused it. */
+  | { readonly kind: 'unreachable'; readonly detail: string; readonly isClosed?: boolean }
   /** This process lacks a resource to send the digest, which says nothing about the peer. */
   | { readonly kind: 'unsent' }
 

@@ -14,11 +14,11 @@ import { type Address, formatAddress, isSameAddress } from '../lib/address.js'
 import { pickSome, randomBelow } from '../lib/random.js'
 import { type Digest, type DigestState, roundDigest } from '../state/digests/digest.js'
 import type { Contact } from '../state/events.js'
-import { mayFound } from '../state/join-progress.js'
+import { hasLostSeeds, mayBootstrap } from '../state/join-progress.js'
 import type { PeerName } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { longFailedContacts } from '../state/tuning.js'
+import { longFailedContacts, lostSeedContacts } from '../state/tuning.js'
 import { ActiveView } from './active-view.js'
 import type { Exchange, Outcome, Request } from './exchange.js'
 
@@ -67,8 +67,8 @@ export const roundTimes = ({ settings, random }: State, scheduler: SchedulerLike
 }
 
 /** An exchange with a seed, which starts the seed's backoff. The address may stand for several nodes, so it takes a new connection. */
-export const seedRequest = (state: State<'seeds' | 'joining'>, to: Address, digest: Digest): Request => {
-  state.seeds.asked(formatAddress(to), state.now.awakeMs, mayFound(state))
+export const seedRequest = (state: State<'seeds' | 'joining' | 'peers'>, to: Address, digest: Digest): Request => {
+  state.seeds.asked(formatAddress(to), state.now.awakeMs, mayBootstrap(state) || hasLostSeeds(state))
   return { purpose: 'seed', to, digest, route: 'new' }
 }
 
@@ -89,7 +89,8 @@ const noDigest: Digest = { complete: false, rows: [] }
  * Most gossip goes to live peers. A peer that has just failed gets about one contact a round from the whole cluster, and so do the seeds:
  * so partitions heal. The peers that failed long ago share fewer contacts, because most of them have crashed.
  */
-const selectContacts = ({ peers, seeds, random, now }: State<'peers' | 'seeds'>, view: ActiveView): Contact[] => {
+const selectContacts = (state: State<'peers' | 'seeds' | 'joining'>, view: ActiveView): Contact[] => {
+  const { peers, seeds, random, now } = state
   const { live, failed, longFailed } = peers
   const justFailed = failed.filter((replica) => peers.isGossiped(replica))
   const oneOf = (replicas: readonly Replica[], contactsPerRound: number): Replica[] =>
@@ -104,7 +105,8 @@ const selectContacts = ({ peers, seeds, random, now }: State<'peers' | 'seeds'>,
     peer: name,
     reason: status === 'alive' ? 'live' : 'failed',
   }))
-  const seed = random() < 1 / Math.max(1, live.size + justFailed.length) ? seeds.pick(random, now.awakeMs) : undefined
+  const seedChance = (hasLostSeeds(state) ? lostSeedContacts : 1) / Math.max(1, live.size + justFailed.length)
+  const seed = random() < seedChance ? seeds.pick(random, now.awakeMs) : undefined
   if (seed !== undefined) contacts.push({ address: seed, peer: undefined, reason: 'seed' })
   const isAt = (one: Contact, other: Contact): boolean => isSameAddress(one.address, other.address)
   return contacts.filter((contact, i) => contacts.findIndex((other) => isAt(contact, other)) === i)

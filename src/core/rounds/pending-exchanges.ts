@@ -9,6 +9,7 @@ export interface SendFailure {
   readonly kind: 'unreachable' | 'unsent'
   readonly address: string
   readonly detail: string
+  readonly isClosed?: boolean
 }
 
 interface Pending {
@@ -50,8 +51,8 @@ export const pendingExchanges = (
     if (waiting?.to === message.to && !isBareProbe) waiting.subscriber.next({ kind: 'echoed' })
   }
 
-  const matchFailure = ({ kind, address, detail }: SendFailure): void => {
-    for (const { to, subscriber } of [...pending.values()]) if (to === address) subscriber.next({ kind, detail })
+  const matchFailure = ({ address, ...failure }: SendFailure): void => {
+    for (const { to, subscriber } of [...pending.values()]) if (to === address) subscriber.next(failure)
   }
 
   const matching$ = merge(admitted$.pipe(tap(matchMessage)), failures$.pipe(tap(matchFailure))).pipe(ignoreElements())

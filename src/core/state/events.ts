@@ -67,7 +67,7 @@ export interface Diagnostic {
     | 'keys' // a new list of keys is invalid; the old one stays in use
     | 'seeds' // the source of seeds failed, or gave an empty or invalid list
     | 'unencrypted' // messages cross a network without encryption
-    | 'not-joined' // the node has neither found nor founded a cluster
+    | 'not-joined' // the node has neither found nor bootstrapped a cluster
     | 'not-ready' // the node has waited long for work from `delayReady`
     | 'start-failed' // work from `delayReady` failed, so the node stays unready
     | 'unreachable' // a seed does not answer, and the node knows no member

@@ -9,9 +9,15 @@ export const knowsMember = ({ joining: { member }, peers }: State<'joining' | 'p
 export const isSearching = (state: State<'joining' | 'peers'>): boolean =>
   state.peers.live.size === 0 || (!state.joining.hasJoined && !knowsMember(state))
 
-/** Whether this node has not joined, but may found a cluster. It then retries its seeds more often. */
-export const mayFound = ({ joining, seeds, settings }: State<'joining' | 'seeds'>): boolean =>
+/** Whether this node has not joined, but may bootstrap a cluster. It then retries its seeds more often. */
+export const mayBootstrap = ({ joining, seeds, settings }: State<'joining' | 'seeds'>): boolean =>
   !joining.hasJoined && (seeds.ownSinceMs < Infinity || settings.aloneAfterMs !== undefined)
+
+/** Whether this member is no seed, and knows none that runs. It then retries them more often, because one may restart without any peer. */
+export const hasLostSeeds = ({ joining, seeds, peers }: State<'joining' | 'seeds' | 'peers'>): boolean =>
+  joining.hasJoined &&
+  seeds.ownSinceMs === Infinity &&
+  !seeds.others.some(({ isSelf, member }) => isSelf || (member !== undefined && peers.get(member)?.status === 'alive'))
 
 /** The live peers whose values a joining node still awaits. Values for which it has no capacity would never arrive. */
 export const awaitedPeers = ({ joining, peers }: State<'joining' | 'peers'>): PeerName[] =>

@@ -25,8 +25,10 @@ export type Effect =
   | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
   /** An exchange got no reply in time. The address of this machine may have changed. */
   | { readonly kind: 'unanswered' }
-  /** The node has found the cluster and holds its state, or has founded one. Emitted once at most. */
+  /** The node has found the cluster and holds its state, or has bootstrapped one. Emitted once at most. */
   | { readonly kind: 'joined' }
+  /** A sole seed has given running members the time to dial it. */
+  | { readonly kind: 'members-known' }
   /** The node has handled a `drain` command. */
   | { readonly kind: 'draining' }
   /** Another process keeps the name of this node, so this node has to stop. `rival`: where that process is, if known. */

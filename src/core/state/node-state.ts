@@ -59,6 +59,8 @@ export interface Offer {
 /** How far this node is with joining. */
 export interface JoinProgress {
   hasJoined: boolean
+  /** Whether running members may still dial this node and prove that it is not the first. Only a sole seed joins meanwhile. */
+  awaitsMembers: boolean
   /** Whether any node has replied to an exchange. */
   hasReply: boolean
   /** The last node that replied, and had joined itself. */
@@ -91,7 +93,7 @@ export interface LocalHealth {
 
 /** The identity of a node, and its seeds. */
 export interface NodeIdentity extends Sender {
-  /** `undefined` for seeds from service discovery. The node then founds no cluster before its first `seeds` input. */
+  /** `undefined` for seeds from service discovery. The node then bootstraps no cluster before its first `seeds` input. */
   readonly seeds: readonly SeedAddress[] | undefined
 }
 
@@ -127,7 +129,13 @@ export const initialState = (
     offers: new Map(),
     pushTargets: new PeerSample(random, peers),
     seeds,
-    joining: { hasJoined: false, hasReply: false, member: undefined, awaited: new Map() },
+    joining: {
+      hasJoined: false,
+      awaitsMembers: !settings.isObserver,
+      hasReply: false,
+      member: undefined,
+      awaited: new Map(),
+    },
     claim: { isEstablished: false, holder: undefined, raisesMs: [], hasYielded: false },
     health: { backlogUntilMs: -Infinity, lastRequest: 0, isViewStale: false },
     lossRate: new LossRate(),

@@ -6,7 +6,7 @@ export interface Settings {
   readonly cluster: string
   /** Whether this node only watches the cluster: see `observe`. */
   readonly isObserver: boolean
-  /** After this time without a member, the node founds a cluster; `undefined` for the default rule of `joining`. */
+  /** After this time without a member, the node bootstraps a cluster; `undefined` for the default rule of `joining`. */
   readonly aloneAfterMs?: number | undefined
   readonly fanout: number
   readonly partners: number

@@ -50,6 +50,9 @@ export const goneGossipRounds = 30
 /** The peers that failed before those rounds get, all together, this many contacts a round from the whole cluster. */
 export const longFailedContacts = 0.25
 
+/** How many contacts a round the seeds get from the whole cluster while none of them runs. So one that returns hardly waits two rounds. */
+export const lostSeedContacts = 8
+
 /** After a partition, a node asks this many peers at a time for the goodbyes that it has missed. New peers have not seen them. */
 export const goodbyeWitnesses = 3
 

@@ -70,7 +70,7 @@ export interface Transport {
   readonly prefetch?: (host: string) => void
   /**
    * Returns all IP addresses of a host name, usually as a promise. A joining node then tries each of them, and recognises its own. Without
-   * this function, a node whose seed is a name for several nodes needs the option `bootstrap` to found a cluster.
+   * this function, a node whose seed is a name for several nodes needs the option `bootstrap` to bootstrap a cluster.
    */
   readonly resolve?: (host: string) => ObservableInput<readonly string[]>
   /** All received messages, the invalid ones included. */

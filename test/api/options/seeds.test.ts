@@ -56,7 +56,7 @@ describe('an Observable of seeds', () => {
     expect([...node.peers.keys()]).toEqual(['a'])
   })
 
-  test('a node that is the only entry of the list founds a cluster after 3 s, because more entries may follow', async () => {
+  test('a node that is the only entry of the list bootstraps a cluster after 3 s, because more entries may follow', async () => {
     const { node } = await start('a', { seeds: of('a:9000') }) // takes 1 s
     cluster.run(1900)
     expect(node.status.kind).toBe('joining')
@@ -64,7 +64,7 @@ describe('an Observable of seeds', () => {
     expect(node.status.kind).toBe('ready')
   })
 
-  test('a node whose stream begins with an empty list founds no cluster, and joins the one that the next list names', async () => {
+  test('a node whose stream begins with an empty list bootstraps no cluster, and joins the one that the next list names', async () => {
     await start('a')
     const seeds = new BehaviorSubject<string[]>([])
     const { node } = await start('b', { seeds })
@@ -130,7 +130,7 @@ describe('an Observable of seeds', () => {
     ['fails', throwError(() => new Error('no DNS')), /^seeds: .*no DNS/],
     ['completes without a list', EMPTY, /^seeds: .*without a list/],
     ['gives a loopback node a remote seed', of('10.0.0.1:9000'), /^seeds: .*"host"/],
-  ])('a stream that %s is reported, and the node founds no cluster', async (_, seeds, message) => {
+  ])('a stream that %s is reported, and the node bootstraps no cluster', async (_, seeds, message) => {
     const { node, diagnostics } = await start('a', { seeds, host: '127.0.0.1', bootstrap: { aloneAfterMs: 0 } })
     cluster.run(10_000)
     expect([node.status.kind, ...diagnostics]).toEqual(['joining', expect.stringMatching(message)])
@@ -184,7 +184,7 @@ describe('a function as the source of seeds', () => {
   ]
 
   test.each(problems)(
-    'if it %s from the start, the node founds no cluster until it answers',
+    'if it %s from the start, the node bootstraps no cluster until it answers',
     async (_, broken, words) => {
       let source = broken
       const { node, problems } = startWith('a', (signal) => source(signal), { bootstrap: { aloneAfterMs: 0 } })
@@ -212,7 +212,7 @@ describe('a function as the source of seeds', () => {
     expect(peersOf(node)).toEqual(['b:7000'])
   })
 
-  test('nodes that are listed by name found a cluster although each answer differs, as partial answers of DNS do', async () => {
+  test('nodes that are listed by name bootstrap a cluster although each answer differs, as partial answers of DNS do', async () => {
     const nodes = ['a', 'b', 'c'].map((name, i, all) => {
       simulation.network.setDns(`${name}.internal`, [name])
       let calls = 0
@@ -222,7 +222,7 @@ describe('a function as the source of seeds', () => {
     expect(nodes.map((node) => `${node.status.kind} ${node.peers.size}`)).toEqual(Array(3).fill('ready 2'))
   })
 
-  test('a node with "bootstrap" founds a cluster if the registry lists nobody', async () => {
+  test('a node with "bootstrap" bootstraps a cluster if the registry lists nobody', async () => {
     const { node } = startWith('a', () => [], { bootstrap: { aloneAfterMs: 5000 } })
     expect(await simulation.runUntilAsync(() => node.status.kind === 'ready', 10_000)).toBe(5000)
   })

@@ -104,7 +104,7 @@ describe('a lookup of SRV records', () => {
   })
 })
 
-test('nodes that start before their records exist report that, and then found one cluster', async () => {
+test('nodes that start before their records exist report that, and then bootstrap one cluster', async () => {
   await serve([])
   const started = await Promise.all(ports.map((port) => start(port)))
   for (const { node, problem } of started) {

@@ -46,7 +46,7 @@ test('a seed of another cluster is reported as refusing, not as unreachable', ()
   expect(aboutSeeds(a)).toMatchObject([{ kind: 'refused-by-peer', message }])
 })
 
-test('an unsolicited refusal does not keep a node from founding a cluster', () => {
+test('an unsolicited refusal does not keep a node from bootstrapping a cluster', () => {
   const cluster = new RecordedCluster()
   const a = cluster.add('a', { seeds: ['a', 's'] })
   for (let second = 0; second < 13; second++) {

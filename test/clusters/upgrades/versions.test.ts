@@ -81,7 +81,7 @@ test('a seed that is rolled back and contacts nobody makes its peers return to v
   expect(deployment.problems).toEqual([])
 })
 
-test('a node founds no cluster beside a seed without a common version', () => {
+test('a node bootstraps no cluster beside a seed without a common version', () => {
   const deployment = new Deployment()
   deployment.deploy('a', [2, 3])
   deployment.deploy('b', undefined, ['a', 'b'])

@@ -18,7 +18,7 @@ test.each<[string, SeedAddress[], string, string]>([
   ['after 10 s of failed attempts at another machine', [own, addressOf('s')], '  u', '-----------(j|)'],
   ['never if a seed refuses it', [own, addressOf('s')], '                        x', '--------------------'],
   ['never if it is none of its seeds', [addressOf('s')], '                       u', '--------------------'],
-])('a node founds a cluster %s', (_, seeds, answer, expected) =>
+])('a node bootstraps a cluster %s', (_, seeds, answer, expected) =>
   inFramesOf(1000, ({ state, scheduler, hot, network, see }) => {
     state.seeds.replace(seeds, 0)
     const { ask, outcomes$ } = network({ s: answer })

@@ -108,7 +108,7 @@ describe('GrapevineClusterSplit', () => {
     shop.verify()
   })
 
-  test('fires if nodes with different seeds have founded two clusters of the same size', () => {
+  test('fires if nodes with different seeds have bootstrapped two clusters of the same size', () => {
     for (const [name, seed] of ['aa', 'ba', 'cc', 'dc']) shop.start(name!, { seeds: [seed!] })
     shop.run(4 * minutes)
     shop.expectAlerts('ClusterSplit')

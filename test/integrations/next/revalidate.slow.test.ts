@@ -23,11 +23,11 @@ const env = { ...process.env, NEXT_TELEMETRY_DISABLED: '1', NODE_ENV: 'productio
 const run = promisify(execFile)
 
 /** Stands for the instances of an earlier deploy: a cluster that is older than a build knows all revalidations since that build. */
-const founder = createGossip({ cluster: 'shop' })
+const seed = createGossip({ cluster: 'shop' })
 
 beforeAll(async () => {
-  new SharedTags(founder, () => undefined)
-  await founder.start()
+  new SharedTags(seed, () => undefined)
+  await seed.start()
   const clockMargin = setTimeout(11_000)
   mkdirSync(folder, { recursive: true })
   for (const old of readdirSync(folder)) if (old !== 'node_modules') rmSync(join(folder, old), { recursive: true })
@@ -61,7 +61,7 @@ const stop = async ({ child }: Instance): Promise<void> => {
   await once(child, 'exit')
 }
 
-afterAll(() => Promise.all([founder.stop(), ...instances.map(stop)]))
+afterAll(() => Promise.all([seed.stop(), ...instances.map(stop)]))
 
 /** Starts the standalone server of a build. Resolves as soon as it accepts connections, so that a test makes the first request. */
 const start = async (variant: Variant, seedPort?: number): Promise<Instance> => {
@@ -112,7 +112,7 @@ const running = {} as Record<Variant, Instance>
 
 describe('two builds during a deploy', () => {
   test.each(variants)('the first instance of the %s build serves its prerendered page', async (variant) => {
-    running[variant] = await start(variant, founder.address.port)
+    running[variant] = await start(variant, seed.address.port)
     expect(await priceAt(running[variant], '/prerendered')).toBe(builtPrice(variant, '/prerendered'))
   })
 
@@ -140,7 +140,7 @@ describe('two builds during a deploy', () => {
 })
 
 describe('after all earlier instances have been replaced one by one', () => {
-  beforeAll(() => founder.stop())
+  beforeAll(() => seed.stop())
 
   test.each(variants)(
     'a new instance of the %s build renders the revalidated page anew, and keeps the other',

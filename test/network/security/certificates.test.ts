@@ -131,7 +131,7 @@ test('a seed with an expired certificate is refused, and both sides say why', as
 test.each([
   ['its own', 0, -2],
   ['that of its seed', -2, 0],
-])('a node founds no cluster while a certificate is refused: %s', async (_, seedDays, ownDays) => {
+])('a node bootstraps no cluster while a certificate is refused: %s', async (_, seedDays, ownDays) => {
   const seed = node('a', await authority.issue('a', seedDays))
   await seed.start()
   const newcomer = node('b', await authority.issue('b', ownDays), seed, { bootstrap: { aloneAfterMs: 0 } })

@@ -9,7 +9,7 @@ import type { PeerName, Sender } from '../messages/message.js'
  */
 const selfBackoffMs = 2000
 
-/** The backoff limit of a node that may found a cluster, so that it does not miss a seed that has just come up. */
+/** The backoff limit of a node that may bootstrap a cluster or has lost its seeds, so that it does not miss a seed that has just come up. */
 const hurriedBackoffMs = 1000
 
 /** After this much silence a seed is reported, and counts as unused. A shorter silence is normal when nodes start together. */
@@ -25,13 +25,22 @@ export interface Seed {
   readonly name: string | undefined
   readonly isInRange: boolean
   readonly isLocal: boolean
-  /** The result of the last attempt. `unreachable`: no connection could be made. `silent`: no other node replied. */
-  result: 'member' | 'joining' | 'unreachable' | 'silent' | undefined
-  /** The time between the first and the last of the attempts that failed in a row. */
-  failingMs: number
+  /** The result of the last attempt. */
+  result: 'member' | 'joining' | Failure | undefined
+  /** The member that answered there last. */
+  member: PeerName | undefined
+  /** When the first attempt began that has failed since a member answered; `Infinity` if none has. */
+  failingSinceMs: number
+  /** When the last attempt began that has failed. Only attempts count, so a pause of this node does not look like silence. */
+  failedMs: number
+  /** Whether the address has ever led to this node itself. */
+  isSelf: boolean
   /** Set if the node there does not accept this one. */
   refusal: Refusal | undefined
 }
+
+/** `closed`: the host refused the connection. `unreachable`: it failed in another way. `silent`: no other node replied. */
+export type Failure = 'closed' | 'unreachable' | 'silent'
 
 interface Refusal {
   readonly isOtherCluster: boolean
@@ -45,10 +54,6 @@ interface SeedState extends Seed {
   /** The member that answered at this address and advertises it as its own. */
   peer: PeerName | undefined
   hasAnswered: boolean
-  /** Whether the address has ever led to this node itself. */
-  isSelf: boolean
-  /** When the first of the failed attempts began; `undefined` while the seed answers. */
-  failingSinceMs: number | undefined
   failureReported: boolean
 }
 
@@ -63,8 +68,12 @@ export class Seeds {
   isDiscovered = false
   /** Since when this node is one of its seeds; `Infinity` if it is not. */
   ownSinceMs = Infinity
+  /** When this node first reached a node, or itself at its advertised address; `Infinity` if it has not. */
+  firstContactMs = Infinity
   #seeds: readonly SeedState[] = []
   #hasNames = false
+  /** The DNS names that stand for several machines. */
+  #groupNames = new Set<string | undefined>()
 
   /** @param isAliveAt Whether a peer is alive and still has that address. */
   constructor(
@@ -83,10 +92,16 @@ export class Seeds {
     return this.isDiscovered || this.#hasNames
   }
 
+  /** Whether the address comes from a registry of running nodes, such as service discovery or a headless service. */
+  isListed({ name, isSelf }: Seed): boolean {
+    return !isSelf && (this.isDiscovered || this.#groupNames.has(name))
+  }
+
   /** Replaces the list. A seed that stays keeps its backoff. */
   replace(addresses: readonly SeedAddress[], nowMs: number): void {
     this.hasList = true
     this.#hasNames = addresses.some(({ name }) => name !== undefined)
+    this.#groupNames = groupNamesOf(addresses)
     this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
     this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
       (seed) => this.#find(formatAddress(seed)) ?? untried(seed, new Backoff(this.firstBackoffMs, this.maxBackoffMs)),
@@ -114,33 +129,42 @@ export class Seeds {
     seed.backoff.failed(nowMs, isHurried ? hurriedBackoffMs : seed.isSelf ? selfBackoffMs : Infinity)
   }
 
+  /** Records that a connection of this node has worked. */
+  contacted(nowMs: number): void {
+    this.firstContactMs = Math.min(this.firstContactMs, nowMs)
+  }
+
   /** Records that another node replied at a seed's address. A member ends the backoff. A joining node has to be asked again. */
   answered(address: string, sender: Pick<Sender, 'name' | 'address'>, isJoining = false): void {
     const seed = this.#find(address)
     if (seed === undefined) return
     seed.result = isJoining ? 'joining' : 'member'
     seed.hasAnswered = true
-    seed.failingSinceMs = undefined
-    seed.failingMs = 0
-    seed.failureReported = false
+    if (seed.askedMs > -Infinity) this.contacted(seed.askedMs)
     const isOneNode = isSameAddress(sender.address, seed.address)
     if (isOneNode) seed.refusal = undefined
     seed.peer = isOneNode && !isJoining ? sender.name : undefined
-    if (!isJoining) seed.backoff.succeeded()
+    // A process that crashes again and again while it joins must not restart the wait of this node.
+    if (isJoining) return
+    seed.member = sender.name
+    seed.failingSinceMs = Infinity
+    seed.failureReported = false
+    seed.backoff.succeeded()
   }
 
   /**
    * Records that a seed did not answer. Returns true once, when the silence is long enough to report. A node that has joined does not
    * report a seed that never answered, because lists often name more addresses than there are nodes.
    */
-  failed(address: string, result: 'unreachable' | 'silent', hasJoined = false): boolean {
+  failed(address: string, result: Failure, hasJoined = false): boolean {
     const seed = this.#find(address)
     if (seed === undefined) return false
     recordFailure(seed, result)
     // The node that refused is gone, unless the refusal ended this very attempt, as that of a certificate does.
     const refusedMs = (seed.refusal?.untilMs ?? Infinity) - refusalLastsMs
-    if (result === 'unreachable' && refusedMs < seed.askedMs) seed.refusal = undefined
-    if (seed.failureReported || seed.refusal !== undefined || seed.failingMs < silentSeedMs) return false
+    if (result !== 'silent' && refusedMs < seed.askedMs) seed.refusal = undefined
+    const isRecent = seed.failedMs - seed.failingSinceMs < silentSeedMs
+    if (seed.failureReported || seed.refusal !== undefined || isRecent) return false
     seed.failureReported = true
     return seed.hasAnswered || !hasJoined
   }
@@ -150,6 +174,7 @@ export class Seeds {
     const seed = this.#find(address)
     if (seed === undefined) return
     recordFailure(seed, 'silent')
+    this.contacted(nowMs)
     seed.refusal = { isOtherCluster, sinceMs: seed.refusal?.sinceMs ?? nowMs, untilMs: nowMs + refusalLastsMs }
   }
 
@@ -182,21 +207,33 @@ const untried = (
   isInRange,
   isLocal,
   result: undefined,
-  failingMs: 0,
+  member: undefined,
+  failedMs: -Infinity,
   refusal: undefined,
   askedMs: -Infinity,
   backoff,
   peer: undefined,
   hasAnswered: false,
   isSelf: false,
-  failingSinceMs: undefined,
+  failingSinceMs: Infinity,
   failureReported: false,
 })
 
-/** Only attempts count, not the time that passes. So a pause of this node does not look like the silence of a seed. */
-const recordFailure = (seed: SeedState, result: 'unreachable' | 'silent'): void => {
+/** One machine may have an address of each IP version. */
+const groupNamesOf = (addresses: readonly SeedAddress[]): Set<string | undefined> => {
+  const firstHosts = new Map<string, string>()
+  const names = new Set<string | undefined>()
+  for (const { name, host } of addresses) {
+    const key = `${name} ${host.includes(':')}`
+    if (!firstHosts.has(key)) firstHosts.set(key, host)
+    else if (name !== undefined && firstHosts.get(key) !== host) names.add(name)
+  }
+  return names
+}
+
+const recordFailure = (seed: SeedState, result: Failure): void => {
   if (seed.askedMs === -Infinity) return // the exchange was with the peer at that address
   seed.result = result
-  seed.failingSinceMs ??= seed.askedMs
-  seed.failingMs = seed.askedMs - seed.failingSinceMs
+  seed.failedMs = seed.askedMs
+  seed.failingSinceMs = Math.min(seed.failingSinceMs, seed.askedMs)
 }

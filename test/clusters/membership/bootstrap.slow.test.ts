@@ -85,7 +85,7 @@ test('a node joins only with all old values of busy peers, and its peers give it
 test.each([
   ['another key never', { encryptionKeys: [Buffer.alloc(32).toString('base64')] }, undefined],
   ['another cluster name after 5 minutes', { cluster: 'other' }, 300_000],
-])('a node founds a cluster beside a seed with %s', (_, options, afterMs) => {
+])('a node bootstraps a cluster beside a seed with %s', (_, options, afterMs) => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { options })
   const a = cluster.start('a', { seeds: ['a', 'other'] })
@@ -103,7 +103,7 @@ test('a node that cannot join reports that after 15 s, and again each minute', (
   expect(seconds).toEqual([15, 75, 135])
 })
 
-test('a node founds a cluster at once beside another cluster in its range of ports', () => {
+test('a node bootstraps a cluster at once beside another cluster in its range of ports', () => {
   const cluster = new SimulatedCluster()
   cluster.start('other', { seeds: [], options: { cluster: 'other', host: '127.0.0.1', port: 7001 } })
   const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7003' } })
@@ -129,14 +129,14 @@ test.each([
   expect([atJoin, a.members.size]).toEqual([[members], 3])
 })
 
-test('a node founds one cluster after 3 s with the nodes that are joining at the other seeds', () => {
+test('a node bootstraps one cluster after 3 s with the nodes that are joining at the other seeds', () => {
   const cluster = new SimulatedCluster()
   const nodes = cluster.startMany(['a', 'b', 'c'], { seeds: ['a', 'b', 'c'] })
   const states = () => nodes.map(({ status, members }) => `${status.kind} ${members.size}`)
   cluster.advanceBy(2900)
   expect(states()).toEqual(Array(3).fill('joining 3'))
   cluster.advanceBy(600)
-  expect(states()).toEqual(Array(3).fill('joined 3'))
+  expect(states()).toEqual(Array(3).fill('ready 3'))
 })
 
 test('a node that wakes from a long pause and reaches nobody owns keys once it has declared all peers failed', () => {

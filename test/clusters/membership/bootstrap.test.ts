@@ -1,5 +1,6 @@
 import type { Gossip, GossipOptions } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { interval, of } from 'rxjs'
 import { record } from '../../support/virtual-cluster.js'
 
 const keyOf = (byte: number): string[] => [Buffer.alloc(32, byte).toString('base64')]
@@ -23,7 +24,7 @@ const warningsOf = (node: Gossip): string[] => {
 }
 
 describe('a node that is one of its seeds', () => {
-  test('founds a cluster at once if it is its only seed', () => {
+  test('bootstraps a cluster at once if it is its only seed', () => {
     expect(newCluster().start('a', { seeds: ['a'] }).status.kind).toBe('ready')
   })
 
@@ -38,7 +39,7 @@ describe('a node that is one of its seeds', () => {
     expect(joinOf(cluster, b, 1000).members).toBe(2)
   })
 
-  test('founds a cluster after 10 s of silence of the other seeds, and reports none of them afterwards', () => {
+  test('bootstraps a cluster after 10 s of silence of the other seeds, and reports none of them afterwards', () => {
     const cluster = newCluster()
     const a = cluster.start('a', { seeds: ['a', 'b', 'c'] })
     const { afterMs } = joinOf(cluster, a)
@@ -86,13 +87,105 @@ describe('a node that is one of its seeds', () => {
     expect([joinOf(cluster, a, 2000).members, joinOf(cluster, b, 2000).members]).toEqual([3, 3])
   })
 
-  test('founds a cluster within 100 ms in a range of ports on its machine, whose unused ports cause no warning', () => {
+  test('bootstraps a cluster within 100 ms in a range of ports on its machine, whose unused ports cause no warning', () => {
     const cluster = newCluster()
     const a = cluster.start('127.0.0.1', { options: { seeds: '127.0.0.1:7000-7015' } })
     const warnings = warningsOf(a)
     expect(joinOf(cluster, a, 100).members).toBe(1)
     cluster.advanceBy(40_000)
     expect(warnings).toEqual([])
+  })
+})
+
+describe('a pod whose seed lists other pods', () => {
+  const besideRunningPods = (seeds: GossipOptions['seeds']) => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', ['a', 'b', 'new'])
+    cluster.startMany(['a', 'b'])
+    cluster.network.partition(['new'])
+    return { cluster, pod: cluster.start('new', { options: { seeds } }) }
+  }
+
+  test.each<[string, GossipOptions['seeds']]>([
+    ['DNS', 'pods:7000'],
+    ['service discovery', of(['a:7000', 'b:7000', 'new:7000'])],
+  ])('bootstraps no cluster while the network blocks the pods that %s lists, and says why', (_, seeds) => {
+    const { cluster, pod } = besideRunningPods(seeds)
+    const warnings = warningsOf(pod)
+    expect(joinOf(cluster, pod, 120_000).afterMs).toBeUndefined()
+    expect(warnings.at(-1)).toMatch(/^not-joined: .* may run at a:7000.*, b:7000.* is listed but does not answer; /)
+    cluster.network.heal()
+    expect(joinOf(cluster, pod, 3000).members).toBe(3)
+  })
+
+  test('bootstraps as soon as DNS drops the stale addresses', () => {
+    const { cluster, pod } = besideRunningPods('pods:7000')
+    cluster.advanceBy(30_000)
+    cluster.network.setDns('pods', ['new'])
+    expect(joinOf(cluster, pod, 1000).members).toBe(1)
+  })
+
+  test('takes closed ports for the absence of nodes only 10 s after it has reached itself', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', ['a', 'new'])
+    cluster.network.setDns('proxy', ['not-up-yet'])
+    const pod = cluster.start('new', { ...behindDns, options: { advertise: 'proxy:7000' } })
+    const warnings = warningsOf(pod)
+    expect(joinOf(cluster, pod).afterMs).toBeUndefined()
+    expect(warnings.at(-1)).toMatch(/^not-joined: .* cannot even connect to its own address proxy:7000/)
+    cluster.network.setDns('proxy', ['new'])
+    expect(Math.floor(joinOf(cluster, pod).afterMs! / 2500)).toBe(4)
+  })
+
+  test.each([
+    ['DNS', ['pods']],
+    ['a fixed list', ['a', 'x', 'y', 'z']],
+  ])('bootstraps after 10 s although the other pods in %s crash in turn', (_, seeds) => {
+    const cluster = newCluster()
+    const crashing = ['x', 'y', 'z']
+    cluster.network.setDns('pods', ['a', ...crashing])
+    interval(2000, cluster.scheduler).subscribe((turn) => {
+      const name = crashing[turn % 3]!
+      cluster.start(name, { seeds })
+      cluster.scheduler.schedule(() => cluster.crash(name), 1500)
+    })
+    expect(joinOf(cluster, cluster.start('a', { seeds })).afterMs).toBeLessThan(13_000)
+  })
+
+  test('bootstraps after 10 s beside a machine that is switched off, if its name has one address', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('second', ['b'])
+    cluster.network.partition(['b'])
+    expect(joinOf(cluster, cluster.start('a', { seeds: ['a', 'second'] })).afterMs).toBeLessThan(15_000)
+  })
+})
+
+describe('a sole seed', () => {
+  const membersWhenKnown = (node: Gossip) => record(node.namespace('test').membersKnown$, () => node.members.size)
+
+  test('is ready at once, and tells libraries after 3 s that it knows the members', () => {
+    const cluster = newCluster()
+    const [seed, alone] = [cluster.start('a', { seeds: ['a'] }), cluster.start('b', { seeds: [] })]
+    const known = membersWhenKnown(seed)
+    expect([seed.status.kind, membersWhenKnown(alone)]).toEqual(['ready', [1, 'end']])
+    expect(cluster.runUntil(() => known.length > 0, 5000, 10)).toBe(3000)
+  })
+
+  test.each([
+    ['leave', 1, 20_000],
+    ['leave', 2, 6000],
+    ['crash', 2, 0],
+    ['crash', 5, 8000],
+    ['leave', 20, 1000],
+  ] as const)('that restarts after a %s knows its %i members by then, %i ms later', (end, count, downMs) => {
+    const cluster = newCluster()
+    cluster.startMany(['a', ...Array.from({ length: count }, (_, i) => `n${i}`)], { seeds: ['a'] })
+    cluster.advanceBy(5000)
+    cluster[end]('a')
+    cluster.advanceBy(downMs)
+    const known = membersWhenKnown(cluster.restart('a'))
+    cluster.advanceBy(3000)
+    expect(known).toEqual([count + 1, 'end'])
   })
 })
 
@@ -113,7 +206,7 @@ describe('a node that is none of its seeds', () => {
   test.each([
     [5000, 5000],
     [Infinity, undefined],
-  ])('founds a cluster as bootstrap.aloneAfterMs = %d says', (aloneAfterMs, afterMs) => {
+  ])('bootstraps a cluster as bootstrap.aloneAfterMs = %d says', (aloneAfterMs, afterMs) => {
     const cluster = newCluster()
     const a = cluster.start('a', { seeds: ['balancer'], options: { bootstrap: { aloneAfterMs } } })
     expect(joinOf(cluster, a).afterMs).toBe(afterMs)
@@ -136,7 +229,7 @@ describe('nodes that a running cluster refuses', () => {
     ['a missing key', { encryptionKeys: keyOf(1) }, { bootstrap: { aloneAfterMs: 1000 } }],
     ['another cluster name', { cluster: 'shop' }, { cluster: 'shpo' }],
     ['the option admit', { admit: () => false }, {}],
-  ])('for %s found no cluster with each other, until that cluster is gone', (_, ofOld, ofNew) => {
+  ])('for %s bootstrap no cluster with each other, until that cluster is gone', (_, ofOld, ofNew) => {
     const { cluster, a, b } = refused(ofOld, ofNew)
     const warnings = warningsOf(a)
     cluster.advanceBy(20_000)
