@@ -85,6 +85,15 @@ groups:
           summary: '{{ $labels.instance }} has waited {{ $value | humanizeDuration }} for the values of a peer'
           description: It shows old values. The diagnostic replication-lag in its log names the peer.
 
+      - alert: GrapevineRelayInUse
+        expr: grapevine_relayed_peers > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot connect to {{ $value }} of its live peers'
+          description: Its messages take a longer way. The diagnostic relayed in its log names the peers. Check the firewalls.
+
       # Many errors happen at the start, before the first scrape. increase() does not see those.
       - alert: GrapevineErrors
         expr: |

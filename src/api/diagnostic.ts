@@ -41,6 +41,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'write-pressure': 'warning',
   'value-refused': 'warning',
   'unknown-key': 'info',
+  relayed: 'warning',
   'messages-unavailable': 'error',
   'messages-delayed': 'warning',
   'messages-lost': 'warning',

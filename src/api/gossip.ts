@@ -63,7 +63,11 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   get traffic(): Traffic {
-    return this.trafficCounter.traffic
+    return { ...this.trafficCounter.traffic, relayedPeers: this.channels?.relayedPeers ?? 0 }
+  }
+
+  protected get gossip(): this {
+    return this
   }
 
   get stats(): Stats {

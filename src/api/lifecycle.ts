@@ -22,7 +22,7 @@ import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
-import type { NodeNetwork } from './channels.js'
+import { type ChannelOwner, NodeChannels } from './channels.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { createNode, Driver } from './driver.js'
@@ -87,7 +87,7 @@ export abstract class Lifecycle<V extends object> {
   protected readonly membersKnown$ = this.states
     .follow$([changes.status], () => this.streams.hasJoined && this.node?.knowsMembers === true)
     .pipe(filter(Boolean), take(1))
-  #bound: Address | undefined
+  #channels: NodeChannels | undefined
   #started: Promise<void> | undefined
   /** Why the node stops, unless the application asked for it. */
   #reason: Error | undefined
@@ -123,17 +123,12 @@ export abstract class Lifecycle<V extends object> {
   }
 
   /** For `openChannels`; `undefined` unless the node runs. */
-  get network(): NodeNetwork | undefined {
-    const { driver, trafficCounter } = this
-    if (this.#bound === undefined || this.isStopping) return undefined
-    return {
-      bound: this.#bound,
-      keyring: this.keys.keyring,
-      trafficCounter,
-      report: driver.report,
-      reportProblem: (problem) => driver.feed(problemInput(problem)),
-    }
+  get channels(): NodeChannels | undefined {
+    return this.isStopping ? undefined : this.#channels
   }
+
+  /** This object with its public members, which the subclass has. */
+  protected abstract get gossip(): ChannelOwner['gossip']
 
   start(): Promise<void> {
     if (this.isStopping) {
@@ -202,7 +197,17 @@ export abstract class Lifecycle<V extends object> {
     const now = environment.clock()
     const place = { advertised: address, bound }
     const node = createNode(config, place, environment.random, now)
-    this.#bound = bound
+    this.#channels = new NodeChannels({
+      gossip: this.gossip,
+      node,
+      config,
+      environment,
+      bound,
+      keyring: this.keys.keyring,
+      trafficCounter: this.trafficCounter,
+      report: driver.report,
+      reportProblem: (problem) => driver.feed(problemInput(problem)),
+    })
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.
     this.#queue.runNow(() => {
@@ -320,6 +325,7 @@ export abstract class Lifecycle<V extends object> {
 
   async #closeTransport(): Promise<void> {
     const { transport } = this.environment
-    if ((transportOwners.get(transport) ?? this) === this) await transport.close(flushMs)
+    const isOwner = (transportOwners.get(transport) ?? this) === this
+    await Promise.all([this.#channels?.close(), isOwner ? transport.close(flushMs) : undefined])
   }
 }

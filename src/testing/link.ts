@@ -37,7 +37,7 @@ export interface Traffic {
   largestBytes: number
   /** Packets that the rules `loss` and `mtuBytes` dropped. */
   lost: number
-  /** Packets that a partition or a cut blocked. */
+  /** Packets that a partition, a cut or `blockInbound` stopped. */
   cutOff: number
   /** Packets that waited for bandwidth. */
   queued: number
@@ -81,6 +81,7 @@ export class Links {
   readonly hostOf: (name: string) => string
   readonly #rules = new Map<string, Partial<LinkRule>>()
   readonly #cuts = new Set<string>()
+  readonly #blocks = new Map<string, 'drop' | 'reject'>()
   readonly #busyUntilMs = new Map<string, number>()
   #groups: ReadonlyMap<string, number> | undefined
   #rule: LinkRule
@@ -118,10 +119,19 @@ export class Links {
     this.#cuts.add(linkKey(from, to)).add(linkKey(to, from))
   }
 
-  /** Removes the partition, all cuts and all rules of single links. A stalled connection resumes at its next retransmission. */
+  /**
+   * Blocks the ports of a host, as a firewall does. The connections that others have opened to it stall, and new ones time out, or with
+   * `reject` are refused. The host can still open connections itself.
+   */
+  blockInbound(host: string, how: 'drop' | 'reject' = 'drop'): void {
+    this.#blocks.set(this.hostOf(host), how)
+  }
+
+  /** Removes the partition, all cuts and blocks, and all rules of single links. A stalled connection resumes at its next retransmission. */
   heal(): void {
     this.#groups = undefined
     this.#cuts.clear()
+    this.#blocks.clear()
     this.#rules.clear()
   }
 
@@ -129,6 +139,11 @@ export class Links {
   connects(from: string, to: string): boolean {
     const isSplit = this.#groups !== undefined && (this.#groups.get(from) ?? 0) !== (this.#groups.get(to) ?? 0)
     return !isSplit && (this.#cuts.size === 0 || !this.#cuts.has(linkKey(from, to)))
+  }
+
+  /** @internal */
+  blockOf(host: string): 'drop' | 'reject' | undefined {
+    return this.#blocks.get(host)
   }
 
   /** @internal */

@@ -41,6 +41,8 @@ export class ReliableStream {
     private readonly from: string,
     private readonly to: string,
     private readonly gaveUp: () => void,
+    /** Whether it leads to the port on which the other process listens. */
+    private readonly isInbound = false,
   ) {}
 
   /** Whether nothing is in transit. */
@@ -82,7 +84,9 @@ export class ReliableStream {
 
   #transmit(segment: Segment): void {
     const { links, from, to } = this
-    const travelMs = links.travelMs(from, to, segment.bytes)
+    const block = this.isInbound ? links.blockOf(to) : undefined
+    const isDropped = block === 'drop' || (block === 'reject' && segment.sequence > 0)
+    const travelMs = isDropped ? void (links.traffic.cutOff += 1) : links.travelMs(from, to, segment.bytes)
     if (travelMs !== undefined) return void this.#later(() => this.#arrive(segment), travelMs)
     this.#lost.splice(this.#lost.findLastIndex(({ sequence }) => sequence < segment.sequence) + 1, 0, segment)
     const timeoutMs = segment.sequence === 0 ? handshakeTimeoutMs : minTimeoutMs + links.roundTripMs(from, to)

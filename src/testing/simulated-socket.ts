@@ -54,12 +54,14 @@ export class SimulatedSocket {
   readonly #unread: (() => void)[] = []
   /** Written here, and not yet read at the other end. */
   #unreadBytes = 0
+  #isPaused = false
 
   constructor(
     private readonly links: Links,
     private readonly owner: SocketOwner,
     readonly local: Address,
     readonly remote: Address,
+    private readonly isDialler = true,
   ) {
     this.#outgoing = this.#newStream()
     owner.sockets.add(this)
@@ -81,9 +83,9 @@ export class SimulatedSocket {
       this.#whenReading(() => (this.#events = connected()))
     }
     this.#outgoing.send(0, () => {
-      const listener = findListener()
+      const listener = this.links.blockOf(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
-      const other = new SimulatedSocket(this.links, listener, this.remote, this.local)
+      const other = new SimulatedSocket(this.links, listener, this.remote, this.local, false)
       this.#other = other
       other.#other = this
       other.#stage = 'open'
@@ -107,6 +109,12 @@ export class SimulatedSocket {
       })
     })
     return hasRoom
+  }
+
+  /** Stops or continues to read. */
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused
+    if (!isPaused) this.links.later(() => [...this.#unread].forEach(() => this.#readOldest()), 0)
   }
 
   /** Closes after the frames in transit, and still receives. */
@@ -148,7 +156,7 @@ export class SimulatedSocket {
 
   #drainSoon(): void {
     const { latencyMs } = this.links.ruleOf(this.remote.host, this.local.host)
-    this.links.later(() => this.#whenReading(() => this.#events?.drained?.()), latencyMs)
+    this.links.later(() => this.owner.time.whenRunning(() => this.#events?.drained?.()), latencyMs)
   }
 
   /** The other end may be kept for long, and must not keep this process in memory. */
@@ -188,16 +196,19 @@ export class SimulatedSocket {
   #whenReading(work: () => void): void {
     if (this.#stage === 'closed') return
     this.#unread.push(work)
-    // A pause can reorder the work that waits for a busy core, so each turn takes the oldest event.
+    this.#readOldest()
+  }
+
+  /** A pause can reorder the work that waits for a busy core, so each turn takes the oldest event. */
+  #readOldest(): void {
     this.owner.time.whenRunning(() => {
-      const oldest = this.#unread.shift()
+      const oldest = this.#isPaused ? undefined : this.#unread.shift()
       if (this.#stage !== 'closed') oldest?.()
     })
   }
 
   #newStream(): ReliableStream {
-    return new ReliableStream(this.links, this.local.host, this.remote.host, () =>
-      this.#lose('the connection timed out'),
-    )
+    const gaveUp = (): void => this.#lose('the connection timed out')
+    return new ReliableStream(this.links, this.local.host, this.remote.host, gaveUp, this.isDialler)
   }
 }

@@ -2,7 +2,7 @@ import { type Observable, of, Subject } from 'rxjs'
 import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
-import type { Attach, Connections } from '../network/channels/connections.js'
+import { attempt$, type Connections, type FrameConnection, ignored } from '../network/channels/connections.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import { maxIdle } from '../network/transport/tcp/pool.js'
 import type { Received, Route, Sessions, Transport, TransportProblem } from '../network/transport/transport.js'
@@ -12,6 +12,8 @@ import { type DialEvents, type Listener, SimulatedSocket, type SocketEvents } fr
 
 /** Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
 type Protocol = 'gossip' | 'channel'
+
+type Take = (connection: FrameConnection) => void
 
 /** What a transport needs of its network. */
 interface Network extends GossipNetwork {
@@ -35,7 +37,7 @@ export class SimulatedTransport implements Transport {
   readonly #gossips = new Set<SimulatedGossip>()
   /** The connection for each dialled address. In order of use, the longest unused first. */
   readonly #pool = new Map<string, SimulatedGossip>()
-  #acceptChannel: Attach | undefined
+  #acceptChannel: Take | undefined
   #port: { readonly sessions: Sessions; readonly bound: Address } | undefined
   #stage: 'open' | 'closed' | 'crashed' = 'open'
 
@@ -54,8 +56,11 @@ export class SimulatedTransport implements Transport {
     const bound = this.network.bind(address, this)
     this.#port = { sessions, bound }
     this.connections = {
-      listen: (_, attach) => this.#listenForChannels(bound, attach),
-      dial: (to, attach, failed) => this.#dialChannel(this.#socket(bound, to), attach, failed),
+      listen: (take) => {
+        this.#acceptChannel = take
+        return Promise.resolve(() => Promise.resolve((this.#acceptChannel = undefined)))
+      },
+      dial$: (to) => attempt$((succeed, fail) => this.#dialChannel(this.#socket(bound, to), succeed, fail)),
     }
     return bound
   }
@@ -119,8 +124,8 @@ export class SimulatedTransport implements Transport {
 
   #listener(protocol: Protocol): Listener | undefined {
     const { time } = this
-    const [port, attach, sockets] = [this.#port, this.#acceptChannel, this.#sockets]
-    if (protocol === 'channel') return attach && { time, sockets, accept: (socket) => channelOn(socket, attach) }
+    const [port, take, sockets] = [this.#port, this.#acceptChannel, this.#sockets]
+    if (protocol === 'channel') return take && { time, sockets, accept: (socket) => channelOn(socket, take) }
     return port && { time, sockets, accept: (socket) => this.#acceptGossip(socket, port.sessions) }
   }
 
@@ -168,18 +173,8 @@ export class SimulatedTransport implements Transport {
     return gossip
   }
 
-  #listenForChannels(bound: Address, attach: Attach): Promise<() => Promise<void>> {
-    if (this.#acceptChannel !== undefined)
-      return Promise.reject(new BindError(`cannot listen on ${formatAddress(bound)}: the port is in use`))
-    this.#acceptChannel = attach
-    return Promise.resolve(() => {
-      if (this.#acceptChannel === attach) this.#acceptChannel = undefined
-      return Promise.resolve()
-    })
-  }
-
-  #dialChannel(socket: SimulatedSocket, attach: Attach, failed: (detail: string) => void): () => void {
-    this.#dial(socket, 'channel', { connected: () => channelOn(socket, attach), failed })
+  #dialChannel(socket: SimulatedSocket, take: Take, failed: (detail: string) => void): () => void {
+    this.#dial(socket, 'channel', { connected: () => channelOn(socket, take), failed })
     return () => socket.destroy()
   }
 
@@ -188,16 +183,23 @@ export class SimulatedTransport implements Transport {
   }
 }
 
-const channelOn = (socket: SimulatedSocket, attach: Attach): SocketEvents => {
-  const { received, drained, closed } = attach({
+const channelOn = (socket: SimulatedSocket, take: Take): SocketEvents => {
+  const connection: FrameConnection = {
     remote: formatAddress(socket.remote),
-    write: (parts) => {
+    events: ignored,
+    write: (...parts) => {
       const frame = Buffer.concat(parts)
       return socket.write(frame, frame.length)
     },
     prove: () => undefined,
+    setPaused: (isPaused) => socket.setPaused(isPaused),
     end: () => socket.close(),
     destroy: () => socket.destroy(),
-  })
-  return { received: (frame) => received(frame as Buffer), drained, closed }
+  }
+  take(connection)
+  return {
+    received: (frame) => connection.events.received(frame as Buffer),
+    drained: () => connection.events.drained(),
+    closed: (detail) => connection.events.closed(detail),
+  }
 }

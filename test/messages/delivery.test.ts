@@ -1,7 +1,7 @@
 import type { Gap } from 'grapevine-rx/messages'
-import { type SimulatedCluster, type SimulatedTransport } from 'grapevine-rx/testing'
+import type { SimulatedCluster } from 'grapevine-rx/testing'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
-import { advanceAsync, attach, numbers, startThree } from './simulated.js'
+import { advanceAsync, attach, numbers, silenceDials, startThree } from './simulated.js'
 
 const kilobyte = 'x'.repeat(1000)
 
@@ -43,18 +43,12 @@ test('a minute of steady messages, some always unconfirmed, loses none and keeps
 
 test('a sender replaces a connection that silently drops everything, as after a NAT timeout', async () => {
   const { cluster, b } = startThree()
-  const transports = jest.spyOn(cluster.network, 'transport')
   cluster.start('d')
-  const transport = transports.mock.results[0]!.value as SimulatedTransport
-  const { listen, dial } = transport.connections!
   let epoch = 0
-  transport.connections = {
-    listen,
-    dial: (to, use, failed) => {
-      const dialledIn = epoch
-      return dial(to, (one) => use({ ...one, write: (parts) => dialledIn < epoch || one.write(parts) }), failed)
-    },
-  }
+  silenceDials(cluster, 'd', () => {
+    const dialledIn = epoch
+    return () => dialledIn < epoch
+  })
   const d = attach(cluster, 'd')
   for (; epoch < 2; epoch++) {
     d.send(b.name, 'x', epoch)
@@ -140,8 +134,8 @@ describe('losses', () => {
 
   test('a live peer that confirms nothing causes a warning after 10 s, and a loss after 45 s', async () => {
     const { cluster, a, b } = startThree()
-    cluster.network.cut('a', 'b')
-    a.broadcast('x', 1)
+    cluster.network.setLink('a', 'b', { mtuBytes: 5000 })
+    a.broadcast('x', 'x'.repeat(6000))
     cluster.advanceBy(11_000)
     expect([a.lost, a.diagnostics]).toMatchObject([[], [{ kind: 'messages-delayed', peer: b.name }]])
     cluster.advanceBy(35_000)

@@ -1,7 +1,7 @@
 import type { Diagnostic } from 'grapevine-rx'
 import { createMessages, type LostMessage, type MessagesOptions } from 'grapevine-rx/messages'
 import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
-import type { Observable } from 'rxjs'
+import { type Observable, tap } from 'rxjs'
 
 /** Adds messages to a simulated node. Records its messages about the topic `x` together with its gaps, its losses and their diagnostics. */
 export const attach = (cluster: SimulatedCluster, host: string, options: MessagesOptions = {}) => {
@@ -50,3 +50,22 @@ export const advanceAsync = async (cluster: SimulatedCluster, ms: number): Promi
 }
 
 export const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i)
+
+/**
+ * Drops the frames of the connections that a node dials from now on. `dialled` runs for each, and tells when it is silent.
+ * The salt still passes, so the node looks for no relay.
+ */
+export const silenceDials = (cluster: SimulatedCluster, host: string, dialled: () => () => boolean): void => {
+  const connections = cluster.network.transportAt(cluster.gossip(host).address)!.connections!
+  const { dial$ } = connections
+  jest.spyOn(connections, 'dial$').mockImplementation((to) =>
+    dial$(to).pipe(
+      tap((connection) => {
+        const [{ write }, isSilent] = [connection, dialled()]
+        Object.assign(connection, {
+          write: (...parts: Buffer[]) => (isSilent() && parts[0]![0] !== 0) || write(...parts),
+        })
+      }),
+    ),
+  )
+}

@@ -12,8 +12,7 @@ import {
   throwError,
 } from 'rxjs'
 import { type RunHelpers, TestScheduler } from 'rxjs/testing'
-import type { SimulatedTransport } from 'grapevine-rx/testing'
-import { advanceAsync, attach, numbers, outcomeOf, startThree } from './simulated.js'
+import { advanceAsync, attach, numbers, outcomeOf, silenceDials, startThree } from './simulated.js'
 
 type Three = ReturnType<typeof startThree>
 
@@ -136,15 +135,9 @@ test('an async iterable waits for a paused receiver, omits nothing, and ends at 
 
 /** The nodes stay alive for each other, but the connections of their messages carry nothing. */
 const silenceConnectionsOf = (cluster: Three['cluster'], host: string) => {
-  const transports = jest.spyOn(cluster.network, 'transport')
   cluster.start(host)
-  const transport = transports.mock.results[0]!.value as SimulatedTransport
-  const { dial } = transport.connections!
   const link = { isSilent: false }
-  Object.assign(transport.connections!, {
-    dial: ((to, use, failed) =>
-      dial(to, (one) => use({ ...one, write: (parts) => link.isSilent || one.write(parts) }), failed)) as typeof dial,
-  })
+  silenceDials(cluster, host, () => () => link.isSilent)
   return link
 }
 

@@ -116,6 +116,12 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       read: () => lost.samples,
     },
     {
+      name: 'grapevine.relayed_peers',
+      description: 'Live peers that this node cannot dial, so that its messages take another way.',
+      kind: 'gauge',
+      read: one(() => gossip.traffic.relayedPeers),
+    },
+    {
       name: 'grapevine.exchanges',
       description: 'Exchanges and probes that this node started, by result.',
       kind: 'counter',

@@ -1,13 +1,12 @@
 import * as t from 'io-ts'
-import type { SchedulerLike, Subscription } from 'rxjs'
+import { type Observable, type SchedulerLike, Subscription } from 'rxjs'
 import type { Diagnostic } from '../../core/state/events.js'
-import type { Address } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
 import { messageOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
 import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
-import type { Connections, FrameConnection } from './connections.js'
+import { type Answered, type FrameConnection, ignored, type Link } from './connections.js'
 import {
   maxHandshakeBytes,
   readRefusal,
@@ -17,6 +16,11 @@ import {
   refusalRecord,
 } from '../security/records.js'
 
+/** Like `ChannelOptions`. The relay needs more of a channel than other services do. */
+export interface Service extends Omit<ChannelOptions, 'accept'> {
+  readonly accept: (channel: PeerChannel) => ChannelEvents
+}
+
 /** What all channels of a node share. */
 export interface ChannelContext {
   readonly cluster: string
@@ -25,7 +29,7 @@ export interface ChannelContext {
   readonly scheduler: SchedulerLike
   /** The channels that have not closed yet. Each adds and removes itself. */
   readonly channels: Set<PeerChannel>
-  readonly services: Map<string, ChannelOptions>
+  readonly services: Map<string, Service>
   /** Why the peer may not take part, by its certificate or by the option `admit`. */
   readonly admissionFault: (peer: PeerName, connection: FrameConnection) => string | undefined
   readonly count: (direction: 'sent' | 'received', bytes: number) => void
@@ -43,7 +47,7 @@ const Hello = t.type({
 type Hello = t.TypeOf<typeof Hello>
 
 /** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. */
-const handshakeTimeoutMs = 5000
+export const handshakeTimeoutMs = 5000
 
 /**
  * One end of a channel. The handshake takes two round trips:
@@ -53,51 +57,68 @@ const handshakeTimeoutMs = 5000
  *
  * Both then compare the two hellos, and come to the same result.
  */
-export class PeerChannel implements Channel {
+export class PeerChannel implements Channel, Link {
   /** The acceptor learns it from the hello. */
   peer: PeerName
-  service: ChannelOptions | undefined
+  service: Service | undefined
+  events: ChannelEvents
   readonly #records: Records
-  readonly #timeout: Subscription
+  /** The timeout of the handshake, and the attempt to connect. */
+  readonly #opening = new Subscription()
   #stage: 'salt' | 'hello' | 'open' | 'closed' = 'salt'
   #connection: FrameConnection | undefined
-  #events: ChannelEvents | undefined
-  #cancelDial: (() => void) | undefined
 
   /** @param dialled Left out at the end that accepts. */
   constructor(
     private readonly context: ChannelContext,
     private readonly dialled?: {
       readonly peer: PeerName
-      readonly service: ChannelOptions
+      readonly service: Service
       readonly events: DialledChannelEvents
     },
   ) {
     this.peer = dialled?.peer ?? ''
     this.service = dialled?.service
-    this.#events = dialled?.events
+    this.events = dialled?.events ?? ignored
     this.#records = new Records(context.keyring, 'channel', dialled !== undefined)
-    this.#timeout = context.scheduler.schedule(
-      () => this.#fail(`no handshake in ${handshakeTimeoutMs} ms`),
-      handshakeTimeoutMs,
-    )
-    context.channels.add(this)
   }
 
-  dial(connections: Connections, to: Address): this {
-    this.#cancelDial = connections.dial(to, this.attach, this.#fail)
+  get remote(): string {
+    return this.#connection?.remote ?? this.peer
+  }
+
+  /** Whether this node has opened the channel, and through a tunnel. */
+  get isOwnTunnel(): boolean {
+    return this.dialled !== undefined && this.#connection?.via !== undefined
+  }
+
+  /** @param connect Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
+  open(connect: (salt: Buffer) => Observable<Answered>): this {
+    const { channels, scheduler } = this.context
+    channels.add(this)
+    const timeOut = (): void => this.#fail(`no handshake in ${handshakeTimeoutMs} ms`)
+    this.#opening.add(scheduler.schedule(timeOut, handshakeTimeoutMs))
+    const next = ([connection, first]: Answered): void => {
+      this.#connection = connection
+      connection.events = {
+        received: (record) => this.#guard(() => this.#receive(record, connection)),
+        drained: () => this.#guard(() => this.events.drained()),
+        closed: this.#fail,
+      }
+      connection.events.received(first)
+    }
+    const answered$ = connect(Buffer.concat(this.#records.saltRecord))
+    this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(messageOf(cause)) }))
     return this
   }
 
-  readonly attach = (connection: FrameConnection): ChannelEvents => {
-    this.#connection = connection
-    this.#cancelDial = undefined
-    if (this.dialled !== undefined) this.#send(this.#records.saltRecord)
-    return {
-      received: (record) => this.#guard(() => this.#receive(record, connection)),
-      drained: () => this.#guard(() => this.#events?.drained()),
-      closed: this.#fail,
-    }
+  readonly setPaused = (isPaused: boolean): void => this.#connection?.setPaused(isPaused)
+
+  /** Like `end`, and tells the service. */
+  interrupt(detail: string): void {
+    if (this.#stage === 'closed') return
+    this.end()
+    this.#emitClosed(detail)
   }
 
   readonly write = (frame: Buffer): boolean => this.#stage === 'open' && this.#send(this.#records.wrap(frame))
@@ -113,7 +134,7 @@ export class PeerChannel implements Channel {
   }
 
   #receive(record: Buffer, connection: FrameConnection): void {
-    this.context.count('received', record.length)
+    this.#count('received', record.length)
     // A stranger must not choose the text of a diagnostic.
     const reason = this.peer === '' ? undefined : readRefusal(record)
     if (reason !== undefined) {
@@ -127,7 +148,7 @@ export class PeerChannel implements Channel {
     if (this.#stage === 'hello') return this.#receiveHello(readHello(frame), connection)
     // A certificate can expire, and `admit` can change its answer.
     this.#admit(this.peer, connection)
-    this.#events?.received(frame)
+    this.events.received(frame)
   }
 
   #receiveSalt(record: Buffer): void {
@@ -156,9 +177,9 @@ export class PeerChannel implements Channel {
     if (service !== this.service?.service)
       return dialled === undefined ? this.end() : this.#fail(`${from} has not opened "${dialled.service.service}"`)
     this.#stage = 'open'
-    this.#timeout.unsubscribe()
+    this.#opening.unsubscribe()
     connection.prove(this.#maxRecordBytes)
-    if (dialled === undefined) this.#events = this.service.accept(this)
+    if (dialled === undefined) this.events = this.service.accept(this)
     else dialled.events.opened()
   }
 
@@ -183,8 +204,13 @@ export class PeerChannel implements Channel {
 
   #send(record: readonly Buffer[]): boolean {
     const bytes = record.reduce((sum, { length }) => sum + length, 0)
-    this.context.count('sent', bytes)
-    return this.#connection?.write(record) ?? false
+    this.#count('sent', bytes)
+    return this.#connection?.write(...record) ?? false
+  }
+
+  /** The bytes of a tunnel count in the channel that carries it. */
+  #count(direction: 'sent' | 'received', bytes: number): void {
+    if (this.#connection?.via === undefined) this.context.count(direction, bytes)
   }
 
   #admit(peer: PeerName, connection: FrameConnection): void {
@@ -220,7 +246,7 @@ export class PeerChannel implements Channel {
 
   #emitClosed(detail: string): void {
     try {
-      this.#events?.closed(detail)
+      this.events.closed(detail)
     } catch (cause) {
       this.#report('transport', messageOf(cause))
     }
@@ -229,14 +255,12 @@ export class PeerChannel implements Channel {
   /** Returns `false` if the channel was closed before. */
   #markClosed(): boolean {
     this.#stage = 'closed'
-    this.#timeout.unsubscribe()
-    this.#cancelDial?.()
+    this.#opening.unsubscribe()
     return this.context.channels.delete(this)
   }
 
   #report(kind: Diagnostic['kind'], detail: string): void {
-    const { peer } = this
-    const address = this.#connection?.remote ?? peer
+    const { peer, remote: address } = this
     const message = `the connection for messages with ${address} was closed: ${detail}`
     this.context.report({ kind, message, address, ...(peer === '' ? {} : { peer }) })
   }

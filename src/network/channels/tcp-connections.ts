@@ -1,13 +1,18 @@
+import { Duplex } from 'node:stream'
+import type { Observable } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import { BindError } from '../../lib/errors.js'
+import { messageOf } from '../../lib/show.js'
+import { maxHandshakeBytes } from '../security/records.js'
 import type { Connection, Handler } from '../transport/tcp/connection.js'
 import { binaryFrame, binaryHeaderBytes, isBinary } from '../transport/tcp/frame.js'
 import { nssocketDefaults } from '../transport/tcp/options.js'
 import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
+import type { Secured, Tls } from '../transport/tcp/tls/tls.js'
 import type { TransportProblem } from '../transport/transport.js'
-import type { ChannelEvents } from './channel.js'
-import type { Attach, Connections } from './connections.js'
-import { maxHandshakeBytes } from '../security/records.js'
+import { attempt$, type Connections, type FrameConnection, ignored, type Link } from './connections.js'
+import { handshakeTimeoutMs } from './peer-channel.js'
+import { writeChunks } from './tunnel.js'
 
 /** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */
 const maxBacklogBytes = 64 * 1024 * 1024
@@ -20,21 +25,25 @@ const maxBacklogBytes = 64 * 1024 * 1024
 export const tcpConnections = (bound: Address, report: (problem: TransportProblem) => void): Connections => {
   const shared = boundPorts.get(bound)
   const port = shared ?? new TcpPort(nssocketDefaults, report)
+  const { tls } = port
   return {
-    listen: async (at, attach) => {
-      const accept = (connection: Connection): Handler => handlerOf(connection, attach)
+    listen: async (take) => {
+      const accept = (connection: Connection): Handler => handOver(connection, take)
       const stopServing = port.serve({ maxFirstFrameBytes: maxHandshakeBytes, matches: isBinary, accept })
-      if (shared === undefined) await port.listen(at).catch(explain)
+      if (shared === undefined) await port.listen(bound).catch(explain)
       return async () => {
         stopServing()
         if (shared === undefined) await port.close(nssocketDefaults.flushMs)
       }
     },
-    dial: (to, attach, failed) =>
-      port.dial(to, {
-        connected: (connection) => connection.use(handlerOf(connection, attach)),
-        failed: ({ detail }) => failed(detail),
-      }),
+    dial$: (to) =>
+      attempt$((succeed, fail) =>
+        port.dial(to, {
+          connected: (connection) => handOver(connection, succeed),
+          failed: ({ detail }) => fail(detail),
+        }),
+      ),
+    secure$: tls && ((link, isDialler) => secure$(tls, link, isDialler)),
   }
 }
 
@@ -43,24 +52,26 @@ const explain = (error: unknown): never => {
   throw new BindError(`messages need the TCP port with the number of the gossip port, but ${message}`, { cause })
 }
 
-const handlerOf = (connection: Connection, attach: Attach): Handler => {
+const handOver = (connection: Connection, take: (connection: FrameConnection) => void): Handler => {
+  const { remote, certificate, stream } = connection.socket
   let detail = 'this node closed the connection'
   const handler: Handler = {
     maxFrameBytes: maxHandshakeBytes,
     idleTimeoutMs: Infinity,
     stop: () => undefined, // the channel closes it after its last frames
     received: (frame) => {
-      if (isBinary(frame)) events.received(frame.subarray(binaryHeaderBytes))
+      if (isBinary(frame)) link.events.received(frame.subarray(binaryHeaderBytes))
       else connection.drop('socket-error', 'a line of text on a connection for messages')
     },
-    drained: () => events.drained(),
+    drained: () => link.events.drained(),
     ended: (lost) => (detail = lost ?? detail),
-    closed: () => events.closed(detail),
+    closed: () => link.events.closed(detail),
   }
-  const events: ChannelEvents = attach({
-    remote: connection.socket.remote,
-    certificate: connection.socket.certificate,
-    write: (parts) => connection.write(binaryFrame(parts)),
+  const link: FrameConnection = {
+    remote,
+    certificate,
+    events: ignored,
+    write: (...parts) => connection.write(binaryFrame(parts)),
     prove: (maxBytes) => {
       connection.prove()
       connection.use({
@@ -69,8 +80,75 @@ const handlerOf = (connection: Connection, attach: Attach): Handler => {
         maxQueuedBytes: maxBacklogBytes + maxBytes,
       })
     },
+    setPaused: (isPaused) => (isPaused ? stream.pause() : stream.resume()),
     end: () => connection.end('muted'),
     destroy: () => connection.reset(),
-  })
+  }
+  connection.use(handler)
+  take(link)
   return handler
 }
+
+/** Node's TLS works on a stream, so this turns the link into one, and the encrypted stream into a link again. */
+const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
+  attempt$((succeed, fail) => {
+    let detail = 'the tunnel was closed'
+    /** Completes the write that waits for room. */
+    let waiting: (() => void) | undefined
+    let isEnding = false
+    const release = (): void => {
+      const done = waiting
+      waiting = undefined
+      done?.()
+    }
+    const raw = new Duplex({
+      read: () => undefined,
+      write: (chunk: Buffer, _, done) => (writeChunks(link, chunk) || isEnding ? done() : (waiting = done)),
+    }).on('close', () => link.end())
+    link.events = {
+      received: (chunk) => raw.push(chunk),
+      drained: release,
+      closed: (why) => {
+        detail = why
+        raw.push(null)
+      },
+    }
+    const destroy = (): void => {
+      link.destroy()
+      raw.destroy()
+    }
+    const secured = ({ stream, certificate }: Secured): void => {
+      if (raw.destroyed) return fail(detail)
+      const end = (): void => {
+        isEnding = true
+        release()
+        stream.destroySoon()
+      }
+      const write = (chunk: Buffer): boolean => stream.write(chunk)
+      const inner: Link = {
+        remote: link.remote,
+        certificate,
+        events: ignored,
+        write,
+        setPaused: link.setPaused,
+        end,
+        destroy,
+      }
+      stream
+        .on('data', (chunk: Buffer) => {
+          try {
+            inner.events.received(chunk)
+          } catch (cause) {
+            stream.destroy(cause as Error)
+          }
+        })
+        .on('drain', () => inner.events.drained())
+        .on('end', end)
+        .on('error', ({ message }: Error) => (detail = message))
+        .on('close', () => inner.events.closed(detail))
+      succeed(inner)
+    }
+    const handshake = isDialler ? tls.connect(raw, handshakeTimeoutMs) : tls.acceptTunnel(raw)
+    handshake.then(secured, (cause: unknown) => fail(messageOf(cause)))
+    return destroy
+  })

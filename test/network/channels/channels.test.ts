@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
+import { setTimeout as delay } from 'node:timers/promises'
 import { BehaviorSubject, ReplaySubject, Subject } from 'rxjs'
 import { openChannels } from '../../../src/api/channels.js'
 import type { GossipInstance } from '../../../src/api/gossip.js'
@@ -15,7 +16,9 @@ import {
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
 import { generateKey } from '../../../src/network/security/key.js'
+import { Records } from '../../../src/network/security/records.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
+import { Tls } from '../../../src/network/transport/tcp/tls/tls.js'
 import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import { reservePorts } from '../../support/ports.js'
 import { makeAuthority } from '../security/certificates.js'
@@ -48,8 +51,9 @@ const start = async (name: string, options: Partial<GossipOptions> = {}, transpo
     return { received, drained: () => undefined, closed: (detail) => closings.next(detail) }
   }
   const open = async (service: string): Promise<Channels> => {
-    const channels = await openChannels(gossip as unknown as GossipInstance<object>, { service, maxFrameBytes, accept })
+    const channels = openChannels(gossip as unknown as GossipInstance<object>, { service, maxFrameBytes, accept })
     cleanUp(channels.close)
+    await channels.listening
     return channels
   }
   const channels = await open('echo')
@@ -260,4 +264,55 @@ test('with a custom transport, a TCP port in use is a BindError that says why th
   const port = await reservePorts()
   await rawServer({ host: '127.0.0.1', port })
   await expect(start('a', { port }, custom())).rejects.toThrow(/messages need the TCP port.*in use/)
+})
+
+describe('if two members cannot dial each other', () => {
+  afterEach(() => jest.restoreAllMocks())
+
+  /** For `a` and `b`, the advertised host leads to an address on which nobody listens. */
+  const startCut = async (hasCertificates: boolean) => {
+    const port = await reservePorts()
+    const join = async (name: string, i: number) => {
+      const lookup = () => Promise.resolve([name === 'c' ? '127.0.0.1' : '127.0.0.2'])
+      const transport = nssocketTransport({ lookup, ...(hasCertificates && { tls: await authority.issue(name) }) })
+      const place = { host: '127.0.0.1', port: port + i, seeds: [`127.0.0.1:${port}`] }
+      const advertised = name === 'c' ? {} : { advertise: `${name}.test:${port + i}` }
+      return start(name, { ...place, ...advertised, ...(!hasCertificates && { encryptionKeys }) }, transport)
+    }
+    const [, a, b] = [await join('c', 0), await join('a', 1), await join('b', 2)]
+    await next(a.gossip.peers$, (peers) => peers.has('b'))
+    /** Dials as a service does, until the outcome is not that of the direct link. */
+    const redial = async (): ReturnType<typeof dial> => {
+      const dialled = await dial(a, b)
+      return dialled.outcome.includes('ECONNREFUSED') ? delay(50).then(redial) : dialled
+    }
+    return { b, redial }
+  }
+
+  test.each([
+    ['keys', false],
+    ['certificates', true],
+  ])('with %s, a relay passes on large frames and the end, and has no frame in clear', async (_, hasCertificates) => {
+    const { b, redial } = await startCut(hasCertificates)
+    const { ask, channel, drains } = await redial()
+    const unwrap = jest.spyOn(Records.prototype, 'unwrap')
+    expect(await ask('secret'.padEnd(maxFrameBytes))).toHaveLength(maxFrameBytes)
+    // Each end reads the frame once. The channels to and from the relay would make it four more times.
+    expect(unwrap.mock.results.filter(({ value }) => (value as Buffer).includes('secret'))).toHaveLength(2)
+    unwrap.mockRestore()
+    while (channel.write(Buffer.alloc(100_000)));
+    await next(drains)
+    channel.end()
+    await next(b.closings)
+    expect(b.accepted).toEqual(['a'])
+  })
+
+  test('a relay cannot answer in place of the peer with its own certificate', async () => {
+    const { redial } = await startCut(true)
+    const ofRelay = new Tls(await authority.issue('c'))
+    await ofRelay.open({ renewed: () => undefined, notRenewed: () => undefined })
+    const acceptAsRelay = ofRelay.acceptTunnel.bind(ofRelay)
+    jest.spyOn(Tls.prototype, 'acceptTunnel').mockImplementation(acceptAsRelay)
+    expect((await redial()).outcome).toContain('its name is b, and its certificate is for c')
+  })
 })

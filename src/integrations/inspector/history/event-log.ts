@@ -38,6 +38,7 @@ type Harmless =
   | 'large-entry'
   | 'state-full'
   | 'write-pressure'
+  | 'relayed'
   | 'messages-unavailable'
   | 'messages-delayed'
   | 'map-outdated'

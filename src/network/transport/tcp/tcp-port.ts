@@ -57,16 +57,11 @@ export class TcpPort {
   constructor(
     readonly options: NssocketTransportOptions,
     readonly report: (problem: TransportProblem) => void,
-    private readonly tls?: Tls,
+    readonly tls?: Tls,
   ) {
     this.names = new HostNames(options)
     const limits = new InboundLimits(options, this.#reportInbound)
     this.#context = { options, report, limits, watchdog: new Watchdog(this.#connections) }
-  }
-
-  /** Whether its connections use TLS. */
-  get isProtected(): boolean {
-    return this.tls !== undefined
   }
 
   /** Resolves to the bound address. After a `BindError` it can be called again. */
@@ -197,7 +192,7 @@ export class TcpPort {
       connection.use(handler)
       handler.received(firstFrame)
     }
-    // During a deploy, peers open channels to a process that takes no messages yet, or no longer.
+    // During a deploy, peers open channels to a process that does not run yet, or no longer.
     else if (isBinary(firstFrame)) connection.end('muted')
     else connection.drop('socket-error', 'a line of text, and this node does not gossip over TCP')
   }

@@ -49,7 +49,7 @@ class NssocketTransport implements Transport {
   constructor(options: NssocketTransportOptions, tls: Tls | undefined) {
     // Some problems occur inside `send`. A subscriber that sends at each problem would recurse, so they wait for a later turn.
     this.#port = new TcpPort(options, (problem) => void setImmediate(() => this.#problems.next(problem)), tls)
-    this.isProtected = this.#port.isProtected
+    this.isProtected = this.#port.tls !== undefined
   }
 
   // Arrow functions, so that a wrapper can copy them from the transport.

@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import {
   connect,
   createSecureContext,
@@ -38,13 +39,17 @@ const handshakeError = (why = 'the other side ended the TLS handshake'): Error =
 /** The same for a TLS socket and the TCP socket below it. Node offers no other way from one to the other. */
 const idOf = (socket: Socket): string => `${socket.localAddress} ${remoteOf(socket)}`
 
+/** `readCertificate` checks the certificates of the clients. */
+const serverOptions = { requestCert: true, rejectUnauthorized: false }
+
 /** The credentials of a port, and both sides of its TLS handshakes. */
 export class Tls {
-  /** It does not listen itself. `readCertificate` checks the certificates of its clients. */
-  readonly #server = createServer({ requestCert: true, rejectUnauthorized: false })
+  /** It does not listen itself. */
+  readonly #server = createServer(serverOptions)
   readonly #accepting = new Map<string, { readonly tcp: Socket; readonly resolve: (stream: TLSSocket) => void }>()
   /** Shared by all outbound connections, because creating it takes longer than a handshake. */
   #clientContext: SecureContext | undefined
+  #options: SecureContextOptions | undefined
   #checkDates: (() => string | undefined) | undefined
   #opening: Promise<void> | undefined
   readonly #subscription = new Subscription()
@@ -109,8 +114,18 @@ export class Tls {
     return { stream, certificate: readCertificate(stream) }
   }
 
+  /** Makes the server's handshake in a tunnel. That has no addresses for `idOf`, so it gets a server of its own. */
+  acceptTunnel(tunnel: Duplex): Promise<Secured> {
+    return new Promise((resolve, reject) => {
+      createServer({ ...serverOptions, ...this.#options })
+        .on('secureConnection', (stream) => resolve({ stream, certificate: readCertificate(stream) }))
+        .on('tlsClientError', ({ message }) => reject(handshakeError(message)))
+        .emit('connection', tunnel)
+    })
+  }
+
   /** Makes the client's handshake. If it rejects, the caller destroys the socket. */
-  async connect(tcp: Socket, timeoutMs: number): Promise<Secured> {
+  async connect(tcp: Duplex, timeoutMs: number): Promise<Secured> {
     // Without a context of its own, Node would trust the public authorities.
     if (this.#clientContext === undefined) throw new Error('the option "tls" has not emitted credentials yet')
     // The name of the peer is checked with each of its messages: addresses may change, names may not.
@@ -143,6 +158,7 @@ export class Tls {
   #use(options: SecureContextOptions): boolean {
     const isRenewal = this.#clientContext !== undefined
     this.#checkDates = dateCheckOf(new X509Certificate(options.cert as string))
+    this.#options = options
     this.#clientContext = createSecureContext(options)
     this.#server.setSecureContext(options)
     return isRenewal
