@@ -114,7 +114,7 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
       .subscribe(listen),
   )
   const joined$ = gossip.status$.pipe(
-    filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && channels !== undefined),
+    filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && channels !== undefined),
     take(1),
   )
   // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.

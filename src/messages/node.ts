@@ -3,9 +3,12 @@ import {
   concat,
   defer,
   EMPTY,
+  expand,
   filter,
+  from,
   map,
   merge,
+  mergeAll,
   mergeMap,
   Observable,
   race,
@@ -32,8 +35,11 @@ import type { ReceivedMessage } from './types.js'
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
-/** How long the start and the end of a node wait for a peer that does not reply. What the peer sends later is reported if it is lost. */
-const silentPeerMs = 3000
+/**
+ * How long the start and the end of a node wait for a peer that does not reply. What the peer sends later is reported if it is lost.
+ * A first contact takes more than five round trips.
+ */
+const silentPeerMs = 5000
 
 /** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
 export class MessageNode {
@@ -78,7 +84,7 @@ export class MessageNode {
     this.answers.add('request', drainTopic, (_, { peer }) =>
       context.gossip.peers$.pipe(
         filter((peers) => peers.get(peer)?.isReady !== true),
-        map(() => undefined),
+        map(() => [...context.directory.livePeers]),
       ),
     )
     this.#subscriptions.add(
@@ -153,20 +159,28 @@ export class MessageNode {
 
   /**
    * Completes when no request runs in either direction, and no further one is on its way. A peer replies about `drainTopic` once it knows
-   * that this node drains, and so after the last request that it has routed here.
+   * that this node drains, and so after the last request that it has routed here. The reply names its own peers, because one
+   * that has just joined may know this node before this node knows it.
    */
   #lastRequests$(): Observable<unknown> {
     const { requests, answers } = this
-    const callers = answers.hasOffered ? [...this.context.directory.livePeers] : []
-    const noticed$ = callers.map((peer) =>
-      requests.call$('request', peer, drainTopic, undefined, { timeoutMs: silentPeerMs }).pipe(catchError(() => EMPTY)),
-    )
+    const { directory, gossip } = this.context
+    const asked = new Set<PeerName>()
+    const ask$ = (peer: unknown): Observable<unknown> => {
+      if (typeof peer !== 'string' || peer === gossip.name || asked.has(peer)) return EMPTY
+      asked.add(peer)
+      return requests.call$<unknown[]>('request', peer, drainTopic, undefined, { timeoutMs: silentPeerMs }).pipe(
+        mergeAll(),
+        catchError(() => EMPTY),
+      )
+    }
+    const noticed$ = answers.hasOffered ? from(directory.livePeers).pipe(expand(ask$)) : EMPTY
     const idle$ = merge(requests.ended$, answers.ended$).pipe(
       startWith(undefined),
       filter(() => requests.running + answers.running === 0),
       take(1),
     )
-    return concat(merge(...noticed$), idle$)
+    return concat(noticed$, idle$)
   }
 
   #take(peer: PeerName, content: Content): void {

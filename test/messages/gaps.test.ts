@@ -3,7 +3,7 @@ import { advanceAsync, attach, numbers, startThree } from './simulated.js'
 
 const possibleGap = (peer: string | undefined) => ({ peer, count: undefined })
 
-test.each([1, 80])(
+test.each([1, 80, 300])(
   'a calm deploy over links of %i ms causes no gap, and a ready node gets each later broadcast',
   async (latencyMs) => {
     const { cluster, a, b } = startThree({}, { link: { latencyMs } })
@@ -18,7 +18,7 @@ test.each([1, 80])(
     const d = attach(cluster, 'd')
     let sentBeforeReady = Infinity
     void d.ready().then(() => (sentBeforeReady = sent))
-    await broadcastFor(3000, () => sent > sentBeforeReady + 5)
+    await broadcastFor(6000, () => sent > sentBeforeReady + 5)
     cluster.leave('a')
     await broadcastFor(3000, () => !cluster.names.includes('a'))
     cluster.advanceBy(70_000)

@@ -207,6 +207,13 @@ describe('createMessages', () => {
     expect([a.received, b.received, outcome]).toEqual([[1], [1, 2], ['pong']])
   })
 
+  test('ready() rejects if the node stops while it looks for the cluster', async () => {
+    const cluster = new SimulatedCluster()
+    const messages = createMessages(cluster.start('a', { seeds: ['nobody'] }))
+    cluster.crash('a')
+    await expect(messages.ready()).rejects.toThrow(LifecycleError)
+  })
+
   test('ready() rejects, and waiting messages are reported, if the node stops before it has joined', async () => {
     const cluster = new SimulatedCluster()
     const gossip = cluster.prepare('a')
@@ -328,4 +335,18 @@ describe('a node that delayReady holds', () => {
     expect(outcomeOf(d.of$('late'))).toHaveLength(10_000)
     expect(d.diagnostics.map(({ kind }) => kind)).toEqual(['messages-missed'])
   })
+})
+
+test('a node that leaves answers the request of a peer that it has not heard of yet', () => {
+  const { cluster, b } = startThree({}, { link: { latencyMs: 80 } })
+  b.answer('ping', () => 'pong')
+  cluster.advanceBy(3000)
+  const gossip = cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.runUntil(() => gossip.status.kind === 'ready', 5000, 1)
+  const outcome = outcomeOf(d.request(b.name, 'ping'))
+  expect(cluster.gossip('b').peers.has(d.name)).toBe(false)
+  cluster.leave('b')
+  cluster.advanceBy(5000)
+  expect(outcome).toEqual(['pong'])
 })
