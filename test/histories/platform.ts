@@ -6,6 +6,9 @@ import type { Run } from './workload.js'
 /** The DNS name that lists all running processes. It is the seed of each. */
 const service = 'pods'
 
+/** An application still works for this long after it has begun to leave, as a server does for its last requests. */
+const lastActMs = 2000
+
 /** Starts and ends the processes of a history, as Kubernetes does. */
 export class Platform {
   readonly #controls = new Map<Process, { readonly end: () => void; readonly isUp: Promise<unknown> }>()
@@ -86,7 +89,8 @@ export class Platform {
     const { history } = this
     gossip.diagnostics$.pipe(takeUntil(ended$)).subscribe((diagnostic) => {
       diagnostics.push({ ...diagnostic, atMs: history.nowMs })
-      history.note(`${id} reports ${diagnostic.kind}: ${diagnostic.message}`)
+      // The text after the semicolon is advice.
+      if (diagnostic.kind !== 'self-as-seed') history.note(`${id} reports ${diagnostic.kind}: ${diagnostic.message.split(';')[0]}`)
     })
     gossip.membership$.subscribe((event) => membership.push({ ...event, atMs: history.nowMs }))
     gossip.membership$
@@ -109,7 +113,7 @@ export class Platform {
     defer(() => timer(history.dice.between(0, 2 * actEveryMs), process.time))
       .pipe(
         repeat(),
-        takeWhile(() => history.nowMs < history.quietMs),
+        takeWhile(() => history.nowMs < Math.min(history.quietMs, process.leaveMs + lastActMs)),
         takeUntil(process.ended$),
       )
       .subscribe(act)
