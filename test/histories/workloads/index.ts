@@ -1,4 +1,9 @@
 import type { Workload } from '../workload.js'
+import { broadcasts } from './broadcasts.js'
+import { calls } from './calls.js'
+import { jobs } from './jobs.js'
+import { map } from './map.js'
+import { presence } from './presence.js'
 import { values } from './values.js'
 
-export const workloads: readonly Workload[] = [values]
+export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence]

@@ -1,0 +1,146 @@
+import { createJobs, type JobRun } from 'grapevine-rx/jobs'
+import { simulationEpochMs } from 'grapevine-rx/testing'
+import { finalize, type Observable, takeUntil, timer } from 'rxjs'
+import { transitMs } from '../disturbance.js'
+import type { History, Process } from '../history.js'
+import { seconds } from '../report.js'
+import type { Application, Workload } from '../workload.js'
+
+const scheduled = ['report', 'cleanup']
+const periodMs = 4000
+
+/** A run that starts this much after its time must be reported. */
+const lateMs = 5000
+
+/** One call of the work of a job. */
+interface Attempt {
+  readonly run: JobRun
+  readonly runner: Process
+  readonly startMs: number
+  endMs: number
+}
+
+/** One call of `once`. */
+interface Wait {
+  readonly name: string
+  readonly process: Process
+  outcome?: string
+}
+
+/** Each process has two scheduled jobs, and calls `once` with names that the others use at about the same time. */
+export const jobs: Workload = {
+  name: 'jobs',
+  actEveryMs: 2000,
+  settleMs: 20_000,
+  begin: (history) => {
+    const [attempts, waits]: [Attempt[], Wait[]] = [[], []]
+    return {
+      start: (process) => start(history, process, attempts, waits),
+      check: () => {
+        for (const attempt of attempts) checkAttempt(history, attempt, attempts)
+        for (const name of scheduled) checkSchedule(history, name, attempts)
+        for (const { name, process, outcome } of waits) {
+          if (process.endMs === Infinity && outcome !== 'resolved')
+            history.violate('once resolves on each node', `${name} on ${process.id}: ${outcome ?? 'pending'}`)
+        }
+      },
+    }
+  },
+}
+
+const start = (history: History, process: Process, attempts: Attempt[], waits: Wait[]): Application => {
+  const jobs = createJobs(process.gossip)
+  const work$ = (run: JobRun): Observable<unknown> => {
+    const attempt = { run, runner: process, startMs: history.nowMs, endMs: Infinity }
+    attempts.push(attempt)
+    history.trace(process, `starts ${run.id}, attempt ${run.attempt}`)
+    history.count(scheduled.includes(run.name) ? 'scheduled runs' : 'runs of once')
+    return timer(history.dice.one([0, 100, 800]), process.time).pipe(
+      takeUntil(process.ended$),
+      finalize(() => (attempt.endMs = history.nowMs)),
+    )
+  }
+  const once = (name: string): void => {
+    if (waits.some((wait) => wait.process === process && wait.name === name)) return
+    const wait: Wait = { name, process }
+    waits.push(wait)
+    jobs.once(name, work$).then(
+      () => {
+        wait.outcome = 'resolved'
+        if (!attempts.some(({ run, endMs }) => run.name === name && endMs < Infinity))
+          history.violate('once resolves only after its work', `${name} on ${process.id}`)
+      },
+      (cause: unknown) => (wait.outcome = String(cause)),
+    )
+  }
+  for (const name of scheduled) jobs.schedule(name, `*/${periodMs / 1000} * * * * *`, work$)
+  // The first process of each generation of the deploy runs a migration, and all later ones find it done.
+  once('migration')
+  once(`migration-${Math.floor(history.processes.length / 3)}`)
+  return { ready: jobs.ready(), act: () => once(`task-${Math.floor(history.nowMs / 5000)}`) }
+}
+
+const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Attempt[]): void => {
+  const { run, startMs } = attempt
+  const earlier = attempts.slice(0, attempts.indexOf(attempt)).filter((other) => other.run.name === run.name)
+  const first = earlier.findLast((other) => other.run.id === run.id)
+  const overlapped = earlier.find(({ endMs }) => endMs > startMs)
+  const isSplit = hasSplit(history, startMs)
+  if (scheduled.includes(run.name) && startMs < scheduledMs(run))
+    history.violate('no run starts early', describe(attempt))
+  if (overlapped !== undefined && overlapped !== first && !isSplit)
+    history.violate('the runs of a job do not overlap', `${describe(overlapped)} and ${describe(attempt)}`)
+  if (first === undefined) return
+  history.count('repeated runs')
+  const detail = `${describe(first)} and ${describe(attempt)}`
+  // The record of a finished run may still be on its way when the runner is killed.
+  const hasDied = first.runner.wasKilled && first.runner.endMs <= Math.min(startMs, first.endMs + transitMs(history))
+  if (!hasDied && !isSplit) history.violate('a run starts once, unless its node dies or gossip reports a split', detail)
+  else if (!isReported(history, 'job-repeated', run.name)) history.violate('a repeated run is reported', detail)
+}
+
+const checkSchedule = (history: History, name: string, attempts: readonly Attempt[]): void => {
+  const own = attempts.filter(({ run }) => run.name === name)
+  const firstReadyMs = Math.min(...history.processes.map(({ readyMs }) => readyMs))
+  for (
+    let dueMs = (Math.floor(firstReadyMs / periodMs) + 2) * periodMs;
+    dueMs < history.quietMs + periodMs;
+    dueMs += periodMs
+  ) {
+    const delayMs = (own.find(({ run }) => scheduledMs(run) === dueMs)?.startMs ?? Infinity) - dueMs
+    const detail = `${name} of ${seconds(dueMs)} started ${seconds(delayMs)} late`
+    if (delayMs === Infinity) {
+      history.count('skipped runs')
+      if (!isReported(history, 'job-skipped', name)) history.violate('a skipped run is reported', detail)
+    } else if (delayMs > lateMs) {
+      history.count('late runs')
+      if (!isReported(history, 'job-late', name)) history.violate('a late run is reported', detail)
+    }
+    const nextStartMs = own.find(({ startMs }) => startMs >= dueMs)?.startMs ?? Infinity
+    if (nextStartMs - dueMs > longestHaltMs(history))
+      history.violate(
+        'no single node stops a job',
+        `${name} did not start from ${seconds(dueMs)} to ${seconds(nextStartMs)}`,
+      )
+  }
+}
+
+/** The others wait for a paused runner, because its process still exists. Any other fault only has to be noticed. */
+const longestHaltMs = ({ plan }: History): number => 20_000 + (plan.fault.kind === 'pause' ? plan.fault.durationMs : 0)
+
+/** Whether, up to this time, gossip has declared a process failed that was not killed. */
+const hasSplit = ({ processes }: History, untilMs: number): boolean =>
+  processes.some(({ membership }) =>
+    membership.some(
+      ({ kind, peer, atMs }) =>
+        kind === 'failed' && atMs <= untilMs && !processes.some(({ name, wasKilled }) => name === peer && wasKilled),
+    ),
+  )
+
+const isReported = ({ processes }: History, kind: string, job: string): boolean =>
+  processes.some(({ diagnostics }) => diagnostics.some((one) => one.kind === kind && one.message.includes(job)))
+
+const scheduledMs = ({ scheduledAt }: JobRun): number => scheduledAt.getTime() - simulationEpochMs
+
+const describe = ({ run, runner, startMs, endMs }: Attempt): string =>
+  `attempt ${run.attempt} of ${run.id} on ${runner.id} from ${seconds(startMs)} to ${seconds(endMs)}`

@@ -1,0 +1,163 @@
+import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
+import { takeUntil } from 'rxjs'
+import { calmUntilMs, isDisturbed, recoveryMs } from '../disturbance.js'
+import type { History, Process } from '../history.js'
+import { seconds } from '../report.js'
+import type { Application, Workload } from '../workload.js'
+
+/** The model knows no clocks. It only knows that a write replaces each write of its key that the writer had seen. */
+interface Write {
+  /** The index among all writes. It is the value that a `set` writes. */
+  readonly id: number
+  readonly key: string
+  readonly isDeletion: boolean
+  readonly writer: Process
+  readonly atMs: number
+  readonly replaces: ReadonlySet<Write>
+  /** When `replicated()` said that a peer has it. */
+  confirmedMs: number
+}
+
+/** The entries of one process at one moment. */
+interface Snapshot {
+  readonly reader: Process
+  readonly atMs: number
+  readonly entries: ReadonlyMap<string, number>
+}
+
+type Numbers = SharedMap<Record<string, number>>
+
+/** Each process sets and deletes keys of a shared map, and lets its peers confirm half of these writes. */
+export const map: Workload = {
+  name: 'map',
+  actEveryMs: 1000,
+  settleMs: 20_000,
+  begin: (history) => {
+    const writes: Write[] = []
+    const maps = new Map<Process, Numbers>()
+    const whenReady: Snapshot[] = []
+    const snapshotOf = (reader: Process): Snapshot => ({
+      reader,
+      atMs: history.nowMs,
+      entries: maps.get(reader)!.entries(),
+    })
+    return {
+      start: (process) => {
+        const map = createSharedMap<Record<string, number>>(process.gossip, 'numbers')
+        maps.set(process, map)
+        const { ready, act } = start(history, process, map, writes)
+        return { ready: ready.then(() => whenReady.push(snapshotOf(process))), act }
+      },
+      check: () => {
+        for (const snapshot of whenReady) {
+          const owed = writes.filter((write) => write.confirmedMs < snapshot.atMs && canReach(history, snapshot, write))
+          history.count('confirmed writes checked at ready()', owed.length)
+          expectWrites(history, 'ready() has each confirmed write', snapshot, owed, writes)
+        }
+        const last = history.running.map(snapshotOf)
+        const contents = new Set(last.map(({ entries }) => [...entries].sort().join(' ')))
+        if (contents.size > 1) history.violate('all nodes have the same entries', [...contents].join('\n    '))
+        const lasting = writes.filter((write) => mustLast(history, write))
+        expectWrites(history, 'a write lasts, unless its process is killed or reports it', last[0]!, lasting, writes)
+      },
+    }
+  },
+}
+
+const start = (history: History, process: Process, map: Numbers, writes: Write[]): Application => {
+  const { dice } = history
+  const [seen, replaced] = [new Set<Write>(), new Set<Write>()]
+  const see = (write: Write): void => {
+    if (replaced.has(write))
+      history.violate('no replaced or deleted value returns', `${process.id}: ${describe(write)}`)
+    for (const known of [write, ...write.replaces]) seen.add(known)
+    for (const earlier of write.replaces) replaced.add(earlier)
+  }
+  map.changes$.pipe(takeUntil(process.ended$)).subscribe(({ key, value, previous }) => {
+    history.trace(process, `sees ${key} = ${value}`)
+    if (!map.isReady) history.violate('streams emit nothing before ready()', `${process.id}: ${key}`)
+    if (previous !== undefined) replaced.add(writes[previous]!)
+    if (value !== undefined) see(writes[value]!)
+  })
+  const act = (): void => {
+    const id = writes.length
+    // A key gets few writes, so that a later one seldom hides the loss of an earlier one.
+    const key = id === 0 || dice.chance(0.5) ? `key-${id}` : dice.one(writes.slice(-20)).key
+    const isDeletion = map.get(key) !== undefined && dice.chance(0.5)
+    const replaces = new Set([...seen].filter((write) => write.key === key))
+    const write = { id, key, isDeletion, writer: process, atMs: history.nowMs, replaces, confirmedMs: Infinity }
+    writes.push(write)
+    history.trace(process, `makes ${describe(write)}`)
+    history.count(isDeletion ? 'deletions' : 'writes')
+    see(write)
+    if (isDeletion) map.delete(key)
+    else map.set(key, id)
+    if (dice.chance(0.5)) confirm(history, map, write)
+  }
+  return { ready: map.ready().then(() => map.entries().forEach((id) => see(writes[id]!))), act }
+}
+
+const confirm = (history: History, map: Numbers, write: Write): void => {
+  const { writer } = write
+  map.replicated().then(
+    (peers) => {
+      history.trace(writer, `has write ${write.id} confirmed by ${peers} peers`)
+      if (peers > 0 && !writer.wasKilled) write.confirmedMs = history.nowMs
+    },
+    (cause: unknown) => {
+      history.count('rejections of replicated()')
+      if (history.nowMs < calmUntilMs(history) && writer.leaveMs === Infinity)
+        history.violate('only a fault fails replicated()', `${describe(write)}: ${String(cause)}`)
+    },
+  )
+}
+
+/** For each owed write, the snapshot must show its result, or that of a later or a concurrent write. */
+const expectWrites = (
+  history: History,
+  rule: string,
+  { reader, entries }: Snapshot,
+  owed: readonly Write[],
+  writes: readonly Write[],
+): void => {
+  for (const write of owed) {
+    const value = entries.get(write.key)
+    const causes =
+      value === undefined ? writes.filter(({ key, isDeletion }) => isDeletion && key === write.key) : [writes[value]!]
+    if (causes.every((cause) => write.replaces.has(cause)))
+      history.violate(rule, `${reader.id} has ${value} after ${describe(write)}`)
+  }
+}
+
+/** Only a partition can keep a new process from all holders of a confirmed write. */
+const canReach = (history: History, { reader, atMs }: Snapshot, write: Write): boolean => {
+  const { fault, processes } = history
+  if (fault?.kind !== 'partition') return true
+  const isConnected = (other: Process): boolean => !isDisturbed(history, [reader, other], reader.startMs, atMs)
+  if (write.confirmedMs >= fault.fromMs) return isConnected(write.writer) && !isStranded(history, write)
+  return processes.some((other) => other.readyMs < atMs && other.endMs > atMs && isConnected(other))
+}
+
+/** Whether the write was made on a side of a partition whose processes have all ended before it healed. */
+const isStranded = (history: History, { writer, atMs, confirmedMs }: Write): boolean => {
+  const { fault, processes } = history
+  if (fault?.kind !== 'partition' || confirmedMs < fault.fromMs || atMs > fault.untilMs + recoveryMs) return false
+  return !processes.some(
+    (other) =>
+      other.readyMs < fault.untilMs &&
+      other.endMs > fault.untilMs + recoveryMs &&
+      !isDisturbed(history, [writer, other], fault.untilMs),
+  )
+}
+
+const mustLast = (history: History, write: Write): boolean => {
+  const { writer, confirmedMs } = write
+  if (isStranded(history, write)) return false
+  const isReported = writer.diagnostics.some(({ atMs, severity }) => atMs >= writer.leaveMs && severity !== 'info')
+  return confirmedMs < Infinity || !(writer.wasKilled || isReported)
+}
+
+const describe = ({ id, key, isDeletion, writer, atMs, confirmedMs }: Write): string => {
+  const confirmed = confirmedMs < Infinity ? `, confirmed at ${seconds(confirmedMs)}` : ''
+  return `write ${id} (${writer.id} ${isDeletion ? 'deletes' : 'sets'} ${key} at ${seconds(atMs)}${confirmed})`
+}

@@ -1,0 +1,178 @@
+import { createPresence, type Presence, type PresenceChange, type Tracked } from 'grapevine-rx/presence'
+import { filter, take, takeUntil } from 'rxjs'
+import { isDisturbed, transitMs } from '../disturbance.js'
+import type { History, Process } from '../history.js'
+import { seconds } from '../report.js'
+import type { Application, Workload } from '../workload.js'
+
+const topic = 'room'
+
+/** Gossip has spread a change to each connected node after this time and a few round trips. */
+const spreadMs = 3000
+
+/** Gossip has reported a killed process after this time. */
+const detectionMs = 10_000
+
+interface Meta {
+  /** The index of the connection. */
+  readonly connection: number
+  readonly revision: number
+}
+
+/** A user on a server: one call of `track`. */
+interface Connection {
+  readonly user: string
+  readonly server: Process
+  readonly tracked: Tracked<Meta>
+  meta: Meta
+  closedMs: number
+}
+
+/** The users of a history, and the servers that they connect to. */
+interface Room {
+  readonly history: History
+  readonly graceMs: number
+  readonly servers: Map<Process, Presence<Meta>>
+  readonly connections: Connection[]
+  /** The users who have logged out. */
+  readonly gone: Set<string>
+}
+
+/** Users come and go. When their server drains, they reconnect to another one. */
+export const presence: Workload = {
+  name: 'presence',
+  actEveryMs: 1000,
+  settleMs: 25_000,
+  begin: (history) => {
+    const graceMs = history.dice.one([0, 5000])
+    const room: Room = { history, graceMs, servers: new Map(), connections: [], gone: new Set() }
+    history.note(`graceMs is ${graceMs}`)
+    return { start: (process) => start(room, process), check: () => checkLists(room) }
+  },
+}
+
+const start = (room: Room, server: Process): Application => {
+  const { history, graceMs, servers, connections } = room
+  const { dice } = history
+  const presence = createPresence<Meta>(server.gossip, { graceMs })
+  servers.set(server, presence)
+  const listed = new Map<string, PresenceChange<Meta>>()
+  presence
+    .changes$(topic)
+    .pipe(takeUntil(server.ended$))
+    .subscribe((change) => {
+      history.trace(server, `sees ${change.id} ${change.kind} on ${change.peer}`)
+      history.count(`entries ${change.kind}`)
+      checkOrder(history, server, listed, change)
+      checkTruth(room, server, change)
+    })
+  const open = (): Connection[] => connections.filter((one) => one.server === server && one.closedMs === Infinity)
+  server.gossip.status$
+    .pipe(
+      filter(({ kind }) => kind === 'draining'),
+      take(1),
+    )
+    .subscribe(() => open().forEach((connection) => void reconnect(room, connection)))
+  const act = (): void => {
+    if (server.leaveMs < Infinity) return
+    const connection = dice.chance(0.5) ? undefined : dice.one([...open(), undefined])
+    if (connection === undefined) return connect(room, server, `user-${connections.length}`)
+    if (dice.chance(0.3)) {
+      connection.meta = { ...connection.meta, revision: connection.meta.revision + 1 }
+      return connection.tracked.update(connection.meta)
+    }
+    room.gone.add(connection.user)
+    close(history, connection)
+  }
+  return { ready: presence.ready(), act }
+}
+
+const connect = ({ history, servers, connections }: Room, server: Process, user: string): void => {
+  history.trace(server, `tracks ${user}`)
+  const meta = { connection: connections.length, revision: 0 }
+  // The entry is announced during the call of `track`, and must be known by then.
+  const connection = { user, server, meta, closedMs: Infinity }
+  connections.push(connection as Connection)
+  Object.assign(connection, { tracked: servers.get(server)!.track(topic, user, meta) })
+}
+
+const close = (history: History, connection: Connection): void => {
+  history.trace(connection.server, `untracks ${connection.user}`)
+  connection.closedMs = history.nowMs
+  connection.tracked.unsubscribe()
+}
+
+const reconnect = async (room: Room, connection: Connection): Promise<void> => {
+  const { history } = room
+  close(history, connection)
+  await history.sleep(history.dice.between(0, 1000))
+  const serving = history.running.filter(
+    ({ readyMs, leaveMs, time }) => readyMs < Infinity && leaveMs === Infinity && !time.paused,
+  )
+  history.count('reconnections')
+  if (serving.length > 0) connect(room, history.dice.one(serving), connection.user)
+}
+
+/** Each change must follow from the earlier ones. `listed` has the last change of each current entry. */
+const checkOrder = (
+  history: History,
+  { id }: Process,
+  listed: Map<string, PresenceChange<Meta>>,
+  change: PresenceChange<Meta>,
+): void => {
+  const before = listed.get(change.ref)
+  listed.delete(change.ref)
+  const isAlone = ![...listed.values()].some((other) => other.id === change.id)
+  if (change.kind !== 'left') listed.set(change.ref, change)
+  const follows =
+    change.kind === 'joined'
+      ? before === undefined && change.isFirst === isAlone
+      : change.kind === 'left'
+        ? before?.meta === change.meta && change.isLast === isAlone
+        : before?.meta === change.previous && before.meta.revision < change.meta.revision
+  if (!follows)
+    history.violate(
+      'each change follows from the earlier ones',
+      `${id}: ${JSON.stringify(change)} after ${JSON.stringify(before)}`,
+    )
+}
+
+const checkTruth = (
+  { history, graceMs, connections, gone }: Room,
+  observer: Process,
+  change: PresenceChange<Meta>,
+): void => {
+  const { nowMs } = history
+  const { user, server, closedMs } = connections[change.meta.connection]!
+  const goneMs = Math.min(closedMs, server.endMs + (server.wasKilled ? detectionMs : 0))
+  const detail = `${observer.id} sees ${user} ${change.kind} on ${server.id} at ${seconds(nowMs)}; closed at ${seconds(goneMs)}`
+  if (change.kind === 'joined' && nowMs > goneMs + graceMs + spreadMs + transitMs(history))
+    history.violate('nobody is announced who has gone', detail)
+  if (change.kind !== 'left' || observer.gossip.status.kind === 'stopped') return
+  const servers = connections.filter((other) => other.user === user).map((other) => other.server)
+  if (servers.some((other) => other.wasKilled || isDisturbed(history, [observer, other], 0, nowMs))) return
+  if (goneMs > nowMs) history.violate('only a fault removes a connected user', detail)
+  else if (graceMs > 0 && change.isLast && !gone.has(user))
+    history.violate('with graceMs, a user who reconnects never leaves the list', detail)
+}
+
+const checkLists = ({ history, servers, connections }: Room): void => {
+  const lineOf = (user: string, { connection, revision }: Meta): string => `${user}:${connection}.${revision}`
+  const expected = connections
+    .filter(({ server, closedMs }) => Math.min(closedMs, server.endMs) === Infinity)
+    .map(({ user, meta }) => lineOf(user, meta))
+  for (const observer of history.running) {
+    const lines = [...servers.get(observer)!.list(topic)].flatMap(({ id, metas }) =>
+      metas.map((meta) => lineOf(id, meta)),
+    )
+    const [extra, missing] = [
+      lines.filter((line) => !expected.includes(line)),
+      expected.filter((line) => !lines.includes(line)),
+    ]
+    if (extra.length > 0 || missing.length > 0)
+      history.violate(
+        'each node lists exactly the connected users',
+        `${observer.id} lacks [${missing.join()}], and has [${extra.join()}]`,
+      )
+  }
+}
