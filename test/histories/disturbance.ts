@@ -1,7 +1,7 @@
 import type { History, Process } from './history.js'
 
-/** The library promises to find another way within this time after a link is cut. */
-export const relayWithinMs = 10_000
+/** The time in which the library must find another way after a link is cut. It promises 10 s for links of up to 80 ms. */
+const relayWithinMs = (latencyMs: number): number => (latencyMs <= 80 ? 10_000 : 25_000)
 
 /** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
 export const recoveryMs = 10_000
@@ -20,7 +20,7 @@ export const calmUntilMs = ({ fault }: History): number =>
   fault === undefined || fault.kind === 'clock step' ? Infinity : fault.fromMs
 
 /** When the fault has kept two processes from communicating; `undefined` if it never has. */
-const disturbanceOf = ({ fault }: History, one: Process, other: Process): Disturbance | undefined => {
+const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): Disturbance | undefined => {
   if (fault === undefined) return undefined
   const { kind, victims, fromMs, untilMs } = fault
   const hasVictim = victims.includes(one) || victims.includes(other)
@@ -37,7 +37,9 @@ const disturbanceOf = ({ fault }: History, one: Process, other: Process): Distur
       return hosts === 1 ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'cut':
     case 'one-way cut':
-      return hosts === 2 ? { fromMs, untilMs: fromMs + relayWithinMs } : undefined
+      return hosts === 2 ? { fromMs, untilMs: fromMs + relayWithinMs(plan.latencyMs) } : undefined
+    case 'blocked port':
+      return hosts > 0 ? { fromMs, untilMs: fromMs + relayWithinMs(plan.latencyMs) } : undefined
     case 'none':
     case 'clock step':
       return undefined

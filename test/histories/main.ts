@@ -25,7 +25,10 @@ const runCampaign = async (workload: Workload): Promise<void> => {
     if (verbose || (rules.size > 0 && failed === 0)) console.log(`${describeHistory(workload, history, verbose)}\n`)
     if (rules.size > 0) failed += 1
     for (const rule of rules)
-      seedsByRule.set(rule, [...(seedsByRule.get(rule) ?? []), `${seed} (${history.plan.fault.kind})`])
+      seedsByRule.set(rule, [
+        ...(seedsByRule.get(rule) ?? []),
+        `${seed} (${history.plan.fault.kind}, ${history.plan.latencyMs} ms)`,
+      ])
     for (const [what, count] of history.counts) counts.set(what, (counts.get(what) ?? 0) + count)
   }
   console.log(`${workload.name}: ${failed} of ${seeds} histories failed`)

@@ -16,6 +16,8 @@ const durationsMs = {
   cut: [5000, 40_000],
   /** The packets from one host to another are lost. */
   'one-way cut': [5000, 40_000],
+  /** A firewall drops or rejects new connections to one host. */
+  'blocked port': [5000, 40_000],
   /** One or two hosts lose all others. New processes start among the others. */
   partition: [5000, 40_000],
   /** The wall clock of a process is a day ahead or behind. */

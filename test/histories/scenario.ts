@@ -72,6 +72,9 @@ const runFault = async (history: History, platform: Platform): Promise<void> => 
     case 'one-way cut':
       network.setLink(one.host, other.host, { loss: 1 })
       return lasting(() => network.heal())
+    case 'blocked port':
+      network.blockInbound(one.host, dice.one(['drop', 'reject'] as const))
+      return lasting(() => network.heal())
     case 'partition':
       network.partition(victims.map(({ host }) => host))
       return lasting(() => network.heal())

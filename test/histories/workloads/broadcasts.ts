@@ -100,7 +100,7 @@ const checkPair = (history: History, logs: readonly Log[], sender: Log, receiver
     const lastSentMs = sender.sentMs[owed.at(-1) ?? 0]!
     const laterGaps = gaps.filter(({ atMs }) => atMs >= lastSentMs)
     const isOpenEnded = laterGaps.some(({ count }) => count === undefined)
-    const detail = `${to.id} lacks [${missing.join()}] of ${from.id}, is owed [${owed.join()}] (until ${seconds(lastSentMs)}), and saw the gaps ${JSON.stringify(gaps)}`
+    const detail = `${to.id} lacks ${rangeOf(missing)} of ${from.id}, is owed ${rangeOf(owed)} (until ${seconds(lastSentMs)}), and saw the gaps ${JSON.stringify(gaps)}`
     history.count('broadcasts missed', owed.length)
     if (owed.length > 0 && laterGaps.length === 0)
       history.violate('a broadcast arrives, or the receiver sees a gap before the next one', detail)
@@ -110,6 +110,9 @@ const checkPair = (history: History, logs: readonly Log[], sender: Log, receiver
       history.violate('only a fault loses a broadcast, and a cut link only for 10 s', detail)
   }
 }
+
+const rangeOf = (numbers: readonly number[]): string =>
+  numbers.length === 0 ? 'none' : `${numbers[0]} to ${numbers.at(-1)}`
 
 const numbersOf = ({ process }: Log, { seen }: Log): number[] =>
   seen.flatMap((event) => (isBroadcast(event) && event.sender === process.id ? [event.number] : []))

@@ -152,7 +152,7 @@ const hasExcuse = (history: History, { kind, caller, startMs, endMs }: Call, { p
   return callees.some((callee) => {
     // A node that leaves waits for requests, but not for streams.
     if (kind === 'stream' && callee.endMs <= endMs && callee.endMs + transitMs(history) > startMs) return true
-    const isCut = history.fault?.kind === 'cut' || history.fault?.kind === 'one-way cut'
+    const isCut = ['cut', 'one-way cut', 'blocked port'].includes(history.plan.fault.kind)
     return isDisturbed(history, [caller, callee], isCut ? Math.min(endMs, callee.leaveMs) : startMs, endMs)
   })
 }
