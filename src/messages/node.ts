@@ -16,6 +16,7 @@ import {
   startWith,
   Subscription,
   take,
+  takeUntil,
   timer,
 } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
@@ -164,12 +165,12 @@ export class MessageNode {
    */
   #lastRequests$(): Observable<unknown> {
     const { requests, answers } = this
-    const { directory, gossip } = this.context
+    const { directory, gossip, scheduler } = this.context
     const asked = new Set<PeerName>()
     const ask$ = (peer: unknown): Observable<unknown> => {
       if (typeof peer !== 'string' || peer === gossip.name || asked.has(peer)) return EMPTY
       asked.add(peer)
-      return requests.call$<unknown[]>('request', peer, drainTopic, undefined, { timeoutMs: silentPeerMs }).pipe(
+      return requests.call$<unknown[]>('request', peer, drainTopic, undefined, {}).pipe(
         mergeAll(),
         catchError(() => EMPTY),
       )
@@ -180,7 +181,7 @@ export class MessageNode {
       filter(() => requests.running + answers.running === 0),
       take(1),
     )
-    return concat(noticed$, idle$)
+    return concat(noticed$.pipe(takeUntil(timer(silentPeerMs, scheduler))), idle$)
   }
 
   #take(peer: PeerName, content: Content): void {
