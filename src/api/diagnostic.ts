@@ -48,7 +48,7 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'messages-missed': 'warning',
   'clock-ahead': 'warning',
   'map-file': 'error',
-  'map-full': 'error',
+  'map-unconfirmed': 'warning',
   'map-outdated': 'warning',
   'handler-failed': 'warning',
   'leave-timeout': 'warning',

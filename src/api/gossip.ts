@@ -1,5 +1,7 @@
 import {
+  defer,
   distinctUntilChanged,
+  EMPTY,
   endWith,
   filter,
   ignoreElements,
@@ -8,9 +10,11 @@ import {
   merge,
   type Observable,
   type Observer,
+  of,
   share,
   skipWhile,
   takeUntil,
+  takeWhile,
   tap,
   type Unsubscribable,
 } from 'rxjs'
@@ -52,6 +56,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
 
   readonly #views = new PeerViews(() => this.node, this.values, this.environment.clock)
   #hasReportedLateWrite = false
+  #lastExchangeId = 0
 
   get name(): PeerName {
     return this.config.name ?? this.node?.own.name ?? formatAddress(this.address)
@@ -123,9 +128,11 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       keys: (member, prefix) => this.#views.keys(member, prefix),
       isCurrent$: (peer) => this.#isCurrent$(peer),
       membersKnown$: this.membersKnown$,
+      exchange$: (peer) => this.#exchange$(peer),
       report: this.driver.report,
       scheduler: this.environment.scheduler,
       clock: this.environment.clock,
+      random: this.environment.random,
     })
   }
 
@@ -204,6 +211,16 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       return replica.maxVersion >= (replica.catchUp?.version ?? Infinity)
     }
     return this.states.follow$([changes.status, changes.peers, changes.copies], check).pipe(distinctUntilChanged())
+  }
+
+  #exchange$(peer: PeerName): Observable<never> {
+    return defer(() => {
+      if (this.node?.isObserver !== false) return EMPTY
+      const id = ++this.#lastExchangeId
+      const end$ = this.streams.events$('exchanges').pipe(takeWhile((ended) => ended !== id))
+      const start$ = of(0).pipe(tap(() => this.driver.feed({ kind: 'exchange', peer, id })))
+      return merge(end$, start$).pipe(ignoreElements())
+    })
   }
 
   /** A node computes phi only when asked, so this stream asks while it has a subscriber. */

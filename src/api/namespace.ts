@@ -6,7 +6,7 @@ import { show } from '../lib/show.js'
 import type { AnyValues, Gossip, Namespace, Update } from './types.js'
 
 /** Access to all keys of a node by their full names. */
-interface AllKeys extends Pick<Namespace, 'isCurrent$' | 'membersKnown$' | 'report' | 'scheduler' | 'clock'> {
+interface AllKeys extends Omit<Namespace, keyof Gossip | 'keys'> {
   readonly gossip: Pick<Gossip, 'set' | 'delete' | 'get' | 'value' | 'values$'>
   readonly updates$: Observable<Update<AnyValues>>
   readonly keys: (member: PeerName, prefix: string) => IterableIterator<string>

@@ -27,6 +27,8 @@ interface Events<V extends object> {
   readonly rounds: Round
   readonly heartbeats: Heartbeat
   readonly phi: PhiSample
+  /** The ids of requested exchanges that are over. */
+  readonly exchanges: number
 }
 
 /** A node may skip a status, but never returns to one. */
@@ -58,6 +60,7 @@ export class Streams<V extends object> {
     rounds: new Subject(),
     heartbeats: new Subject(),
     phi: new Subject(),
+    exchanges: new Subject(),
   }
   readonly #changesByKey = new KeyedSubject<KeyChange>()
   /** This node as `members$` has last shown it. */
@@ -155,6 +158,7 @@ export class Streams<V extends object> {
     else if (effect.kind === 'round') events.rounds.next(effect.round)
     else if (effect.kind === 'heartbeat') events.heartbeats.next(effect.heartbeat)
     else if (effect.kind === 'phi') events.phi.next(effect.phis)
+    else if (effect.kind === 'exchanged') events.exchanges.next(effect.id)
   }
 
   #changeKey(change: KeyChange): void {

@@ -1,6 +1,6 @@
 import type { Config } from './options/config.js'
 import type { Diagnostic, Update as CoreUpdate } from '../core/state/events.js'
-import { copyJson, type Json } from '../core/lib/json.js'
+import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
@@ -111,11 +111,4 @@ export class TypedValues<V extends object> {
       throw new ValueError(`cannot publish ${show(key)}: ${reasonOf(cause)}`, { cause })
     }
   }
-}
-
-/** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
-const deepFreeze = <T extends Json>(json: T): T => {
-  if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
-  for (const part of Object.values<Json>(json)) if (typeof part === 'object') deepFreeze(part)
-  return Object.freeze(json)
 }

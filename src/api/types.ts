@@ -250,10 +250,17 @@ export interface Namespace extends Pick<
    * at once, so this waits 3 s in which running members dial it. Completes without a value if the node stops before.
    */
   readonly membersKnown$: Observable<unknown>
+  /**
+   * Gossips with a peer now. Completes when the peer has the values of this node, and this node has those of the peer and knows its
+   * peers. It also completes if the peer is not alive, and after four attempts. Cold; emits nothing.
+   */
+  exchange$(peer: PeerName): Observable<never>
   /** Emits a problem of the library on the node's `diagnostics$`. */
   report(diagnostic: Omit<Diagnostic, 'severity'>): void
   /** Runs the timers of this node. A library that uses it and `clock` also runs in a simulated cluster. */
   readonly scheduler: SchedulerLike
   /** Reads the monotonic clock and the wall clock of this node, in milliseconds. */
   readonly clock: Clock
+  /** Like `Math.random`, but reproducible in a simulated cluster. */
+  readonly random: () => number
 }

@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
 import { isRight } from 'fp-ts/lib/Either.js'
 import { filter, firstValueFrom, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import { createGossip, nssocketTransport } from '../index.js'
-import type { Diagnostic, Gossip, PeerName, Transport } from '../index.js'
+import type { Address, Diagnostic, Gossip, PeerName, Transport } from '../index.js'
 import type { Message } from '../protocol/index.js'
 import { collect, readSecret, UsageError, whenAborted } from './command.js'
 
@@ -112,6 +113,8 @@ const reasonOf = (problems: readonly Diagnostic[]): string => {
 /** The member that answers an observer, as its replies show it. */
 export class Source {
   name: PeerName = ''
+  /** Where the observer has reached it, which may be a tunnel. */
+  address: Address | undefined
   /** The member's explanation of the last failure of the peer `why`. */
   explanation: string | undefined
   readonly replies$: Observable<void>
@@ -122,18 +125,23 @@ export class Source {
   /** @param why The first digest asks about this peer, so that the question needs no exchange of its own. */
   constructor(inner: Transport, why: PeerName | undefined) {
     const replies = new Subject<void>()
+    const asked = new BoundedMap<number, Address>(100)
     const asking = (message: Message): Message =>
       message.type === 'digest' && this.name === '' ? { ...message, why } : message
     this.replies$ = replies.asObservable()
     this.transport = {
       listen: (sessions, bind) => inner.listen(sessions, bind),
       close: (flushMs) => inner.close(flushMs),
-      send: (to, message, route) => inner.send(to, asking(message), route),
+      send: (to, message, route) => {
+        if (message.type === 'digest') asked.set(message.exchange, to)
+        inner.send(to, asking(message), route)
+      },
       problems$: inner.problems$,
       received$: inner.received$.pipe(
         tap(({ content }) => {
           if (!isRight(content) || content.right.type !== 'reply') return
           if (this.explanation === undefined) this.name = content.right.sender.name
+          if (this.name === content.right.sender.name) this.address = asked.get(content.right.exchange)
           this.explanation ??= content.right.why
           this.#repliedMs = performance.now()
           replies.next()

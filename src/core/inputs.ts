@@ -38,6 +38,8 @@ export type Input =
   | { readonly kind: 'suspected'; readonly peer: PeerName }
   /** Asks for evidence that the copy of a peer is current. */
   | { readonly kind: 'catch-up'; readonly peer: PeerName }
+  /** A library wants an exchange with a peer. */
+  | { readonly kind: 'exchange'; readonly peer: PeerName; readonly id: number }
   | { readonly kind: 'command'; readonly command: Command }
   | { readonly kind: 'message'; readonly message: Message; readonly origin: Origin }
   | { readonly kind: 'undecodable'; readonly error: WireError; readonly origin: Origin }

@@ -49,6 +49,7 @@ import { askThrough, type Exchange, exchangeOver, type Outcome, type Request } f
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import { heartbeatTicks } from './rounds/heartbeat-ticks.js'
 import { pendingExchanges } from './rounds/pending-exchanges.js'
+import { requestedExchanges } from './rounds/requested-exchanges.js'
 import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'
@@ -141,7 +142,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
 }
 
 /** Answers each message, pulls what is missing, and pushes this node's own writes. */
-const replication = ({ inputs, steps$, merged$ }: Streams, state: NodeState, scheduler: SchedulerLike) => {
+const replication = ({ inputs, steps$, merged$, ask }: Streams, state: NodeState, scheduler: SchedulerLike) => {
   const leaves$ = inputs('command').pipe(
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
@@ -154,6 +155,7 @@ const replication = ({ inputs, steps$, merged$ }: Streams, state: NodeState, sch
     pushes$,
     rumorsOfNews(merged$, state),
     goodbyes(leaves$, merged$, state),
+    requestedExchanges(inputs('exchange'), merged$, ask, state, scheduler),
   )
   const requests$ = merge(hearsayChecks(merged$, state), missedGoodbyeChecks(merged$, state, scheduler))
   return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }

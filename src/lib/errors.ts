@@ -24,9 +24,13 @@ export class BindError extends GossipError {
 /** A value, key or expiry is invalid. Nothing was written. */
 export class ValueError extends GossipError {
   readonly code = 'VALUE'
-  /** The option in `limits` that the write exceeds, or whose share it exceeds, with its value. `undefined` if the write is invalid for another reason. */
+  /** The limit of the node or of a shared map that the write exceeds, or whose share it exceeds. `undefined` if the write is invalid for another reason. */
   readonly limit:
-    | { readonly name: 'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes'; readonly max: number }
+    | {
+        readonly name:
+          'maxKeyBytes' | 'maxEntryBytes' | 'maxKeysPerPeer' | 'maxStateBytes' | 'maxValueBytes' | 'maxMapBytes'
+        readonly max: number
+      }
     | undefined
 
   constructor(message: string, options?: ErrorOptions & { readonly limit?: ValueError['limit'] }) {

@@ -69,8 +69,10 @@ export function createMessages(gossip: AnyGossip, options: MessagesOptions = {})
   const instance = gossip as GossipInstance<AnyValues>
   if (instance.status.kind === 'stopped') throw new LifecycleError('this node has been stopped')
   const services = inUse.get(gossip) ?? new Set()
-  if (services.has(settings.service))
-    throw new LifecycleError('this node has these messages already: share them, or close them first')
+  if (services.has(settings.service)) {
+    const what = options.namespace === undefined ? 'messages' : show(options.namespace)
+    throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
+  }
   const messages = open(instance, settings, () => services.delete(settings.service))
   inUse.set(gossip, services.add(settings.service))
   return messages

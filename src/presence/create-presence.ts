@@ -197,7 +197,7 @@ const checked = (what: 'topic' | 'id', text: unknown): string => {
   throw new ValueError(`a presence ${what} must be a string, not ${show(text)}`)
 }
 
-const limitReasons = {
+const limitReasons: Partial<Record<string, string>> = {
   maxKeyBytes: 'topic and id together are too long',
   maxEntryBytes: 'the metadata is too large',
   maxKeysPerPeer: 'this node has too many entries',
@@ -210,6 +210,6 @@ const refusal = (topic: string, id: string, cause: unknown): ValueError => {
   const reason =
     limit === undefined
       ? `the metadata is invalid: ${reasonOf(cause instanceof ValueError ? (cause.cause ?? cause) : cause)}`
-      : `${limitReasons[limit.name]} (limits.${limit.name} = ${limit.max})`
+      : `${limitReasons[limit.name] ?? 'it exceeds a limit'} (limits.${limit.name} = ${limit.max})`
   return new ValueError(`cannot track ${show(id)} in ${show(topic)}: ${reason}`, { cause, limit })
 }

@@ -5,12 +5,10 @@ import {
   map,
   merge,
   type Observable,
-  Subject,
   takeUntil,
   throwIfEmpty,
   timeout,
 } from 'rxjs'
-import { pollWhile$ } from '../lib/polling.js'
 import { isCodec } from '../api/options/schema.js'
 import { expiresInMs } from '../api/own-values.js'
 import {
@@ -18,17 +16,14 @@ import {
   ConfigError,
   GossipError,
   LifecycleError,
-  type Namespace,
-  type PeerName,
   type Schema,
   ValueError,
   type ValuesOf,
 } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
-import { MapFile } from './map-file.js'
-import { keys } from './publication.js'
-import { MapCopy } from './map-copy.js'
+import type { Holder } from './holders.js'
+import { Replica } from './replica.js'
 import type { AnyGossip, ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
 import { Values } from './values.js'
 
@@ -39,10 +34,10 @@ export class ReplicationError extends GossipError {
 
 /**
  * Creates this node's copy of a map that all nodes share. Only nodes that call this function with the same name keep the map alive.
- * The map works before the node has started, and ends with the node.
+ * It does not start the node. The map takes writes before the start, and closes with the node.
  *
- * @param name Tells the maps of a cluster apart. Not empty, and without a slash.
- * @throws `ConfigError` if the name or an option is invalid, if this node has a map of that name already, or if the file cannot be read.
+ * @param name Tells the maps of a cluster apart. 1 to 64 characters, without a slash.
+ * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already.
  * @example
  * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })
  * await gossip.start()
@@ -77,39 +72,16 @@ export function createSharedMap<V extends object = AnyValues>(
 ): SharedMap<V>
 export function createSharedMap(gossip: AnyGossip, name: string, options: SharedMapOptions = {}): SharedMap {
   checkNode('createSharedMap', gossip)
-  checkOptionNames('createSharedMap', options, ['schema', 'file'])
-  const { schema, file: path } = options
-  checkOptions(name, schema, path)
-  const space = namespaceOf(gossip, name)
-  if (space.get(keys.summary) !== undefined) {
-    throw new ConfigError(`this node has a shared map "${name}" already: create it once, and pass it around`)
-  }
-  const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
-  const values = new Values(name, space, schema)
-  const progress = new Subject<void>()
-  const copy: MapCopy = new MapCopy(name, gossip, space, {
-    changed: (key) => {
-      file?.changed()
-      if (key !== undefined) values.update(key, copy.get(key))
-    },
-    progressed: () => progress.next(),
-  })
-  const file = path === undefined ? undefined : new MapFile(path, name, space, () => copy.snapshot(), stopped$)
-  copy.start(file?.load())
-  stopped$.subscribe(() => values.complete())
-  const isHandingOver = (): boolean => {
-    if (file?.isBehind === true) file.save().catch(() => undefined) // the file reports its errors
-    return !copy.handOver() || file?.isBehind === true
-  }
-  gossip.delayLeave(`the shared map "${name}"`, pollWhile$(isHandingOver, space.scheduler), { isHandover: true })
+  checkOptions(name, options)
+  const replica = new Replica(gossip, name, options)
+  const values = new Values(name, replica, options.schema)
+  const { space, ownWrites, file } = replica
 
-  /** Emits now, and whenever the readiness or the holders may have changed. */
-  const progress$ = merge(progress, gossip.peers$)
-  /** Rejects when the node stops. */
+  /** Rejects when the map closes. */
   const first = <T>(source$: Observable<T>): Promise<T> => {
-    const stopped = (): Error => gossip.status.reason ?? new LifecycleError('this node has been stopped')
+    const closed = (): Error => gossip.status.reason ?? new LifecycleError(`the shared map "${name}" has closed`)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(source$.pipe(takeUntil(stopped$), throwIfEmpty(stopped)))
+    return firstValueFrom(source$.pipe(takeUntil(replica.closed$), throwIfEmpty(closed)))
   }
 
   const replicated = async ({ peers, timeoutMs = 10_000 }: ReplicatedOptions = {}): Promise<number> => {
@@ -118,72 +90,82 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
         `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
       )
     }
-    const asked = copy.ask()
     const fail = (reason: string, cause?: unknown): never => {
       throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
     }
-    const holders$ = progress$.pipe(map(() => copy.holders(asked)))
-    const confirmed$ = holders$.pipe(
-      filter(({ staying, acknowledged }) => acknowledged >= (peers ?? (copy.isReady ? staying : Infinity))),
+    const { count } = ownWrites
+    const tally = () => {
+      const holders = [...replica.holders.values()]
+      const silent = holders.filter((holder) => !ownWrites.isConfirmedBy(holder, count)).map((holder) => holder.name)
+      const stays = (holder: Holder): boolean => gossip.peers.get(holder.name)?.isDraining !== true
+      return {
+        silent,
+        confirmed: holders.filter((holder) => ownWrites.isConfirmedBy(holder, count) && stays(holder)).length,
+      }
+    }
+    const confirmed$ = merge(replica.progress$, replica.isCurrent$).pipe(
+      map(tally),
+      filter(({ silent, confirmed }) =>
+        peers === undefined ? silent.length === 0 && replica.isCurrent : confirmed >= peers,
+      ),
     )
-    const saved = Promise.resolve(file?.save()).catch((cause: unknown) =>
-      fail(`cannot save ${path}: ${messageOf(cause)}`, cause),
-    )
+    const saved = replica
+      .save()
+      .catch((cause: unknown) => fail(`cannot save ${options.file}: ${messageOf(cause)}`, cause))
     const timedOut = (): never => {
-      const { staying, acknowledged } = copy.holders(asked)
-      const state = copy.isReady ? `${staying} live peers have the map` : 'the map is not ready'
-      const disk = file?.isBehind === true ? ', and the file is not saved' : ''
-      return fail(`${acknowledged} of ${peers ?? staying} peers hold them after ${timeoutMs} ms; ${state}${disk}`)
+      const { silent, confirmed } = tally()
+      const reasons = [
+        `${confirmed} of ${peers ?? confirmed + silent.length} peers hold them after ${timeoutMs} ms`,
+        silent.length > 0 && `no confirmation from ${silent.slice(0, 3).join(', ')}`,
+        !replica.isCurrent && 'the map is not ready',
+        file?.isSaved === false && 'the file is not saved',
+      ]
+      return fail(reasons.filter(Boolean).join('; '))
     }
     const safe$ = combineLatest([confirmed$, saved]).pipe(
       timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
     )
-    const [{ acknowledged }] = await first(safe$)
-    return acknowledged
+    const [{ confirmed }] = await first(safe$)
+    return confirmed
   }
 
   return {
-    ready: async () => {
-      if (!copy.isReady) await first(progress$.pipe(filter(() => copy.isReady)))
-    },
+    ready: async () => void (await first(replica.isCurrent$.pipe(filter(Boolean)))),
     get isReady() {
-      return copy.isReady
+      return values.isReady
     },
     set: (key, value, expiry) => {
       const { wallMs } = space.clock()
-      const content = { value: values.encode(key, value) }
-      const expiresAt = wallMs + expiresInMs(key, expiry, wallMs)
-      try {
-        copy.write(key, expiresAt === Infinity ? content : { ...content, expiresAt })
-      } catch (error) {
-        throw error instanceof ValueError && error.cause !== undefined ? values.refusal(key, error.cause) : error
-      }
+      const codec = values.codecOf(key)
+      const encoded = replica.orRefuse(key, () => {
+        const json = codec.encode(value)
+        if (json === undefined) throw new Error('the value is undefined; call delete to remove a key')
+        return json
+      })
+      replica.write(key, { value: encoded, expiresAt: wallMs + expiresInMs(key, expiry, wallMs) })
     },
     delete: (key) => {
       values.codecOf(key)
-      copy.write(key, {})
+      replica.write(key, {})
     },
     replicated,
     get: (key) => values.get(key),
     entries: () => values.entries(),
     value$: (key) => values.value$(key),
+    entries$: values.entries$,
     changes$: values.changes$,
+    close: () => replica.close(),
+    [Symbol.asyncDispose]: () => replica.close(),
   }
 }
 
-const namespaceOf = (gossip: AnyGossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
-
-/** The live peers that have created a map of this name. */
-export const holdersOf = (gossip: AnyGossip, name: string): readonly PeerName[] => {
-  const space = namespaceOf(gossip, name)
-  return [...gossip.peers.values()]
-    .filter(({ name: peer, status }) => status === 'alive' && space.value(peer, keys.summary) !== undefined)
-    .map(({ name: peer }) => peer)
-}
-
-const checkOptions = (name: unknown, schema: unknown, file: unknown): void => {
-  if (typeof name !== 'string' || name === '' || name.includes('/')) {
-    throw new ConfigError(`the name of a shared map must be a non-empty string without "/", not ${show(name)}`)
+const checkOptions = (name: unknown, options: { readonly [K in keyof SharedMapOptions]: unknown }): void => {
+  checkOptionNames('createSharedMap', options, ['schema', 'file', 'maxMapBytes'])
+  const { schema, file, maxMapBytes = 1 } = options
+  if (!(typeof maxMapBytes === 'number' && maxMapBytes > 0))
+    throw new ConfigError(`option "maxMapBytes" must be positive, not ${show(maxMapBytes)}`)
+  if (typeof name !== 'string' || !/^[^/]{1,64}$/.test(name)) {
+    throw new ConfigError(`the name of a shared map must be 1 to 64 characters without "/", not ${show(name)}`)
   }
   if (file !== undefined && (typeof file !== 'string' || file === '')) {
     throw new ConfigError(`option "file" must be a path, not ${show(file)}`)

@@ -1,124 +1,144 @@
-import { readFileSync, renameSync } from 'node:fs'
-import { mkdir } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
+import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import writeAtomic from 'fast-write-atomic'
+import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, type Observable, Subject, takeUntil } from 'rxjs'
+import { auditTime, interval, type Observable, Subject, takeUntil, takeWhile } from 'rxjs'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import { type Entry, isEntry } from './entry.js'
-import { type Marks, marksCodec } from './marks.js'
+import { entriesCodec, type Entry, linesOf, sliceBytes } from './entry.js'
+import type { Store } from './store.js'
 
-/** Each save writes the whole map, so changes are collected for this time. A failed save is repeated as often. */
+/** Changes are collected for this time. A failed save is repeated as often. */
 const saveDelayMs = 500
+/** Appends, and returns when the disk has the data. Node's permission model would refuse `fsync`. */
+const durably = { flag: 'as', mode: 0o600 }
 
-/** All that a node knows about a map. */
-export interface Snapshot {
-  readonly marks: Marks
-  readonly entries: readonly (readonly [string, Entry])[]
-}
+const headerCodec = t.type({ format: t.literal(2), map: t.string, forgottenMs: t.number })
 
-const fileCodec = t.type({
-  format: t.literal(1),
-  map: t.string,
-  marks: marksCodec,
-  entries: t.array(t.tuple([t.string, t.refinement(t.unknown, isEntry)])),
-})
-
-/** Keeps the snapshot of a map in a JSON file. A crash leaves the previous file or the new one, never a part. */
+/**
+ * Keeps a store in a file of JSON lines: a header, and then slices of entries. A save appends the changes. It replaces the file if that
+ * has grown to twice the size of the map, or if a crash has left a part of a line.
+ */
 export class MapFile {
   readonly #changes = new Subject<void>()
-  #isDirty = false
-  #hasFailed = false
-  #runningSaves = 0
+  #unsaved = new Map<string, Entry>()
+  /** The content at the start, until the store has all of it. */
+  #content: Buffer | undefined
+  /** The size of the complete lines that this node has read or written. */
+  #bytes = 0
+  /** Where to keep the damaged file before it is replaced. */
+  #damagedPath: string | undefined
+  /** After a failure, the next save replaces the file. */
+  #state: 'saved' | 'saving' | 'failed' = 'saved'
   #lastSave = Promise.resolve()
 
+  /** Throws a `ConfigError` if the path cannot serve this map. */
   constructor(
     private readonly path: string,
     private readonly name: string,
     private readonly space: Namespace,
-    private readonly snapshot: () => Snapshot,
-    stopped$: Observable<unknown>,
+    private readonly store: Store,
+    private readonly restore: (entries: readonly Entry[]) => void,
+    closed$: Observable<unknown>,
   ) {
-    const save = (): void => void this.save().catch(() => undefined) // `#write` has reported it
-    this.#changes
-      .pipe(auditTime(saveDelayMs, space.scheduler), takeUntil(stopped$))
-      .subscribe({ next: save, complete: save })
-  }
-
-  /** Whether a change is not in the file yet, and the last save has not failed. */
-  get isBehind(): boolean {
-    return (this.#isDirty || this.#runningSaves > 0) && !this.#hasFailed
-  }
-
-  /** Returns `undefined` if there is no file, or a damaged one. Throws a `ConfigError` if the path cannot serve this map. */
-  load(): Snapshot | undefined {
-    const { path, name } = this
     try {
-      const json = parse(readFileSync(path, 'utf8'))
-      if (!fileCodec.is(json)) {
-        this.#setAside()
-        return undefined
-      }
-      if (json.map !== name) throw new Error(`it belongs to the map "${json.map}"`)
-      return json
+      this.#content = readFileSync(path)
+      const header = parse(this.#content.subarray(0, this.#content.indexOf('\n')))
+      if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
     } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-      throw new ConfigError(`option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`, {
-        cause,
-      })
+      const message = `option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`
+      if ((cause as NodeJS.ErrnoException).code !== 'ENOENT') throw new ConfigError(message, { cause })
     }
+    const save = (): void => void this.save().catch(() => undefined) // `#write` has reported it
+    const saves$ = this.#changes.pipe(auditTime(saveDelayMs, space.scheduler), takeUntil(closed$))
+    saves$.subscribe({ next: save, complete: save })
   }
 
-  changed(): void {
-    this.#isDirty = true
+  /** Whether the file holds all changes. */
+  get isSaved(): boolean {
+    return this.#unsaved.size === 0 && this.#state === 'saved'
+  }
+
+  /** Restores one slice in each turn, and completes at the end of the file. */
+  load$(): Observable<unknown> {
+    return interval(0, this.space.scheduler).pipe(takeWhile(() => this.#readSlice()))
+  }
+
+  changed(entry: Entry): void {
+    this.#unsaved.set(entry.key, entry)
     this.#changes.next()
   }
 
   /** Resolves when the file holds all changes so far. */
   save(): Promise<void> {
-    // One save runs and one waits. The waiting one takes its snapshot when it begins, so it covers all changes until then.
-    if (this.#isDirty && this.#runningSaves < 2) {
-      this.#runningSaves += 1
-      const write = (): Promise<void> => this.#write()
-      this.#lastSave = this.#lastSave.then(write, write)
-    }
-    return this.#lastSave
+    const write = (): Promise<void> => this.#write()
+    return (this.#lastSave = this.#lastSave.then(write, write))
   }
 
   async #write(): Promise<void> {
-    const { path, name } = this
+    const { path, name, store } = this
+    if (this.isSaved) return
+    const [changes, hasFailed] = [this.#unsaved, this.#state === 'failed']
+    this.#unsaved = new Map()
+    this.#state = 'saving'
     try {
-      if (!this.#isDirty) return
-      this.#isDirty = false
-      const text = JSON.stringify({ format: 1, map: name, ...this.snapshot() })
-      await mkdir(dirname(path), { recursive: true })
-      await writeAtomic.promise(path, Buffer.from(text))
-      this.#hasFailed = false
+      while (this.#readSlice()) await setImmediate()
+      const old = await stat(path).catch(() => undefined)
+      if (old?.size === this.#bytes && old.size > 0 && this.#bytes < 2 * store.bytes + sliceBytes && !hasFailed) {
+        await writeFile(path, linesOf(changes.values()), durably)
+      } else await this.#replace(old?.mode ?? durably.mode)
+      this.#bytes = (await stat(path)).size
+      this.#state = 'saved'
     } catch (cause) {
       const message = `this node cannot save the shared map "${name}" to ${path}, and keeps trying: ${messageOf(cause)}`
-      if (!this.#hasFailed) this.space.report({ kind: 'map-file', message })
-      this.#hasFailed = true
-      this.changed()
+      if (!hasFailed) this.space.report({ kind: 'map-file', message })
+      this.#state = 'failed'
+      this.#changes.next()
       throw cause
-    } finally {
-      this.#runningSaves -= 1
     }
   }
 
+  async #replace(mode: number): Promise<void> {
+    const { path, name, store } = this
+    const temporary = `${path}.tmp`
+    await mkdir(dirname(path), { recursive: true })
+    await rm(temporary, { force: true })
+    await writeFile(temporary, `${JSON.stringify({ format: 2, map: name, forgottenMs: store.forgottenMs })}\n`, durably)
+    await writeFile(temporary, linesOf(store.entries()), durably)
+    await chmod(temporary, mode)
+    if (this.#damagedPath !== undefined) await copyFile(path, this.#damagedPath)
+    this.#damagedPath = undefined
+    await rename(temporary, path)
+  }
+
+  /** Returns whether more may follow. */
+  #readSlice(): boolean {
+    for (const startBytes = this.#bytes; this.#content !== undefined && this.#bytes < startBytes + sliceBytes;) {
+      const end = this.#content.indexOf('\n', this.#bytes)
+      const json = end < 0 ? undefined : parse(this.#content.subarray(this.#bytes, end))
+      if (this.#bytes === 0 && headerCodec.is(json)) this.store.forgottenMs = json.forgottenMs
+      else if (this.#bytes > 0 && entriesCodec.is(json)) this.restore(json)
+      else {
+        this.#content = undefined
+        if (end >= 0 || this.#bytes === 0) this.#setAside()
+      }
+      if (this.#content !== undefined) this.#bytes = end + 1
+    }
+    return this.#content !== undefined
+  }
+
   #setAside(): void {
-    const { path, name, space } = this
-    const kept = `${path}.damaged-${Math.floor(space.clock().wallMs)}`
-    renameSync(path, kept)
-    const message = `the file of the shared map "${name}" is damaged: this node starts without it, and keeps it as ${kept}`
-    // Later, because the application may subscribe to `diagnostics$` after it has created the map.
-    space.scheduler.schedule(() => space.report({ kind: 'map-file', message }))
+    const kept = `${this.path}.damaged-${Math.floor(this.space.clock().wallMs)}`
+    const message = `the file of the shared map "${this.name}" is damaged: this node uses only its intact beginning, and keeps a copy as ${kept} when it saves`
+    this.space.report({ kind: 'map-file', message })
+    this.#damagedPath = kept
   }
 }
 
-const parse = (text: string): unknown => {
+const parse = (line: Buffer): unknown => {
   try {
-    return JSON.parse(text, (_, part: unknown) => Object.freeze(part))
+    return JSON.parse(line.toString())
   } catch {
     return undefined
   }

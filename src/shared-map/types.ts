@@ -3,15 +3,12 @@ import type { Writable } from '../api/types.js'
 import type { AnyValues, Expiry, Gossip, Schema } from '../index.js'
 
 /** A node with any schema. */
-export type AnyGossip = Pick<
-  Gossip,
-  'name' | 'namespace' | 'status' | 'status$' | 'peers' | 'peers$' | 'membership$' | 'owners' | 'delayLeave'
->
+export type AnyGossip = Pick<Gossip, 'namespace' | 'status' | 'status$' | 'peers' | 'membership$' | 'delayLeave'>
 
 /** The options of `createSharedMap`. */
 export interface SharedMapOptions {
   /**
-   * A validator for each key, as in `createGossip`, or one validator for the values of all keys. A value of a peer that does not fit
+   * A validator for each key, as in `createGossip`, or one validator for the values of all keys. A value of a peer that fails validation
    * is hidden and reported, but kept for the other nodes.
    *
    * @defaultValue Any JSON under any key.
@@ -24,6 +21,12 @@ export interface SharedMapOptions {
    * @defaultValue The map is only in memory.
    */
   readonly file?: string | undefined
+  /**
+   * This node refuses its own writes that would make the JSON of all entries larger. An expired entry counts for another hour.
+   *
+   * @defaultValue 128 MiB
+   */
+  readonly maxMapBytes?: number | undefined
 }
 
 /** The options of {@link SharedMap.replicated}. */
@@ -54,25 +57,25 @@ export type SharedMapChange<V extends object = AnyValues> = {
  *
  * The last write of a key wins. Of two concurrent writes, one is lost: there is no transaction and no compare-and-set.
  *
- * The streams never error, and complete when the node stops. The map freezes the values that it returns.
+ * The streams emit nothing before the map is ready, never error, and complete when it closes. The map freezes the values that it returns.
  */
-export interface SharedMap<V extends object = AnyValues> {
+export interface SharedMap<V extends object = AnyValues> extends AsyncDisposable {
   /**
-   * Resolves when the node has joined and holds the entries of the cluster. Before that, reads may miss values.
-   *
-   * Rejects if the node stops before.
+   * Resolves when every live peer with this map has answered, so that this node has each write that `replicated` has confirmed. Before
+   * that, reads may miss values. After a pause or a partition it waits again. Rejects if the map closes before.
    */
   ready(): Promise<void>
-  /** Whether the map is ready: see `ready`. It stays true. */
+  /** Whether the map has been ready: see `ready`. It stays true. */
   readonly isReady: boolean
 
   /**
    * Writes a value. `get` returns it at once. It replaces every write of the key that this node has seen, whatever the clocks say.
    *
-   * After the node has stopped, writes are ignored, and the first one is reported on `diagnostics$`.
+   * After the map has closed, writes are ignored, and the first one is reported on `diagnostics$`.
    *
    * @param expiry When the value disappears, by the wall clock of each node. By default it stays.
-   * @throws `UnknownKeyError` or `ValueError`, like `set` of the node. Nothing is written then.
+   * @throws `UnknownKeyError` or `ValueError`, like `set` of the node. `limit` is set for a value above 1 MiB and for a
+   *   full map. Nothing is written then.
    * @example flags.set('maintenance', true, { ttlMs: 3_600_000 })
    */
   set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void
@@ -82,8 +85,8 @@ export interface SharedMap<V extends object = AnyValues> {
    * Resolves when peers hold the writes that this node has made so far, and the `file` of this node holds them, too. The result is
    * the number of these peers.
    *
-   * Rejects with a `ReplicationError` after the timeout, or if the file cannot be written, and with a `LifecycleError` if the node
-   * stops. The writes are not undone.
+   * Rejects with a `ReplicationError` after the timeout, or if the file cannot be written, and with a `LifecycleError` if the map
+   * closes. The writes are not undone.
    *
    * @example await flags.replicated({ peers: 2, timeoutMs: 3000 })
    */
@@ -99,6 +102,11 @@ export interface SharedMap<V extends object = AnyValues> {
   entries(): ReadonlyMap<keyof V & string, V[keyof V & string]>
   /** `get`: the current result to a new subscriber, then each change. */
   value$<K extends keyof V & string>(key: K): Observable<V[K] | undefined>
-  /** The changes by all nodes, including this one. A write of an equal value is no change. No replay. */
+  /** `entries`: the current ones to a new subscriber, then an immutable map after each change. Only the first one is a copy. */
+  readonly entries$: Observable<ReadonlyMap<keyof V & string, V[keyof V & string]>>
+  /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>
+
+  /** Hands the entries over to the peers and the file, for at most 5 s, and ends this copy. `leave` does that, too. Idempotent. */
+  close(): Promise<void>
 }

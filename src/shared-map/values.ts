@@ -1,42 +1,58 @@
-import { defer, distinctUntilChanged, merge, type Observable, of, share, Subject, type Subscription } from 'rxjs'
+import {
+  distinctUntilChanged,
+  EMPTY,
+  filter,
+  merge,
+  type Observable,
+  of,
+  scan,
+  share,
+  shareReplay,
+  Subject,
+  switchMap,
+  take,
+  takeUntil,
+  timer,
+} from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
-import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { jsonEqual } from '../core/lib/json.js'
-import { type Json, type Namespace, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { messageOf, reasonOf, show } from '../lib/show.js'
+import { type Json, type Schema, UnknownKeyError } from '../index.js'
+import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
+import { messageOf, show } from '../lib/show.js'
+import { SortedMap } from '../lib/sorted-map.js'
 import { type Entry, valueAt } from './entry.js'
+import type { Replica } from './replica.js'
 import type { SharedMapChange, SharedMapOptions } from './types.js'
-
-/** A value that the application sees. */
-interface Visible {
-  readonly key: string
-  readonly value: Json
-  readonly json: Json
-  readonly expiresAt: number
-}
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
+const expiriesPerTurn = 1000
 
-/** The application's view of the entries: the values that fit the schema and have not expired, and their changes. */
+/** Sorts entries by their expiry. */
+const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
+
+/** The application's view of the entries: the values that pass validation and have not expired, and their changes. */
 export class Values {
-  readonly #visible = new Map<string, Visible>()
-  readonly #expiring = new LazyDeletionHeap<Visible>(
-    (a, b) => a.expiresAt < b.expiresAt,
-    (visible) => this.#visible.get(visible.key) === visible,
-  )
-  #expiryTimer: Subscription | undefined
+  isReady = false
   readonly #codecs: ValueCodec | Map<string, ValueCodec>
+  /** The values that differ from their JSON. `undefined` hides an entry. */
+  readonly #decoded = new WeakMap<Entry, Json | undefined>()
+  /** The entries whose expiry is still to be announced. */
+  #expiring = SortedMap.empty<Entry>()
+  readonly #firstExpiries = new Subject<void>()
   readonly #changes = new Subject<SharedMapChange>()
   readonly #byKey = new KeyedSubject<Json | undefined>()
+  readonly #ready$: Observable<unknown>
+
   readonly changes$ = this.#changes.pipe(inOrder(), share())
+  readonly entries$: Observable<ReadonlyMap<string, Json>>
 
   constructor(
     private readonly name: string,
-    private readonly space: Namespace,
+    private readonly replica: Replica,
     schema: SharedMapOptions['schema'],
   ) {
     if (schema === undefined) this.#codecs = anyValue
@@ -46,6 +62,23 @@ export class Values {
       next: ({ key, value }) => this.#byKey.next(key, value),
       complete: () => this.#byKey.complete(),
     })
+    replica.changes$.subscribe({
+      next: ({ entry, previous }) => this.#update(entry, previous),
+      complete: () => this.#changes.complete(),
+    })
+    this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay(1))
+    this.#ready$.subscribe(() => (this.isReady = true))
+    this.#firstExpiries
+      .pipe(
+        switchMap(() => this.#nextExpiry$()),
+        takeUntil(replica.closed$),
+      )
+      .subscribe(() => this.#expire())
+    this.entries$ = this.#ready$.pipe(
+      switchMap(() => this.#snapshots$()),
+      inOrder(),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    )
   }
 
   /** Throws an `UnknownKeyError` unless the key may be used. */
@@ -60,62 +93,66 @@ export class Values {
     )
   }
 
-  encode(key: string, value: unknown): unknown {
-    const codec = this.codecOf(key)
-    try {
-      const encoded = codec.encode(value)
-      if (encoded === undefined) throw new Error('the value is undefined; call delete to remove a key')
-      return encoded
-    } catch (cause) {
-      throw this.refusal(key, cause)
-    }
-  }
-
-  /** The error for an invalid value. The node sees that value inside an entry, which the application does not know. */
-  refusal(key: string, cause: unknown): ValueError {
-    const reason = reasonOf(cause).replace(/^the value\.value/, 'the value')
-    return new ValueError(`cannot set ${show(key)} in the shared map "${this.name}": ${reason}`, { cause })
-  }
-
   get(key: string): Json | undefined {
     this.codecOf(key)
-    return valueAt(this.#visible.get(key), this.space.clock().wallMs)
+    const entry = this.replica.get(key)
+    return valueAt(entry, this.replica.space.clock().wallMs) === undefined ? undefined : this.#valueOf(entry)
   }
 
   entries(): Map<string, Json> {
-    const { wallMs } = this.space.clock()
-    const current = [...this.#visible.values()].filter(({ expiresAt }) => expiresAt > wallMs)
-    return new Map(current.map(({ key, value }) => [key, value]))
+    const [entries, { wallMs }] = [new Map<string, Json>(), this.replica.space.clock()]
+    for (const entry of this.replica.entries()) {
+      const value = valueAt(entry, wallMs) === undefined ? undefined : this.#valueOf(entry)
+      if (value !== undefined) entries.set(entry.key, value)
+    }
+    return entries
   }
 
   value$(key: string): Observable<Json | undefined> {
     this.codecOf(key)
-    return defer(() => merge(this.#byKey.of$(key), of(this.get(key)))).pipe(inOrder(), distinctUntilChanged())
+    return this.#ready$.pipe(
+      switchMap(() => merge(this.#byKey.of$(key), of(this.get(key)))),
+      inOrder(),
+      distinctUntilChanged(),
+    )
   }
 
-  /** Shows the new entry of a key. */
-  update(key: string, entry: Entry | undefined): void {
-    const before = this.#visible.get(key)
-    const json = valueAt(entry, this.space.clock().wallMs)
-    const isSame = before !== undefined && json !== undefined && jsonEqual(before.json, json)
-    const value = isSame ? before.value : json === undefined ? undefined : this.#decode(key, json)
-    if (value === undefined || json === undefined)
-      return this.#remove(key, json === entry?.value ? 'deleted' : 'expired')
-    const visible = { key, value, json, expiresAt: entry?.expiresAt ?? Infinity }
-    this.#visible.set(key, visible)
-    if (visible.expiresAt !== Infinity) this.#expiring.push(visible)
-    if (this.#expiring.peek() === visible) this.#expireLater()
-    if (!isSame) this.#changes.next({ kind: 'set', key, value, previous: before?.value })
+  #snapshots$(): Observable<SortedMap<Json>> {
+    const first = [...this.entries()].reduce((all, [key, value]) => all.with(key, value), SortedMap.empty<Json>())
+    const changed$ = this.changes$.pipe(
+      scan((all, { key, value }) => (value === undefined ? all.without(key) : all.with(key, value)), first),
+    )
+    return merge(changed$, of(first))
   }
 
-  complete(): void {
-    this.#expiryTimer?.unsubscribe()
-    this.#changes.complete()
+  #valueOf(entry: Entry | undefined): Json | undefined {
+    return entry !== undefined && this.#decoded.has(entry) ? this.#decoded.get(entry) : entry?.value
   }
 
-  #remove(key: string, kind: 'deleted' | 'expired'): void {
-    const previous = this.#visible.get(key)?.value
-    if (this.#visible.delete(key)) this.#changes.next({ kind, key, value: undefined, previous })
+  #update(entry: Entry, replaced: Entry | undefined): void {
+    const { key, value: json } = entry
+    const wasShown =
+      replaced !== undefined && (replaced.expiresAt === undefined || this.#expiring.has(slotOf(replaced)))
+    const previous = wasShown ? this.#valueOf(replaced) : undefined
+    const isSame = previous !== undefined && json !== undefined && jsonEqual(replaced?.value ?? null, json)
+    const value = isSame ? previous : json === undefined ? undefined : this.#decode(key, json)
+    if (value !== json) this.#decoded.set(entry, value)
+    if (replaced?.expiresAt !== undefined) this.#expiring = this.#expiring.without(slotOf(replaced))
+    const isExpired = valueAt(entry, this.replica.space.clock().wallMs) !== json
+    if (value === undefined || isExpired) {
+      if (previous !== undefined)
+        this.#emit({ kind: isExpired ? 'expired' : 'deleted', key, value: undefined, previous })
+      return
+    }
+    if (entry.expiresAt !== undefined) {
+      this.#expiring = this.#expiring.with(slotOf(entry), entry)
+      if (this.#expiring.values().next().value === entry) this.#firstExpiries.next()
+    }
+    if (!isSame) this.#emit({ kind: 'set', key, value, previous })
+  }
+
+  #emit(change: SharedMapChange): void {
+    if (this.isReady) inEmptyContext(() => this.#changes.next(change))
   }
 
   #decode(key: string, json: Json): Json | undefined {
@@ -123,25 +160,32 @@ export class Values {
       return this.codecOf(key).decode(json) as Json
     } catch (cause) {
       const message = `this node hides ${show(key)} of the shared map "${this.name}", and keeps it for other nodes: ${messageOf(cause)}`
-      this.space.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
+      this.replica.space.report({
+        kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused',
+        message,
+        key,
+      })
       return undefined
     }
   }
 
-  #expireLater(): void {
-    const { scheduler, clock } = this.space
-    this.#expiryTimer?.unsubscribe()
-    const first = this.#expiring.peek()
-    if (first === undefined) return
-    const expire = (): void => {
-      const { wallMs } = clock()
-      for (let due = this.#expiring.peek(); due !== undefined && due.expiresAt <= wallMs; due = this.#expiring.peek()) {
-        this.#expiring.pop()
-        if (this.#visible.get(due.key) === due) this.#remove(due.key, 'expired')
-      }
-      this.#expireLater()
+  #nextExpiry$(): Observable<unknown> {
+    const { scheduler, clock } = this.replica.space
+    const [first] = this.#expiring.values()
+    return first === undefined
+      ? EMPTY
+      : timer(Math.min((first.expiresAt ?? 0) - clock().wallMs, maxExpiryDelayMs), scheduler)
+  }
+
+  #expire(): void {
+    const { wallMs } = this.replica.space.clock()
+    for (let count = 0; count < expiriesPerTurn; count++) {
+      const [first] = this.#expiring.values()
+      if (first === undefined || valueAt(first, wallMs) !== undefined) break
+      this.#expiring = this.#expiring.without(slotOf(first))
+      this.#emit({ kind: 'expired', key: first.key, value: undefined, previous: this.#valueOf(first) })
     }
-    this.#expiryTimer = scheduler.schedule(expire, Math.min(first.expiresAt - clock().wallMs, maxExpiryDelayMs))
+    this.#firstExpiries.next()
   }
 }
 

@@ -98,7 +98,14 @@ test('the functions and the subscriber of a feed run in the context of the subsc
   const changes = new Subject<{ kind: 'joined'; key: string; id: string; meta: number }>()
   const stores = { keys: new Set(), select: new Set(), subscriber: new Set() }
   const record = (name: keyof typeof stores) => (): true => (stores[name].add(request.getStore()), true)
-  const map = { get: () => 1, value$: () => of(1), entries: () => new Map(), changes$: changes }
+  const map = {
+    isReady: true,
+    ready: async () => {},
+    get: () => 1,
+    value$: () => of(1),
+    entries: () => new Map(),
+    changes$: changes,
+  }
   const presence = createPresence<number>(ada)
   const feed$ = clusterFeed(ada, {
     maps: { flags: { from: map, keys: record('keys') } },

@@ -22,10 +22,11 @@ test('statuses$ tells a node without the job about its runs, and a late subscrib
   const cluster = new SimulatedCluster()
   const [a, b] = cluster.startMany(['a', 'b'])
   const { statuses$ } = createJobs(b)
+  cluster.advanceBy(500)
   const [early, late] = [[] as JobStatus[], [] as JobStatus[]]
   statuses$.subscribe((status) => early.push(status))
   createJobs(a).schedule('report', '*/5 * * * * *', nothing)
-  cluster.advanceBy(6000)
+  cluster.advanceBy(5500)
   statuses$.subscribe((status) => late.push(status))
   expect(early.map(({ lastRun }) => lastRun?.state)).toEqual([undefined, 'running', 'completed'])
   const lastRun = { scheduledAt: new Date('2026-01-01T00:00:05Z'), attempt: 1, node: 'a:7000', state: 'completed' }

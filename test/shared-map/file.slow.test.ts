@@ -1,10 +1,22 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, watch, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  watch,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setImmediate } from 'node:timers/promises'
+import { build } from 'esbuild'
 import { ConfigError } from '../../src/index.js'
 import { createSharedMap, ReplicationError } from '../../src/shared-map/index.js'
 import { sourceFlags } from '../support/node-flags.js'
@@ -41,7 +53,7 @@ describe('a shared map with a file', () => {
     cluster.crash('a')
     cluster.advanceBy(5000)
     const b = cluster.join('b')
-    const again = cluster.open('a', { file: join(folder, 'new/folder/a.json') })
+    const again = cluster.join('a', { file: join(folder, 'new/folder/a.json') })
     expect(contentOf(again)).toEqual({ stays: { n: 1 } })
     expect(Object.isFrozen(again.get('stays'))).toBe(true)
     cluster.until(() => b.get('stays') !== undefined)
@@ -58,31 +70,59 @@ describe('a shared map with a file', () => {
     cluster.leave('a')
     cluster.advanceBy(1000)
     expect([cluster.names, holds('second')]).toEqual([['a'], false])
-    await retire('a')
+    while (cluster.names.length > 0) await cluster.advanceByAsync(0).then(() => setImmediate())
     expect(holds('second')).toBe(true)
   })
 
   it.each([
-    ['after few deletions', 0, 0],
-    ['after the cluster has forgotten the deletion', 3, 1],
-  ])('does not bring a deleted value back %s', async (_, periods, reports) => {
+    ['does not bring a deleted value back after two hours', 225, { stays: 1 }, 0],
+    ['reports a deleted value that returns after two hours and 30,000 deletions', 30_000, { stays: 1, deleted: 1 }, 1],
+  ])('%s', async (_, deletions, content, reports) => {
     const a = cluster.join('a')
     a.set('stays', 1)
     a.set('deleted', 1)
-    cluster.advanceBy(1000)
     cluster.join('old', fileOf('old'))
     await retire('old')
     a.delete('deleted')
-    for (let i = 0; i < periods; i++) cluster.churn('a')
-    const seen: string[] = []
-    a.changes$.subscribe(({ key }) => seen.push(key))
-    const old = cluster.join('old', fileOf('old'))
+    cluster.advanceBy(1000)
+    for (let i = 0; i < deletions; i++) a.delete(`key ${i}`)
+    cluster.time('a').step(7_200_000)
+    cluster.advanceBy(2000)
+    const old = cluster.join('old', fileOf('old'), { clockOffsetMs: 7_200_000 })
     cluster.advanceBy(10_000)
-    expect([contentOf(a), contentOf(old), seen]).toEqual([{ stays: 1 }, { stays: 1 }, []])
+    expect([contentOf(a), contentOf(old)]).toEqual([content, content])
     expect(cluster.reported('map-outdated')).toHaveLength(reports)
   })
 
-  it.each(['', '{"format":1,"map":"flags","marks":[0,0,0],"entries":[["x",{"sta', '{"format":1}', '\0\0\0'])(
+  it('appends a change, and replaces a file that has grown; the file is private, and keeps its mode', async () => {
+    const [a, { file }] = [cluster.join('a', fileOf('a')), fileOf('a')]
+    const statAfter = async (key: string, bytes: number) => {
+      a.set(key, 'x'.repeat(bytes))
+      await saved('a')
+      return statSync(file)
+    }
+    const first = await statAfter('large', 500_000)
+    const second = await statAfter('small', 1)
+    expect([first.mode & 0o777, second.ino]).toEqual([0o600, first.ino])
+    expect(second.size - first.size).toBeLessThan(100)
+    chmodSync(file, 0o660)
+    const third = await statAfter('large', 1)
+    expect([third.mode & 0o777, readdirSync(folder)]).toEqual([0o660, ['a.json']])
+    expect(third.size).toBeLessThan(300)
+  })
+
+  it('ignores the part of a line that a crash has left, and loses nothing if it saves before it has read all', async () => {
+    const a = cluster.join('a', fileOf('a'))
+    for (const key of 'abc') a.set(key, 'x'.repeat(200_000))
+    await retire('a')
+    appendFileSync(fileOf('a').file, '[{"key":"torn","sta')
+    cluster.open('a', fileOf('a')).set('d', 1)
+    await retire('a')
+    expect([...cluster.join('a', fileOf('a')).entries().keys()].sort()).toEqual([...'abcd'])
+    expect(cluster.diagnostics).toEqual([])
+  })
+
+  it.each(['', '{"format":2,"map":"flags","forgottenMs":0}\n[{"key":"x"}]\n', '{"format":1}\n', '\0\0\0'])(
     'reports and keeps the damaged file %j, and gets the entries from a peer',
     async (text) => {
       cluster.join('a').set('x', 1)
@@ -144,16 +184,43 @@ describe('a real process', () => {
     }
   })
 
-  it('keeps the previous file if the disk takes only a part of the new one', async () => {
+  it("saves under Node's permission model", async () => {
+    const script = join(folder, 'writer.mjs')
+    const banner = { js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url)" }
+    await build({
+      entryPoints: [writer().at(-2)!],
+      outfile: script,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      banner,
+    })
+    const known = (flag: string): boolean => process.allowedNodeEnvironmentFlags.has(flag)
+    const flags = [
+      known('--permission') ? '--permission' : '--experimental-permission',
+      ...['--allow-net'].filter(known),
+    ]
+    const child = spawn(process.execPath, [
+      ...flags,
+      '--allow-fs-read=*',
+      `--allow-fs-write=${folder}`,
+      script,
+      fileOf('a').file,
+    ])
+    const lines: string[] = []
+    for await (const line of createInterface(child.stdout)) if (lines.push(line) === 3) child.kill()
+    expect(lines.slice(0, 3)).toEqual(['found 0 0', 'safe 1', 'safe 2'])
+  })
+
+  it('keeps the confirmed writes if the disk takes only a part of a save', async () => {
     cluster.join('a', fileOf('a')).set('count', 7)
     await retire('a')
-    const before = readFileSync(fileOf('a').file, 'utf8')
     const env = { ...process.env, TSX_DISABLE_CACHE: '1' }
     const child = spawn('sh', ['-c', 'ulimit -f 100; exec "$@" 2>&1', 'sh', process.execPath, ...writer()], { env })
     const lines: string[] = []
     for await (const line of createInterface(child.stdout))
       if (lines.push(line) && line.startsWith('safe')) child.kill()
     expect(lines.slice(0, 2)).toEqual(['found 7 1', expect.stringMatching(/^problem .*EFBIG/)])
-    expect(readFileSync(fileOf('a').file, 'utf8')).toBe(before)
+    expect(cluster.join('a', fileOf('a')).get('count')).toBe(7)
   })
 })

@@ -1,7 +1,8 @@
 import * as t from 'io-ts'
+import { z } from 'zod'
 import { ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
-import { Publication } from '../../src/shared-map/publication.js'
+import { bucketOf } from '../../src/shared-map/store.js'
 import { contentOf, MapCluster } from './support.js'
 
 let cluster: MapCluster
@@ -53,7 +54,8 @@ describe('a shared map', () => {
     a.set('x', 'of a')
     b.set('x', 'of b')
     cluster.advanceBy(1000)
-    expect([a.get('x'), cluster.publishedCopies()]).toEqual([b.get('x'), 1])
+    expect([a.get('x'), b.get('x')]).toEqual(Array(2).fill(expect.stringMatching(/^of/)))
+    expect(a.get('x')).toBe(b.get('x'))
   })
 
   it('reports a write from a clock that is a year ahead once, and lets later writes replace it', () => {
@@ -76,10 +78,11 @@ describe('a shared map', () => {
     expect(() => a.set('any', { at: new Date(0) } as never)).toThrow(
       /^cannot set "any" in the shared map "flags": the value\.at is not a plain object; .* convert a Date/,
     )
-    expect(() => a.set('any', 'x'.repeat(9000))).toThrow(/maxEntryBytes/)
     for (const call of [() => a.get('m'), () => a.delete('m'), () => a.value$('m')])
       expect(call).toThrow(UnknownKeyError)
-    expect(() => createSharedMap(cluster.gossip('a'), 'flags')).toThrow(/has a shared map "flags" already/)
+    expect(() => createSharedMap(cluster.gossip('a'), 'flags')).toThrow(LifecycleError)
+    expect(() => createSharedMap(cluster.prepare('o', { options: { observer: true } }), 'flags')).toThrow(/observer/)
+    expect(() => createSharedMap(cluster.gossip('a'), 'other', { maxMapBytes: 0 })).toThrow(ConfigError)
     expect(() => createSharedMap(cluster.gossip('a'), 'a/b')).toThrow(ConfigError)
     expect(() => createSharedMap(cluster.gossip('a'), 'other', { file: '' })).toThrow(/option "file"/)
     expect(() => createSharedMap(cluster.gossip('a'), 'other', { schema: { n: Number } as never })).toThrow(
@@ -88,7 +91,68 @@ describe('a shared map', () => {
     expect(contentOf(a)).toEqual({ n: 1 })
   })
 
-  it('hides and reports a value that does not fit its schema, and still passes it on', () => {
+  it('refuses a write above a limit and changes nothing, but takes writes that make room', () => {
+    const a = cluster.join('a', { maxMapBytes: 3000 })
+    const limitOf = (value: string): unknown => {
+      try {
+        return a.set('y', value)
+      } catch (cause) {
+        return (cause as ValueError).limit?.name
+      }
+    }
+    a.set('x', 'x'.repeat(2000))
+    cluster.join('b').set('z', 'z'.repeat(2000))
+    cluster.until(() => a.get('z') !== undefined)
+    expect([limitOf('y'.repeat(2 ** 21)), limitOf('y'), a.get('y')]).toEqual([
+      'maxValueBytes',
+      'maxMapBytes',
+      undefined,
+    ])
+    a.set('x', 'x'.repeat(1999))
+    a.delete('z')
+    expect([limitOf('y'), a.get('y')]).toEqual([undefined, 'y'])
+  })
+
+  it('applies the transform of a schema once, and returns frozen values', () => {
+    const schema = { cents: z.number().transform((n) => n * 100), list: t.array(t.number) }
+    const [a, b] = [cluster.join('a', { schema }), cluster.join('b', { schema })]
+    a.set('cents', 19)
+    a.set('list', [1])
+    cluster.advanceBy(100)
+    for (const map of [a, b]) expect([map.get('cents'), Object.isFrozen(map.get('list'))]).toEqual([1900, true])
+  })
+
+  it('emits nothing before it is ready, and then the values of the cluster', () => {
+    const a = cluster.join('a')
+    a.set('x', 1)
+    const b = cluster.open('b')
+    const [values, changes, snapshots]: [unknown[], unknown[], ReadonlyMap<string, unknown>[]] = [[], [], []]
+    b.value$('x').subscribe((value) => values.push(value))
+    b.changes$.subscribe(({ key }) => changes.push(key))
+    b.entries$.subscribe((entries) => snapshots.push(entries))
+    cluster.until(() => b.isReady)
+    b.set('y', 2)
+    b.delete('x')
+    expect([values, changes]).toEqual([
+      [1, undefined],
+      ['y', 'x'],
+    ])
+    expect(snapshots.map((entries) => Object.fromEntries(entries))).toEqual([{ x: 1 }, { x: 1, y: 2 }, { y: 2 }])
+  })
+
+  it('hands its entries over when it closes, and can then be created again', async () => {
+    const [a, b] = cluster.joinAll('a', 'b')
+    a.set('x', 1)
+    await cluster.settle(a[Symbol.asyncDispose]())
+    expect([b.get('x'), cluster.reported('map-unconfirmed')]).toEqual([1, []])
+    b.set('y', 2)
+    expect(await cluster.settle(b.replicated({ timeoutMs: 1000 }))).toBe(0)
+    const again = createSharedMap(cluster.gossip('a'), 'flags')
+    await cluster.settle(again.ready())
+    expect(contentOf(again)).toEqual({ x: 1, y: 2 })
+  })
+
+  it('hides and reports a value that fails validation, and still passes it on', () => {
     cluster.join('writer').set('x', 'text')
     const strict = cluster.join('strict', { schema: t.number })
     cluster.advanceBy(1000)
@@ -122,8 +186,7 @@ describe('the entries of a shared map', () => {
       cluster.retire(`old${i}`)
     }
     expect(contentOf(cluster.join('later'))).toEqual({ 'last write 0': 0, 'last write 1': 1 })
-    cluster.advanceBy(3000)
-    expect(cluster.publishedCopies()).toBe(3)
+    expect(cluster.diagnostics).toEqual([])
   })
 
   it('are handed over by a leaving node although its first messages are lost', () => {
@@ -146,7 +209,7 @@ describe('the entries of a shared map', () => {
     expect(cluster.join('c').get('x')).toBe(1)
   })
 
-  it.each(['b', 'c', 'd'])('are published again by %s if no other survivor has seen them', (witness) => {
+  it.each(['b', 'c', 'd'])('spread from %s if no other survivor has seen them', (witness) => {
     const [a] = cluster.joinAll('a', 'b', 'c', 'd')
     const others = ['b', 'c', 'd'].filter((name) => name !== witness)
     cluster.network.partition(['a', witness], others)
@@ -172,25 +235,107 @@ describe('the entries of a shared map', () => {
     expect(c.get('x')).toBe(1)
   })
 
-  it('reach a map that is created after their writer has left', () => {
-    const [a] = cluster.joinAll('a')
-    const late = cluster.start('late')
+  it('are reported by a leaving node that no peer has answered', () => {
+    const [a] = cluster.joinAll('a', 'b')
+    cluster.network.partition(['a'])
     a.set('x', 1)
-    cluster.advanceBy(2000)
     cluster.retire('a')
-    const map = createSharedMap(late, 'flags')
-    expect([map.isReady, map.get('x')]).toEqual([true, 1])
+    cluster.retire('b')
+    expect(cluster.reported('map-unconfirmed')).toMatchObject([{ node: 'a' }])
   })
 
-  it('stay readable on a node that has no room to take them over, which reports it', () => {
-    const a = cluster.join('a')
-    const b = cluster.join('b', {}, { options: { limits: { maxKeysPerPeer: 4 } } })
-    for (const key of 'xy') cluster.gossip('b').set(key, 0)
-    for (const key of 'xy') a.set(key, 1)
-    cluster.advanceBy(1000)
+  it('may have 1 MiB each, also if more of them share a bucket than one message takes', async () => {
+    const [a, b] = cluster.joinAll('a', 'b')
+    const keys = Array.from({ length: 20_000 }, (_, i) => `key-${i}`)
+      .filter((key) => bucketOf(key) === 7)
+      .slice(0, 9)
+    for (const key of keys) a.set(key, 'x'.repeat(2 ** 20))
+    await cluster.settle(a.replicated())
+    expect([b, cluster.join('c')].map((map) => map.entries().size)).toEqual([9, 9])
+  })
+
+  it('reach a holder by a comparison after a burst that is longer than the log of the writer', async () => {
+    const [a, b] = cluster.joinAll('a', 'b')
+    for (let i = 0; i <= 20_000; i++) a.set(`key-${i % 100}-${i < 100}`, i)
+    await cluster.settle(a.replicated())
+    expect([b.entries().size, b.get('key-0-true'), b.get('key-0-false')]).toEqual([200, 0, 20_000])
+  })
+})
+
+describe('ready()', () => {
+  it.each([1, 2, 3, 4, 5])('has the confirmed writes after a restart within 300 ms (seed %i)', async (seed) => {
+    cluster = new MapCluster({ seed })
+    const [, , c] = cluster.joinAll('a', 'b', 'c')
+    c.set('checkout', 'off')
+    await cluster.settle(c.replicated())
+    cluster.crash('c')
+    cluster.advanceBy(300)
+    expect(cluster.join('c').get('checkout')).toBe('off')
+  })
+
+  it('has the entries after a restart of the only seed, and so has a node that joins through it at once', () => {
+    const options = { seeds: ['a'] }
+    const [, b] = ['a', 'b', 'c'].map((name) => cluster.join(name, {}, options))
+    b!.set('x', 1)
     cluster.retire('a')
-    cluster.advanceBy(1000)
-    expect([contentOf(b), cluster.reported('map-full').length]).toEqual([{ x: 1, y: 1 }, 1])
+    cluster.advanceBy(6000)
+    cluster.open('a', {}, options)
+    expect([cluster.join('d', {}, options).get('x'), cluster.map('a').isReady]).toEqual([1, true])
+  })
+
+  it('waits for a silent holder, which may be the only one with a confirmed write', async () => {
+    const [a] = cluster.joinAll('a', 'b', 'c')
+    cluster.network.partition(['c'], ['a', 'b'])
+    a.set('x', 1)
+    await cluster.settle(a.replicated({ peers: 1 }))
+    cluster.crash('a')
+    cluster.pause('b')
+    cluster.network.heal()
+    cluster.scheduler.schedule(() => cluster.resume('b'), 2000)
+    expect(cluster.join('d', {}, { seeds: ['c'] }).get('x')).toBe(1)
+  })
+
+  it.each([
+    ['a pause', () => cluster.pause('b'), () => cluster.resume('b')],
+    ['a partition', () => cluster.network.partition(['b']), () => cluster.network.heal()],
+  ])('waits again after %s', async (_, begin, end) => {
+    const [a, b] = cluster.joinAll('a', 'b', 'c')
+    begin()
+    cluster.advanceBy(60_000)
+    a.set('x', 1)
+    await cluster.settle(a.replicated())
+    end()
+    cluster.until(() => cluster.gossip('b').peers.get('a:7000')?.status === 'alive')
+    expect(await cluster.settle(b.ready().then(() => b.get('x')))).toBe(1)
+  })
+
+  it.each([1, 2, 3, 4, 5, 6])('lets two first holders meet beside members without the map (seed %i)', (seed) => {
+    // Without rumors and with rare rounds, only their own requests can introduce them.
+    const tuning = { rumorFanout: 0, roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 }
+    cluster = new MapCluster({ seed, link: { latencyMs: 40 }, options: { tuning } })
+    cluster.startMany(['old1', 'old2', 'old3'])
+    cluster.runUntilSettled()
+    const maps = ['old1', 'old2'].map((old, i) => cluster.open(`new${i}`, {}, { seeds: [old] }))
+    const sizes = maps.map((map, i) => {
+      const seen: number[] = []
+      map.set(`of ${i}`, i)
+      map.entries$.subscribe(({ size }) => seen.push(size))
+      return seen
+    })
+    cluster.until(() => maps.every(({ isReady }) => isReady))
+    expect(sizes.map(([first]) => first)).toContain(2)
+  })
+
+  it('makes a node count for all later writes, before gossip shows it', async () => {
+    cluster = new MapCluster({
+      options: { tuning: { rumorFanout: 0, roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 } },
+    })
+    cluster.join('a')
+    const b = cluster.join('b')
+    cluster.advanceBy(30_000)
+    const c = cluster.join('c', {}, { seeds: ['a'] })
+    b.set('x', 1)
+    expect([await cluster.settle(b.replicated()), c.get('x')]).toEqual([2, 1])
   })
 })
 
@@ -257,29 +402,22 @@ describe('replicated()', () => {
     await expect(a.replicated({ timeoutMs: NaN })).rejects.toThrow(ValueError)
   })
 
-  it('relies on a checksum in which the changes of two keys do not cancel out', () => {
-    const [before, after] = [{ stamp: 1_767_225_600_000_000 }, { stamp: 1_767_225_600_001_000 }]
-    const changes = Array.from({ length: 2000 }, () => {
-      const [publication, key] = [new Publication(), `session-${cluster.random().toString(36).slice(2, 10)}`]
-      publication.put(key, before)
-      const { checksum } = publication
-      publication.put(key, after)
-      return (publication.checksum - checksum) >>> 0
-    })
-    const opposites = new Set(changes.map((change) => -change >>> 0))
-    expect(changes.filter((change) => opposites.has(change))).toHaveLength(0)
-  })
-
-  it('gets no ack for a summary that arrives before one of its entries', () => {
+  it('does not take the confirmation of a restarted peer for the writes that its predecessor got', async () => {
     const [a] = cluster.joinAll('a', 'b')
     a.set('x', 1)
-    a.replicated().catch(() => undefined)
-    const space = cluster.gossip('a').namespace('shared-map:flags')
-    const entry = space.get('=x')!
-    space.delete('=x')
-    cluster.advanceBy(1000)
-    expect(space.value('b:7000', 'ack/a:7000')).toBeUndefined()
-    space.set('=x', entry)
-    cluster.until(() => space.value('b:7000', 'ack/a:7000') !== undefined)
+    await cluster.settle(a.replicated())
+    cluster.crash('b')
+    const b = cluster.open('b')
+    a.set('y', 2)
+    await cluster.settle(a.replicated({ peers: 1 }))
+    expect(contentOf(b)).toEqual({ x: 1, y: 2 })
+  })
+
+  it('sends nothing beyond the write itself', async () => {
+    const [a] = cluster.joinAll('a', 'b', 'c')
+    a.set('x', 1)
+    cluster.advanceBy(100)
+    const { bytes } = cluster.network.traffic
+    expect([await a.replicated(), cluster.network.traffic.bytes]).toEqual([2, bytes])
   })
 })

@@ -43,32 +43,17 @@ export class MapCluster extends SimulatedCluster {
     this.until(() => !this.names.includes(name))
   }
 
-  /** Deletes so many keys, and lets so much time pass, that the cluster adds one mark. */
-  churn(name: string): void {
-    for (let i = 0; i < 1000; i++) this.map(name).delete(`${name} ${this.scheduler.now()} ${i}`)
-    this.advanceBy(610_000)
-  }
-
   until(condition: () => boolean, withinMs = 60_000): void {
     if (this.runUntil(condition, withinMs, 1) === undefined) throw new Error(`never true: ${String(condition)}`)
   }
 
   /** Lets time pass until the promise has settled. */
-  async settle<T>(promise: Promise<T>): Promise<T> {
+  async settle<T>(promise: PromiseLike<T>): Promise<T> {
     let isSettled = false
     const done = (): void => void (isSettled = true)
     promise.then(done, done)
     await this.runUntilAsync(() => isSettled, 60_000, 5)
     return promise
-  }
-
-  /** How many entries the running nodes publish together. */
-  publishedCopies(): number {
-    const keys = this.names.flatMap((name) => {
-      const gossip = this.gossip(name)
-      return [...gossip.namespace('shared-map:flags').entries(gossip.name).keys()]
-    })
-    return keys.filter((key) => key.startsWith('=')).length
   }
 
   reported(kind: Diagnostic['kind']): MapCluster['diagnostics'] {

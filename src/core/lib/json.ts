@@ -75,6 +75,13 @@ const isPlain = (object: object): boolean => {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
+/** Freezes a value recursively. Children are frozen first, so a frozen object needs no second visit. */
+export const deepFreeze = <T extends Json>(json: T): T => {
+  if (typeof json !== 'object' || json === null || Object.isFrozen(json)) return json
+  for (const part of Object.values<Json>(json)) if (typeof part === 'object') deepFreeze(part)
+  return Object.freeze(json)
+}
+
 /** Whether a parsed JSON value nests at most `maxDepth` levels deep. */
 export const isWithinDepth = (value: unknown, maxDepth: number): boolean => {
   if (typeof value !== 'object' || value === null) return true

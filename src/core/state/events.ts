@@ -93,8 +93,8 @@ export interface Diagnostic {
     | 'messages-missed' // this node did not get messages of a peer, or could not use them
     | 'clock-ahead' // an entry of a shared map has a time far in the future
     | 'map-file' // the file of a shared map is damaged, or cannot be written
-    | 'map-full' // this node has reached a limit, and cannot publish entries of a shared map
-    | 'map-outdated' // this node has missed deletions that the cluster has forgotten, and drops old entries of a shared map
+    | 'map-unconfirmed' // this node ends with writes to a shared map that no peer has confirmed
+    | 'map-outdated' // a peer brings entries of a shared map that are older than deletions which this node has forgotten
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs
     | 'job-failed' // the work or the lock of a job threw, or all its attempts were interrupted

@@ -23,6 +23,8 @@ export type Effect =
   | { readonly kind: 'pressure'; readonly pressure: Pressure }
   /** The phi of each live peer, after a `sample`. */
   | { readonly kind: 'phi'; readonly phis: ReadonlyMap<PeerName, number> }
+  /** The exchange that an input of this id has requested is over. */
+  | { readonly kind: 'exchanged'; readonly id: number }
   /** An exchange got no reply in time. The address of this machine may have changed. */
   | { readonly kind: 'unanswered' }
   /** The node has found the cluster and holds its state, or has bootstrapped one. Emitted once at most. */

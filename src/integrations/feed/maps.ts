@@ -1,4 +1,4 @@
-import { filter, map, merge, type Observable, tap } from 'rxjs'
+import { catchError, defer, EMPTY, filter, map, merge, type Observable, tap } from 'rxjs'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { ChangedKeys, entriesOf, type FeedPart, type MapReader } from './part.js'
 
@@ -6,6 +6,8 @@ import { ChangedKeys, entriesOf, type FeedPart, type MapReader } from './part.js
 export interface MapFeedOptions {
   /** The result of `createSharedMap`. */
   readonly from: {
+    readonly isReady: boolean
+    ready(): Promise<void>
     get(key: never): unknown
     value$(key: never): Observable<unknown>
     entries(): ReadonlyMap<string, unknown>
@@ -27,8 +29,16 @@ export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): Fee
     entries: (name) => maps.get(name)?.entries() ?? [],
   }
   const changed = new ChangedKeys(reader, maps.keys())
+  const changes = [...maps].map(([name, { changes$ }]) => changes$.pipe(tap((key) => changed.add(name, key))))
+  // The first entries of a map are no changes.
+  const arrivals = Object.entries(options).map(([name, { from }]) =>
+    defer(() => (from.isReady ? EMPTY : from.ready())).pipe(
+      catchError(() => EMPTY),
+      tap(() => changed.addWhole(name)),
+    ),
+  )
   return {
-    changes$: merge(...[...maps].map(([name, { changes$ }]) => changes$.pipe(tap((key) => changed.add(name, key))))),
+    changes$: merge(...changes, ...arrivals),
     take: () => ({ maps: changed.take() }),
   }
 }

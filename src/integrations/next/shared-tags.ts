@@ -66,7 +66,6 @@ export class SharedTags {
   ) {
     this.#space = gossip.namespace('next')
     this.#map = createSharedMap(gossip, 'grapevine-rx.next', { schema: t.union([revalidationCodec, horizonCodec]) })
-    for (const [key, value] of this.#map.entries()) this.#receive(key, value)
     this.#map.changes$.subscribe(({ key, value, previous }) => {
       if (value !== undefined) this.#receive(key, value)
       // A concurrent write has replaced a later horizon, or has deleted a later revalidation.
@@ -77,6 +76,7 @@ export class SharedTags {
     let hasLostPeer = false
     gossip.membership$.subscribe(({ kind }) => (hasLostPeer ||= kind !== 'joined'))
     const ready = this.#map.ready().then(() => {
+      for (const [key, value] of this.#map.entries()) this.#receive(key, value)
       // A new cluster knows nothing of the past. And a peer that has gone meanwhile may have sent only a part of it.
       if (this.#horizon === undefined) this.#expireEverywhere()
       else if (hasLostPeer) this.#orWarn(() => this.#forgetUpTo(this.#nextTime()))

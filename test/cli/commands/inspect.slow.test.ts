@@ -5,10 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
-import { filter, firstValueFrom, merge, NEVER, Subject, takeUntil } from 'rxjs'
+import { filter, firstValueFrom } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
-import { createGossip, type Gossip, nssocketTransport, type Transport } from '../../../src/index.js'
+import { createGossip, type Gossip } from '../../../src/index.js'
+import { idKey, spaceOf } from '../../../src/shared-map/holders.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { inspect } from '../../../src/integrations/inspector/index.js'
 
@@ -322,25 +323,15 @@ describe('set and delete with --map', () => {
     return { shared, url, flags: ['--map', 'flags', '--admin', url, '--token', fileWith('token', token)] }
   }
   /** ada has the inspector, and knows that bob has the map. */
-  const twoHolders = async (options?: object) => {
-    const ada = await startNode('ada', options)
-    const tcp = nssocketTransport()
-    const hang = new Subject<void>()
-    const transport: Transport = {
-      listen: (sessions, bind) => tcp.listen(sessions, bind),
-      send: (to, message, route) => tcp.send(to, message, route),
-      close: (flushMs) => tcp.close(flushMs),
-      problems$: tcp.problems$,
-      received$: merge(tcp.received$.pipe(takeUntil(hang)), NEVER),
-    }
-    const bob = createGossip({ cluster: 'shop', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] }, { transport })
-    running.push(bob)
-    await bob.start()
+  const twoHolders = async () => {
+    const ada = await startNode('ada')
+    const seeds = [`127.0.0.1:${ada.address.port}`]
+    const bob = await startNode('bob', { seeds })
     const ofBob = createSharedMap(bob, 'flags', { schema })
     const inspected = await inspectFlags(ada)
     inspected.shared.set('beta', false)
     await inspected.shared.replicated({ peers: 1 })
-    return { ada, ofBob, stopReceiving: () => hang.next(), ...inspected }
+    return { ada, ofBob, seeds, ...inspected }
   }
 
   test('end when the peers hold the write, and no member sees the command', async () => {
@@ -357,9 +348,18 @@ describe('set and delete with --map', () => {
   })
 
   test('fail if a live peer does not confirm the write', async () => {
-    const { flags, stopReceiving } = await twoHolders({ pauseToleranceMs: 60_000 })
-    stopReceiving()
-    await expectSentence(['set', 'beta=true', ...flags], '0 of 1 peers hold them after 10000 ms')
+    const { ada, flags, seeds } = await twoHolders()
+    const silent = await startNode('cem', { seeds })
+    spaceOf(silent, 'flags').set(idKey, 1)
+    await firstValueFrom(
+      spaceOf(ada, 'flags')
+        .values$(idKey)
+        .pipe(filter((ids) => ids.has('cem'))),
+    )
+    await expectSentence(
+      ['set', 'beta=true', ...flags],
+      '1 of 2 peers hold them after 10000 ms; no confirmation from cem',
+    )
   })
 
   test('warn if no peer has the map', async () => {

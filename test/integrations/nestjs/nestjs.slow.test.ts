@@ -51,7 +51,6 @@ const nest11 = [
   ...['microservices', 'websockets', 'platform-socket.io'].map((name) => `@nestjs/${name}@11.2.12`),
   '@nestjs/platform-fastify@11.2.8',
   '@nestjs/terminus@11.1.1',
-  'fast-write-atomic@0.4.0',
   'nssocket@0.6.0',
   'prom-client@15.1.3',
   'socket.io-client@4.8.4',
@@ -72,7 +71,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'fast-write-atomic', 'socket.io*', 'prom-client'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'socket.io*', 'prom-client'],
     })
   }, 240_000)
 

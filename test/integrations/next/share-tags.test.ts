@@ -67,10 +67,8 @@ describe('a new instance', () => {
   })
 
   it('expires everything if its only peer crashes before it has sent all tags', async () => {
-    await revalidate(a, ['price'], undefined)
-    // The last tag never leaves, as in a transfer that is cut off.
-    const keys = cluster.gossip('a').namespace('shared-map:grapevine-rx.next')
-    keys.delete([...keys.entries('a:7000')].find(([, entry]) => JSON.stringify(entry).includes('price'))![0])
+    await revalidate(a, ['price'.repeat(30_000)], undefined)
+    cluster.network.setLinks({ mtuBytes: 50_000 })
     cluster.scheduler.schedule(() => cluster.crash('a'), 200)
     expect((await start('new', builtAt)).atStart).toEqual([everything])
   })
@@ -150,7 +148,7 @@ test('a revalidation ends when the other instances have it, and after a second a
 
 test('a revalidation that the node refuses expires everything on the other instances', async () => {
   const b = await start('b', builtAt)
-  await revalidate(a, ['x'.repeat(9000)], undefined)
+  await revalidate(a, ['x'.repeat(2 ** 21)], undefined)
   expect([b.calls, warnings]).toEqual([[[[everything]]], [expect.stringContaining('does not fit')]])
 })
 

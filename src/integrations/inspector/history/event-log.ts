@@ -41,7 +41,7 @@ type Harmless =
   | 'relayed'
   | 'messages-unavailable'
   | 'messages-delayed'
-  | 'map-outdated'
+  | 'map-unconfirmed'
   | 'leave-timeout'
   | 'job-late'
   | 'job-skipped'
@@ -56,7 +56,7 @@ const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
   'unknown-key': ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
   'clock-ahead': ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
   'map-file': () => 'this node cannot read or write the file of a shared map',
-  'map-full': () => 'this node has reached a limit, and cannot pass on a shared map',
+  'map-outdated': ({ peer = 'a peer' }) => `${peer} brings old entries of a shared map, which may be deleted ones`,
   'messages-missed': ({ peer = 'a peer' }) => `this node did not get messages of ${peer}, or could not use them`,
   // Without a peer, an integration could not send a packet, and quotes the error.
   'messages-lost': ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),

@@ -1,0 +1,65 @@
+import {
+  defer,
+  endWith,
+  filter,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  of,
+  repeat,
+  type SchedulerLike,
+  take,
+  takeWhile,
+  timer,
+} from 'rxjs'
+import type { Merged } from '../replication/incoming-deltas.js'
+import { type DigestState, largestDigest } from '../state/digests/digest.js'
+import type { Effect } from '../state/journal.js'
+import type { PeerName } from '../state/messages/message.js'
+import type { Exchange } from './exchange.js'
+
+/** Two attempts usually suffice. More are needed if messages are lost, and no number does while one side keeps writing. */
+const maxAttempts = 4
+
+/**
+ * Exchanges that a library requests. Each is repeated until a reply shows that the peer lacked nothing of this node, and that this node
+ * knows all its peers. So of two nodes that exchange with the same peer, the later one learns of the earlier one.
+ */
+export const requestedExchanges = (
+  requested$: Observable<{ readonly peer: PeerName; readonly id: number }>,
+  merged$: Observable<Merged>,
+  ask: Exchange,
+  state: DigestState,
+  scheduler: SchedulerLike,
+): Observable<Effect> => {
+  const attempt$ = (name: PeerName): Observable<boolean> =>
+    defer(() => {
+      const peer = state.peers.get(name)
+      if (peer?.status !== 'alive') return of(true)
+      const request = { purpose: 'peer', to: peer.address, peer, digest: largestDigest(state) } as const
+      const isComplete$ = merged$.pipe(
+        filter((merged) => merged.request === request),
+        map(({ message, hasAllPeers }) => {
+          const lacksOwn = message.type === 'reply' && message.rows.some((row) => row.name === state.own.name)
+          return hasAllPeers && !lacksOwn && peer.maxVersion >= peer.heardVersion
+        }),
+      )
+      const failed$ = ask(request).pipe(
+        filter(({ kind }) => kind !== 'late'),
+        map(() => false),
+      )
+      return merge(isComplete$, failed$).pipe(take(1))
+    })
+  return requested$.pipe(
+    mergeMap(({ peer, id }) =>
+      attempt$(peer).pipe(
+        repeat({ count: maxAttempts, delay: () => timer(state.settings.rumorDelayMs, scheduler) }),
+        takeWhile((isComplete) => !isComplete),
+        ignoreElements(),
+        endWith({ kind: 'exchanged', id } as const),
+      ),
+    ),
+  )
+}

@@ -1,0 +1,190 @@
+import * as t from 'io-ts'
+import {
+  concatAll,
+  defer,
+  EMPTY,
+  endWith,
+  expand,
+  finalize,
+  ignoreElements,
+  map,
+  merge,
+  mergeMap,
+  type MonoTypeOperatorFunction,
+  Observable,
+  Subject,
+  subscribeOn,
+  tap,
+} from 'rxjs'
+import type { Namespace, PeerName } from '../index.js'
+import { createMessages, type TopicsOf, type TypedMessages } from '../messages/index.js'
+import { entriesCodec, type Entry, takeSlice } from './entry.js'
+import type { Holder, Holders } from './holders.js'
+import { bucketCount, bucketOf, buckets, type Store } from './store.js'
+import type { AnyGossip } from './types.js'
+
+/** So a full copy has 8 pulls in flight. */
+const bucketsPerPull = 128
+
+const hashes = t.refinement(
+  t.unknown,
+  (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * bucketCount,
+)
+/** Each response names the process that gives it, and its time. */
+const signature = t.type({ id: t.number, wallMs: t.number })
+const response = <P extends t.Props>(props: P) => t.intersection([signature, t.partial(props)])
+
+const schema = {
+  /**
+   * A node that catches up introduces itself with its `id`. A holder with a full copy then adds `forgottenMs` and the other newcomers.
+   * Any other holder names all that it knows.
+   */
+  compare: {
+    request: t.intersection([t.type({ root: t.number }), t.partial({ id: t.number })]),
+    response: response({ hashes, holders: t.array(t.type({ name: t.string, id: t.number })), forgottenMs: t.number }),
+  },
+  /** Each bucket has the asker's hash, or `null` for a full copy. `next` is the first key that did not fit, and the next `from`. */
+  pull: {
+    request: t.type({ wanted: t.array(t.tuple([t.number, t.union([t.number, t.null])])), from: t.string }),
+    response: response({ entries: entriesCodec, next: t.string }),
+  },
+  /** The response has the entries that win over these. */
+  push: { request: entriesCodec, response: response({ entries: entriesCodec }) },
+  /** Makes a holder compare with the asker, whose id this is. */
+  fetch: { request: t.number, response: signature },
+}
+type Topics = TopicsOf<typeof schema>
+
+/** The requests between the holders of a map, and their handlers. Each request may safely arrive twice. */
+export class Exchange {
+  /** Whether the store is a full copy, or the map began here. Only a full copy brings the dead entries that are in no hash. */
+  hasCopy = false
+  /** The wall clock of a holder at its last response, minus the monotonic clock of this node. */
+  readonly clockOffsetsMs = new WeakMap<Holder, number>()
+  readonly messages: TypedMessages<Topics>
+  readonly #turns = new Subject<Observable<never>>()
+
+  /** @param merge Merges entries into the store. Returns those of the store that win over them. */
+  constructor(
+    gossip: AnyGossip,
+    name: string,
+    private readonly space: Namespace,
+    private readonly store: Store,
+    private readonly holders: Holders,
+    private readonly merge: (entries: readonly Entry[], peer: PeerName) => Entry[],
+  ) {
+    const messages = (this.messages = createMessages(gossip, { namespace: `map:${name}`, schema }))
+    messages.answer('pull', (request) => {
+      const unsent = entriesFor(store, request)
+      const [entries, next] = [takeSlice(unsent), unsent.next().value]
+      return this.#signed({ entries, ...(next && { next: next.key }) })
+    })
+    messages.answer('push', (pushed, { peer }) => {
+      const entries = takeSlice(merge(pushed, peer).values())
+      return this.#signed(entries.length > 0 ? { entries } : {})
+    })
+    messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => this.#signed({}))))
+    this.#turns.pipe(concatAll()).subscribe()
+  }
+
+  /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
+  answerComparisons(): void {
+    const { store, holders } = this
+    this.messages.answer('compare', ({ root, id }, { peer }) => {
+      const hashes = root === store.root ? {} : { hashes: Buffer.from(store.hashes) }
+      if (id === undefined) return this.#signed(hashes)
+      const known = this.hasCopy
+        ? { holders: holders.newcomers, forgottenMs: store.forgottenMs }
+        : { holders: [...holders.live.values()] }
+      holders.welcome({ name: peer, id }, true)
+      return this.#signed({ ...hashes, ...known })
+    })
+  }
+
+  /** Emits when the holder has these entries or better ones. Without entries, the holder fetches all that it lacks. */
+  push$(holder: Holder, entries?: readonly Entry[]): Observable<unknown> {
+    const { messages, holders } = this
+    if (entries === undefined) return messages.request(holder.name, 'fetch', holders.ownId).pipe(this.#from(holder))
+    return messages.request(holder.name, 'push', entries).pipe(this.#from(holder))
+  }
+
+  /** Emits when this node has all that the holder had at its response. After an introduction, `true` means a holder with a full copy. */
+  compare$(holder: Holder, introduces = false): Observable<boolean> {
+    const { messages, store, holders } = this
+    return messages
+      .request(holder.name, 'compare', { root: store.root, ...(introduces && { id: holders.ownId }) })
+      .pipe(
+        this.#from(holder),
+        mergeMap(({ hashes, holders: named = [], forgottenMs }) => {
+          if (introduces) holders.publish()
+          for (const other of named) holders.welcome(other, false)
+          const isCopy = (): boolean => forgottenMs !== undefined && !this.hasCopy
+          const differs = (bucket: number): boolean => hashes?.readInt32LE(4 * bucket) !== store.hash(bucket)
+          const complete = (): void => {
+            this.hasCopy = true
+            store.forgottenMs = Math.max(store.forgottenMs, forgottenMs ?? 0)
+          }
+          const pull = (): Observable<never> =>
+            isCopy()
+              ? this.#pull$(holder, buckets, () => null).pipe(tap({ complete }))
+              : this.#pull$(holder, hashes ? buckets.filter(differs) : [], (bucket) => store.hash(bucket))
+          return (hashes || isCopy() ? this.#inTurn$(pull) : EMPTY).pipe(endWith(forgottenMs !== undefined))
+        }),
+      )
+  }
+
+  /** @param hashOf Spares a bucket that differed only by a write that has arrived meanwhile. */
+  #pull$(holder: Holder, all: readonly number[], hashOf: (bucket: number) => number | null): Observable<never> {
+    const page$ = (part: readonly number[], from: string) =>
+      this.messages
+        .request(holder.name, 'pull', {
+          wanted: part.map((bucket): [number, number | null] => [bucket, hashOf(bucket)]),
+          from,
+        })
+        .pipe(this.#from(holder))
+    const pages$ = (part: readonly number[]) =>
+      page$(part, '').pipe(
+        expand(({ next }) => (next === undefined ? EMPTY : page$(part.slice(part.indexOf(bucketOf(next))), next))),
+      )
+    const starts = [...all.keys()].filter((index) => index % bucketsPerPull === 0)
+    return merge(...starts.map((start) => pages$(all.slice(start, start + bucketsPerPull)))).pipe(ignoreElements())
+  }
+
+  /** This node pulls from one holder at a time, so that no entry comes twice. */
+  #inTurn$(pull: () => Observable<never>): Observable<never> {
+    return new Observable((subscriber) => {
+      const turn$ = new Observable<never>((turn) => {
+        if (subscriber.closed) turn.complete()
+        else
+          defer(pull)
+            .pipe(finalize(() => turn.complete()))
+            .subscribe(subscriber)
+      })
+      this.#turns.next(turn$.pipe(subscribeOn(this.space.scheduler)))
+    })
+  }
+
+  #signed<R>(content: R): R & t.TypeOf<typeof signature> {
+    return { id: this.holders.ownId, wallMs: Math.floor(this.space.clock().wallMs), ...content }
+  }
+
+  /** Takes the entries of a response. Fails if a later process has taken the name, because that one knows nothing of earlier requests. */
+  #from<R extends t.TypeOf<typeof signature> & { readonly entries?: readonly Entry[] | undefined }>(
+    holder: Holder,
+  ): MonoTypeOperatorFunction<R> {
+    return tap(({ id, wallMs, entries = [] }) => {
+      if (id !== holder.id) throw new Error(`${holder.name} has restarted`)
+      this.clockOffsetsMs.set(holder, wallMs - this.space.clock().monotonicMs)
+      this.merge(entries, holder.name)
+    })
+  }
+}
+
+/** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */
+function* entriesFor(store: Store, { wanted, from }: Topics['pull']['request']): Generator<Entry, undefined> {
+  for (const [index, [bucket, hash]] of wanted.entries()) {
+    if (hash === store.hash(bucket)) continue
+    const entries = store.entriesIn(bucket).filter(({ key }) => index > 0 || key >= from)
+    yield* entries.sort((a, b) => (a.key < b.key ? -1 : 1))
+  }
+}

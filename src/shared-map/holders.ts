@@ -1,0 +1,141 @@
+import {
+  BehaviorSubject,
+  concat,
+  defer,
+  EMPTY,
+  filter,
+  merge,
+  mergeMap,
+  type Observable,
+  retry,
+  Subject,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
+import type { Namespace, PeerName } from '../index.js'
+import { mixed } from '../lib/hash.js'
+import type { AnyGossip } from './types.js'
+
+/** A process that has the map. The id is random, and tells the processes of one name apart. */
+export interface Holder {
+  readonly name: PeerName
+  readonly id: number
+}
+
+export const spaceOf = (gossip: AnyGossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
+/** The only key that a holder publishes. */
+export const idKey = 'id'
+
+/** A newcomer counts for this long without gossip. It publishes its id as soon as one holder has answered it. */
+const newcomerMs = 5000
+const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
+
+/** The live peers that have the map: those whose id gossip shows, and newcomers, which count from their first request on. */
+export class Holders {
+  readonly #live = new BehaviorSubject<ReadonlyMap<PeerName, Holder>>(new Map())
+  readonly #arrivals = new Subject<Holder>()
+  readonly #newcomers = new Map<PeerName, { readonly id: number; readonly hasAsked: boolean }>()
+  #listed: ReadonlyMap<PeerName, unknown> = new Map()
+
+  /** A holder that fails and recovers becomes a new object. */
+  readonly live$: Observable<ReadonlyMap<PeerName, Holder>>
+
+  constructor(
+    readonly ownId: number,
+    gossip: AnyGossip,
+    private readonly space: Namespace,
+    private readonly closed$: Observable<unknown>,
+  ) {
+    this.live$ = this.#live.pipe(takeUntil(closed$))
+    const failures$ = gossip.membership$.pipe(filter(({ kind }) => kind === 'failed' || kind === 'left'))
+    const closings$ = space.updates$.pipe(filter(({ kind }) => kind === 'deleted'))
+    const changes$ = merge(
+      merge(failures$, closings$).pipe(tap(({ peer }) => this.#newcomers.delete(peer))),
+      space.values$(idKey).pipe(tap((listed) => (this.#listed = listed))),
+    )
+    changes$.pipe(takeUntil(closed$)).subscribe(() => this.#update())
+  }
+
+  get live(): ReadonlyMap<PeerName, Holder> {
+    return this.#live.value
+  }
+
+  /** The newcomers that have asked this node. Of two newcomers, the later one thus learns of the earlier one. */
+  get newcomers(): Holder[] {
+    return [...this.#newcomers].flatMap(([name, { id, hasAsked }]) => (hasAsked ? { name, id } : []))
+  }
+
+  /** Not before a holder has answered, or a process in a crash loop that never connects would make all others wait. */
+  publish(): void {
+    this.space.set(idKey, this.ownId)
+  }
+
+  withdraw(): void {
+    this.space.delete(idKey)
+  }
+
+  /**
+   * One of two partners, in turn. They stay the same, so that a node at rest needs few connections. Each is the next holder in a ring, so
+   * an entry reaches all holders. The second ring has another order, which shortens the way.
+   */
+  partner(turn: number): Holder | undefined {
+    const rankOf = (id: number): number => (turn % 2 === 0 ? id : mixed(id))
+    const distance = ({ id }: Holder): number => (rankOf(id) - rankOf(this.ownId)) >>> 0
+    return [...this.live.values()].reduce<Holder | undefined>(
+      (a, b) => (a && distance(a) < distance(b) ? a : b),
+      undefined,
+    )
+  }
+
+  /** @param hasAsked `false` if another holder has named the newcomer. */
+  welcome({ name, id }: Holder, hasAsked: boolean): void {
+    if (id === this.ownId || (!hasAsked && this.live.has(name))) return
+    const newcomer = { id, hasAsked }
+    this.#newcomers.set(name, newcomer)
+    if (this.live.get(name)?.id !== id) this.#update()
+    const end$ = timer(newcomerMs, this.space.scheduler).pipe(takeUntil(this.closed$))
+    end$.subscribe(() => this.#newcomers.get(name) === newcomer && this.#newcomers.delete(name) && this.#update())
+  }
+
+  /** Runs work for each present and future holder. */
+  each$<T>(work: (holder: Holder) => Observable<T>): Observable<T> {
+    return defer(() => merge(this.#arrivals, this.live.values())).pipe(
+      mergeMap((holder) => this.#persist$(holder, work)),
+    )
+  }
+
+  /**
+   * Asks each holder that is not in `answered` yet, and completes when all live holders are. A holder that goes without an answer may
+   * have handed its entries to one that has answered, so then all are asked again.
+   */
+  askAll$<T>(ask: (holder: Holder) => Observable<T>, answered = new Set<Holder>()): Observable<T> {
+    return defer(() => {
+      const open = [...this.live.values()].filter((holder) => !answered.has(holder))
+      if (open.length === 0) return EMPTY
+      const asking = (holder: Holder): Observable<T> => ask(holder).pipe(tap({ complete: () => answered.add(holder) }))
+      const complete = (): void => (open.every((holder) => answered.has(holder)) ? undefined : answered.clear())
+      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking))).pipe(tap({ complete }))
+      return concat(round$, this.askAll$(ask, answered))
+    })
+  }
+
+  /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
+  #persist$<T>(holder: Holder, work: (holder: Holder) => Observable<T>): Observable<T> {
+    return defer(() => work(holder)).pipe(
+      retry({ delay: (_, count) => timer(retryDelayMs(count), this.space.scheduler) }),
+      takeUntil(this.#live.pipe(filter(() => this.live.get(holder.name) !== holder))),
+    )
+  }
+
+  #update(): void {
+    const [before, live] = [this.live, new Map<PeerName, Holder>()]
+    for (const name of new Set([...this.#listed.keys(), ...this.#newcomers.keys()])) {
+      const [id, known] = [this.#newcomers.get(name)?.id ?? this.#listed.get(name), before.get(name)]
+      if (typeof id === 'number' && id !== this.ownId) live.set(name, known?.id === id ? known : { name, id })
+    }
+    const arrived = [...live.values()].filter((holder) => before.get(holder.name) !== holder)
+    if (arrived.length > 0 || live.size < before.size) this.#live.next(live)
+    for (const holder of arrived) this.#arrivals.next(holder)
+  }
+}
