@@ -57,12 +57,12 @@ export async function checkMissingPeers() {
   const expected = {
     core: /^loads/,
     next: /^loads/,
-    opentelemetry: /^loads/,
     inspector: missing('prom-client'),
     nestjs: missing('@nestjs/common'),
     'nestjs/inspector': missing('(@nestjs/|prom-client)'),
     'nestjs/microservices': missing('@nestjs/'),
     'nestjs/socket.io': missing('socket.io'),
+    opentelemetry: missing('@opentelemetry/api'),
     'socket.io': missing('socket.io-adapter'),
   }
   copyPrograms(project)

@@ -31,6 +31,12 @@ const peerDependencies = {
     version: 'in the major version of @nestjs/core',
     install: '@nestjs/platform-socket.io @nestjs/websockets',
   },
+  '@opentelemetry/api': {
+    entryPoint: 'opentelemetry',
+    version: '1.3 or later',
+    marker: 'metrics',
+    install: '@opentelemetry/api@latest',
+  },
   'prom-client': {
     entryPoint: 'inspector',
     version: '15 or later',

@@ -6,7 +6,13 @@
  */
 
 export { GossipModule, GossipTestingModule } from './gossip.module.js'
-export type { GossipFeatureOptions, GossipModuleAsyncOptions, GossipModuleOptions, ShutdownOptions } from './options.js'
+export type {
+  GossipFeatureOptions,
+  GossipModuleAsyncOptions,
+  GossipModuleOptions,
+  ModuleMessagesOptions,
+  ShutdownOptions,
+} from './options.js'
 export { GossipService, JobsService, MessagesService, PresenceService } from './services.js'
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate, ScheduledJob } from './handlers.js'

@@ -3,7 +3,7 @@ import { ConfigError, type GossipEnvironment, type GossipOptions, type Schema } 
 import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptionNames } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
-import type { MessagesOptions } from '../../messages/index.js'
+import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
@@ -30,10 +30,16 @@ export interface ShutdownOptions {
   readonly eventStreamsMs?: number | undefined
 }
 
+/** The options of `createMessages`, and a wrapper for its result. */
+export interface ModuleMessagesOptions extends Omit<MessagesOptions, 'namespace'> {
+  /** Returns the messages to use in place of the given ones, as `withTracing` of `grapevine-rx/opentelemetry` does. */
+  readonly wrap?: ((messages: Messages) => Messages) | undefined
+}
+
 /** The options of the parts around the node. */
 export interface GossipFeatureOptions {
-  /** The options of `createMessages`, for `MessagesService`. */
-  readonly messages?: Omit<MessagesOptions, 'startup'> | undefined
+  /** The options of `createMessages`, for `MessagesService`. All but `schema` apply to the microservice transport, too. */
+  readonly messages?: ModuleMessagesOptions | undefined
   /** The options of `createPresence`, for `PresenceService`. */
   readonly presence?: PresenceOptions | undefined
   /** The options of `createJobs`, for `JobsService` and `@ScheduledJob`. */

@@ -1,5 +1,5 @@
 /**
- * The metrics of a node through OpenTelemetry: `grapevine-rx/opentelemetry`. They are those of `grapevine-rx/inspector`.
+ * Metrics and traces through OpenTelemetry: `grapevine-rx/opentelemetry`. The metrics are those of `grapevine-rx/inspector`.
  *
  * @see docs/guides/operations.md
  * @module
@@ -8,6 +8,8 @@ import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/
 import type { Gossip } from '../../index.js'
 import type { Metric } from '../metrics/metric.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
+
+export { withTracing } from './tracing.js'
 
 /**
  * Reports the metrics of a node to a meter until the node stops. Returns a function that ends it earlier.

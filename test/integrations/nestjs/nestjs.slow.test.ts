@@ -130,17 +130,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     ])
   })
 
-  it('carries calls of ClientProxy with streamed answers, cancellation, pipes, guards, interceptors and exceptions', async () => {
-    const internalError = [{ error: { status: 'error', message: 'Internal server error' } }]
+  it('carries calls of ClientProxy with their context, exceptions and cancellation, but not those for another transport', async () => {
     expect(await observe('calls')).toMatchObject({
-      sum: [6],
-      nothing: [null],
       context: [[7, 'context', 'caller']],
       partial: [1, 2, { error: { code: 'SOLD_OUT', sku: 'tea' } }],
-      bug: internalError,
-      brokenFilter: internalError,
-      admin: [{ wrapped: { type: 'Buffer', data: [7] } }],
-      guest: [{ error: { message: 'Forbidden resource' } }],
       ticks: [0, 1, 2],
       cancelled: ['Observable', 'signal'],
       foreign: [{ error: { code: 'NO_HANDLER' } }],
@@ -156,8 +149,19 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
-  it('gives an event of emit once to each process that has a handler for it', async () => {
-    expect(await observe('eventForAll')).toEqual(['one: open: intercepted milk', 'two: open: intercepted milk'])
+  it('runs a handler outside the context of any caller, and each caller in its own', async () => {
+    expect(await observe('contexts')).toEqual([
+      ['none', 'ada'],
+      ['none', 'bob'],
+    ])
+  })
+
+  it('lets a call wait for a handler with wildcards that starts later', async () => {
+    expect(await observe('callBeforeWildcard')).toEqual(['late: open'])
+  })
+
+  it('keeps the events of a queue for its next replica, while one drains and the other has crashed', async () => {
+    expect(await observe('queueDuringDeploy')).toEqual(['next: 1', 'next: 2', 'next: 3'])
   })
 
   it('finishes a running call before onModuleDestroy, while new calls go to another process', async () => {

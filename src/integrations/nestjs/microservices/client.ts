@@ -1,59 +1,164 @@
-import { Inject, Injectable } from '@nestjs/common'
+import { Inject, Injectable, Logger } from '@nestjs/common'
 import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microservices'
-import { GossipService, MessagesService } from '../services.js'
-import { callTopic, eventTopic, type Reply } from './wire.js'
+import {
+  distinctUntilChanged,
+  filter,
+  firstValueFrom,
+  from,
+  map,
+  type Observable,
+  startWith,
+  switchMap,
+  take,
+  throwError,
+  timeout,
+} from 'rxjs'
+import { LifecycleError } from '../../../index.js'
+import { messageOf } from '../../../lib/show.js'
+import { type Messages, RequestError } from '../../../messages/index.js'
+import { type GossipFeatureOptions, optionsToken } from '../options.js'
+import { GossipService } from '../services.js'
+import { type GossipStatus, type Link, linkOf, type Packet, queueTopic, rpcErrorCode } from './link.js'
 
 type Pattern = Parameters<ClientProxy['normalizePattern']>[0]
+
+/** A packet that is ready to leave. */
+interface Outgoing {
+  readonly subject: string
+  readonly json: string
+  readonly headers: Record<string, string> | undefined
+}
+
+/** As long as a call waits for a handler. */
+const connectTimeoutMs = 10_000
 
 /**
  * Nest's `ClientProxy` over the cluster. List it in the `providers` of a module.
  *
  * `send` calls the least busy process with a `@MessagePattern` for the pattern, which may be this one. It errors with what the handler
  * has thrown, as Nest's exception filters shape it, or with a `RequestError` of `grapevine-rx/messages`. `emit` reaches every process
- * with an `@EventPattern` for it.
+ * with a handler for the pattern, but only one process of each queue.
  *
  * @example
  * constructor(private readonly client: GossipClient) {}
  * price(sku: string) { return this.client.send<number>('price', sku) }
  */
 @Injectable()
-export class GossipClient extends ClientProxy {
-  constructor(
-    @Inject(GossipService) private readonly gossip: GossipService,
-    @Inject(MessagesService) private readonly messages: MessagesService,
-  ) {
+export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, GossipStatus> {
+  readonly #logger = new Logger(GossipClient.name)
+  readonly #link: Link
+  readonly #openCalls = new Set<(packet: WritePacket) => void>()
+  #connected: Promise<void> | undefined
+
+  constructor(@Inject(GossipService) gossip: GossipService, @Inject(optionsToken) options: GossipFeatureOptions) {
     super()
+    this.#link = linkOf(gossip, options)
+    gossip.status$.subscribe({ complete: () => this._status$.next('disconnected') })
   }
 
-  /** Resolves at once: the connections belong to the node. */
+  /** Resolves when the node has joined its cluster. Rejects with a `LifecycleError` after 10 s. `send` and `emit` call it. */
   connect(): Promise<void> {
-    return Promise.resolve()
+    return (this.#connected ??= this.#connect())
   }
 
-  /** Does nothing: the connections belong to the node. */
+  /** Ends the open calls with an error. A later `send` or `emit` connects again. */
   close(): void {
-    // Calls stay possible while the application shuts down.
+    this.#connected = undefined
+    for (const callback of [...this.#openCalls]) callback({ err: new Error('Connection closed') })
+    this._status$.next('disconnected')
   }
 
-  /** Returns the `MessagesService`. */
+  /** Calls back each time that `status` emits this value. */
+  override on(event: GossipStatus, callback: () => void): void {
+    this.status.pipe(filter((status) => status === event)).subscribe(() => callback())
+  }
+
+  /** Returns the messages of the transport, for example to follow their `lost$`. */
   // eslint-disable-next-line @typescript-eslint/no-unnecessary-type-parameters -- Nest's signature
-  unwrap<T = MessagesService>(): T {
-    return this.messages as T
+  unwrap<T = Messages>(): T {
+    return this.#link.messages as T
   }
 
-  protected publish({ pattern, data }: ReadPacket<unknown>, callback: (packet: WritePacket) => void): () => void {
-    const call = this.messages.streamAny<Reply>(callTopic(this.normalizePattern(pattern as Pattern)), data).subscribe({
+  protected publish(packet: ReadPacket<unknown>, callback: (packet: WritePacket) => void): () => void {
+    const call = this.#call$(this.#encode(packet)).subscribe({
       next: callback,
-      error: (err: unknown) => callback({ err }),
+      error: (error: unknown) => callback({ err: rpcErrorOf(error) ?? error }),
       complete: () => callback({ isDisposed: true }),
     })
+    this.#openCalls.add(callback)
+    call.add(() => this.#openCalls.delete(callback))
     return () => call.unsubscribe()
   }
 
-  protected dispatchEvent<T>({ pattern, data }: ReadPacket<unknown>): Promise<T> {
-    const topic = eventTopic(this.normalizePattern(pattern as Pattern))
-    this.messages.broadcast(topic, data)
-    this.messages.send(this.gossip.name, topic, data)
+  /** Like Nest's own clients, this does not wait for the handlers. */
+  protected dispatchEvent<T>(packet: ReadPacket<unknown>): Promise<T> {
+    const { messages, routes } = this.#link
+    const { subject, json, headers } = this.#encode(packet)
+    const log = (problem: string): void => this.#logger.error(`${problem}. Event pattern: ${subject}`)
+    const error = (cause: unknown): void => log(`A queue may have missed an event: ${messageOf(cause)}`)
+    const matching = routes.matching(subject)
+    if (matching.length === 0) log('There is no matching event handler defined in the cluster')
+    const broadcasts = new Set(matching.length === 0 ? [subject] : []) // gossip may not show a new handler yet
+    const queues = new Set<string>()
+    for (const { pattern, queue } of matching) {
+      if (queue === undefined) broadcasts.add(pattern)
+      else queues.add(queueTopic(pattern, queue))
+    }
+    for (const topic of broadcasts) messages.broadcast(topic, json, { headers, includeSelf: true })
+    for (const topic of queues) messages.requestAny(topic, json, { headers }).subscribe({ error })
     return Promise.resolve(undefined as T)
   }
+
+  async #connect(): Promise<void> {
+    const { messages, scheduler } = this.#link
+    try {
+      await firstValueFrom(
+        from(messages.ready()).pipe(timeout({ first: connectTimeoutMs, scheduler, with: notJoined$ })),
+        { defaultValue: undefined },
+      )
+      this._status$.next('connected')
+    } catch (cause) {
+      this.#connected = undefined
+      this.#logger.error(messageOf(cause)) // few callers of `emit` subscribe to its errors
+      throw cause
+    }
+  }
+
+  #encode({ pattern, data, metadata }: ReadPacket<unknown>): Outgoing {
+    const subject = this.normalizePattern(pattern as Pattern)
+    return { subject, json: JSON.stringify({ pattern: subject, data } satisfies Packet), headers: metadata }
+  }
+
+  /**
+   * Until a handler is known, the call waits for one with the exact pattern, and moves when one with wildcards appears. It cannot run
+   * twice, because a process publishes its route before it answers.
+   */
+  #call$({ subject, json, headers }: Outgoing): Observable<WritePacket> {
+    const { messages, routes } = this.#link
+    const findTopic = (): string | undefined => routes.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
+    const replies$ = (topic: string): Observable<WritePacket> =>
+      messages.streamAny<string>(topic, json, { headers }).pipe(map((reply) => JSON.parse(reply) as WritePacket))
+    const topic = findTopic()
+    if (topic !== undefined) return replies$(topic)
+    return routes.changes$.pipe(
+      map(findTopic),
+      filter((found) => found !== undefined),
+      take(1),
+      startWith(subject),
+      distinctUntilChanged(),
+      switchMap(replies$),
+    )
+  }
 }
+
+const notJoined$ = (): Observable<never> =>
+  throwError(
+    () =>
+      new LifecycleError(`the node has not joined its cluster within ${connectTimeoutMs / 1000} s: check its seeds`),
+  )
+
+/** What the exception filters of the handler's process have made of its error. */
+const rpcErrorOf = (error: unknown): unknown =>
+  error instanceof RequestError && error.cause?.code === rpcErrorCode
+    ? JSON.parse(error.cause.data as string)
+    : undefined

@@ -5,4 +5,5 @@
  * @module
  */
 export { GossipClient } from './client.js'
-export { GossipContext, gossipTransport } from './server.js'
+export type { GossipStatus } from './link.js'
+export { GossipContext, gossipTransport, type GossipTransportOptions } from './server.js'

@@ -1,19 +1,17 @@
 import { gate, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
 import {
   type CallHandler,
-  Catch,
   Controller,
   type ExecutionContext,
   Inject,
   ParseIntPipe,
-  UseFilters,
-  UseGuards,
   UseInterceptors,
 } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { Ctx, EventPattern, MessagePattern, Payload, RpcException, Transport } from '@nestjs/microservices'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Gossip } from 'grapevine-rx'
-import { GossipService, MessagesService } from 'grapevine-rx/nestjs'
+import { GossipService } from 'grapevine-rx/nestjs'
 import { GossipClient, type GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { concat, filter, finalize, firstValueFrom, interval, map, type Observable, of, take, throwError } from 'rxjs'
 
@@ -21,15 +19,8 @@ const wrapping = {
   intercept: (_: ExecutionContext, next: CallHandler) =>
     next.handle().pipe(map((value: unknown) => ({ wrapped: value }))),
 }
-const onlyAdmin = { canActivate: (context: ExecutionContext) => context.switchToRpc().getData() === 'admin' }
 
-@Catch()
-class BrokenFilter {
-  catch(): never {
-    throw new Error('the filter is broken')
-  }
-}
-
+const tenant = new AsyncLocalStorage<string>()
 const events: string[] = []
 const cancelled: string[] = []
 let slow = gate()
@@ -49,16 +40,6 @@ class Handlers {
     this.#database = 'closed'
   }
 
-  @MessagePattern({ cmd: 'sum', version: 1 })
-  sum(numbers: number[]): number {
-    return numbers.reduce((a, b) => a + b)
-  }
-
-  @MessagePattern('nothing')
-  async nothing(): Promise<void> {
-    await Promise.resolve()
-  }
-
   @MessagePattern('context')
   context(@Payload(ParseIntPipe) value: number, @Ctx() context: GossipContext): unknown[] {
     return [value, context.getPattern(), context.getPeer()]
@@ -72,24 +53,6 @@ class Handlers {
     )
   }
 
-  @MessagePattern('bug')
-  bug(): never {
-    throw new Error('a secret')
-  }
-
-  @MessagePattern('broken filter')
-  @UseFilters(BrokenFilter)
-  brokenFilter(): never {
-    throw new Error('a secret')
-  }
-
-  @MessagePattern('guarded')
-  @UseGuards(onlyAdmin)
-  @UseInterceptors(wrapping)
-  guarded(): Buffer {
-    return Buffer.of(7)
-  }
-
   @MessagePattern('ticks')
   ticks(@Payload() _: unknown, @Ctx() context: GossipContext): Observable<number> {
     context.getSignal()?.addEventListener('abort', () => cancelled.push('signal'))
@@ -99,6 +62,21 @@ class Handlers {
   @MessagePattern('only for NATS', Transport.NATS)
   onlyForNats(): string {
     return 'wrong'
+  }
+
+  @MessagePattern('zone.*')
+  zone(): string {
+    return this.who()
+  }
+
+  @MessagePattern('tenant')
+  tenant(): string {
+    return tenant.getStore() ?? 'none'
+  }
+
+  @EventPattern('invoice', { queue: 'billing' })
+  invoice(id: number): void {
+    events.push(`${this.gossip.name}: ${id}`)
   }
 
   @MessagePattern('who')
@@ -138,9 +116,10 @@ const startService = async (seed: Gossip, name: string) => {
 const startCaller = async (seed: Gossip, peers: number) => {
   const module = moduleOf({ imports: [nodeBeside(seed, 'caller')], providers: [GossipClient] })
   const app = await NestFactory.createApplicationContext(module, quiet)
-  const messages = app.get<MessagesService>(MessagesService)
+  const client = app.get(GossipClient)
+  const messages = client.unwrap()
   await firstValueFrom(messages.peers$.pipe(filter(({ size }) => size === peers)))
-  return { app, messages, client: app.get(GossipClient) }
+  return { app, messages, client }
 }
 
 export const calls = async () => {
@@ -148,16 +127,10 @@ export const calls = async () => {
   const service = await startService(seed, 'service')
   const { app, client, messages } = await startCaller(seed, 1)
   const call = (pattern: unknown, data: unknown = {}) => outcomeOf(client.send(pattern, data))
-  const foreign$ = messages.stream('service', 'grapevine-rx/nestjs/call/only for NATS')
+  const foreign$ = messages.stream('service', 'only for NATS')
   const result = {
-    sum: await call({ version: 1, cmd: 'sum' }, [1, 2, 3]),
-    nothing: await call('nothing'),
     context: await call('context', '7'),
     partial: await call('partial'),
-    bug: await call('bug'),
-    brokenFilter: await call('broken filter'),
-    admin: await call('guarded', 'admin'),
-    guest: await call('guarded', 'guest'),
     ticks: await outcomeOf(client.send('ticks', {}).pipe(take(3))),
     foreign: await outcomeOf(foreign$),
   }
@@ -176,7 +149,10 @@ export const hybridStart = async () => {
   const caller = await startCaller(seed, 1)
   await outcomeOf(caller.client.emit('ordered', 'tea'))
   const who = outcomeOf(caller.client.send('who', {}))
-  app.get<MessagesService>(MessagesService).answer('ping', () => 'pong')
+  app
+    .get(GossipClient)
+    .unwrap()
+    .answer('ping', () => 'pong')
   await outcomeOf(caller.messages.request('hybrid', 'ping'))
   await app.init()
   app.get(GossipClient).emit('ordered', 'from itself')
@@ -186,17 +162,44 @@ export const hybridStart = async () => {
   return result
 }
 
-export const eventForAll = async () => {
+export const contexts = async () => {
   const seed = await startSeed()
-  const services = [await startService(seed, 'one'), await startService(seed, 'two')]
-  const { app, client } = await startCaller(seed, 2)
-  await outcomeOf(client.emit('ordered', 'milk'))
-  const handled = () => events.filter((event) => event.endsWith('intercepted milk'))
-  await until(() => handled().length >= 2)
-  await Promise.all([app.close(), ...services.map((service) => service.close()), seed.leave()])
-  const result = handled().sort()
-  events.length = 0
+  const service = await startService(seed, 'service')
+  const client = service.get(GossipClient)
+  const call = (name: string) =>
+    tenant.run(name, () =>
+      firstValueFrom(client.send<string>('tenant', {}).pipe(map((seen) => [seen, tenant.getStore()]))),
+    )
+  const stores = await Promise.all(['ada', 'bob'].map(call))
+  await Promise.all([service.close(), seed.leave()])
+  return stores
+}
+
+export const callBeforeWildcard = async () => {
+  const seed = await startSeed()
+  const { app, client } = await startCaller(seed, 0)
+  await client.connect()
+  const answer = outcomeOf(client.send('zone.eu', {}))
+  const service = await startService(seed, 'late')
+  const result = await answer
+  await Promise.all([app.close(), service.close(), seed.leave()])
   return result
+}
+
+export const queueDuringDeploy = async () => {
+  const seed = await startSeed()
+  const [old, crashing] = [await startService(seed, 'old'), await startService(seed, 'crashing')]
+  const { app, client } = await startCaller(seed, 2)
+  await old.get<GossipService>(GossipService).drain()
+  await crashing.get<GossipService>(GossipService).stop()
+  const caller = app.get<GossipService>(GossipService)
+  await until(() => caller.peers.get('old')?.isDraining === true && caller.peers.get('crashing')?.status === 'failed')
+  for (const id of [1, 2, 3]) await outcomeOf(client.emit('invoice', id))
+  await old.close()
+  const next = await startService(seed, 'next')
+  await until(() => events.length === 3)
+  await Promise.all([app.close(), crashing.close(), next.close(), seed.leave()])
+  return events.splice(0).sort()
 }
 
 export const callsDuringShutdown = async () => {

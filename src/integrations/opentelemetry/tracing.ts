@@ -1,0 +1,192 @@
+import {
+  type Attributes,
+  context,
+  type Context,
+  propagation,
+  ROOT_CONTEXT,
+  type Span,
+  SpanKind,
+  SpanStatusCode,
+  trace,
+  type Tracer,
+} from '@opentelemetry/api'
+import { defer, isObservable, type MonoTypeOperatorFunction, Observable, tap } from 'rxjs'
+import { messageOf } from '../../lib/show.js'
+import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../messages/index.js'
+
+const system = 'grapevine-rx'
+
+/**
+ * The same messages, with a span on both sides of each request, stream and message. The headers carry the context in the format of
+ * your SDK's propagator, by default W3C Trace Context. Handlers and subscribers run in the context of their span.
+ *
+ * A request or a stream checks its arguments when it is subscribed, so a `ValueError` arrives as the error of the Observable.
+ *
+ * @see docs/guides/operations.md
+ * @example
+ * const messages = withTracing(createMessages(gossip))
+ * GossipModule.forRoot({ cluster: 'orders', messages: { wrap: withTracing } })
+ */
+export function withTracing<M extends Pick<Messages, 'gaps$'>>(
+  messages: M,
+  tracer: Tracer = trace.getTracer(system),
+): M {
+  const inner = messages as unknown as Messages // the types of topics are the caller's concern
+  const start = (kind: SpanKind, topic: string, peer: unknown, parent = context.active()): Traced => {
+    const [name, attributes] = describe(kind, topic)
+    if (typeof peer === 'string') attributes['grapevine.peer'] = peer
+    const span = tracer.startSpan(name, { kind, attributes }, parent)
+    return { span, context: trace.setSpan(parent, span) }
+  }
+  const send = <O extends SendOptions, R>(
+    topic: string,
+    peer: unknown,
+    options: O | undefined,
+    action: (options: O) => R,
+  ): R => {
+    const traced = start(SpanKind.PRODUCER, topic, peer)
+    return run(traced, () => action(withContext(options, traced)))
+  }
+  const call$ = <O extends SendOptions, A>(
+    topic: string,
+    peer: unknown,
+    options: O | undefined,
+    call: (options: O) => Observable<A>,
+  ): Observable<A> =>
+    defer(() => {
+      const traced = start(SpanKind.CLIENT, topic, peer)
+      return defer(() => call(withContext(options, traced))).pipe(ending(traced.span))
+    })
+  const handle =
+    <Q, R>(topic: string, handler: (value: Q, caller: Caller) => R) =>
+    (value: Q, caller: Caller): R => {
+      const traced = start(SpanKind.SERVER, topic, caller.peer, parentOf(caller))
+      // The result of a call that has ended early never gets a subscriber.
+      caller.signal.addEventListener('abort', () => end(traced.span))
+      return run(traced, () => handler(value, caller))
+    }
+  const consume$ = <T>(topic: string): Observable<ReceivedMessage<T>> => {
+    const messages$ = inner.of$<T>(topic)
+    return new Observable((subscriber) =>
+      messages$.subscribe({
+        next: (message) =>
+          run(start(SpanKind.CONSUMER, topic, message.peer, parentOf(message)), () => subscriber.next(message)),
+        error: (error: unknown) => subscriber.error(error),
+        complete: () => subscriber.complete(),
+      }),
+    )
+  }
+  const outer: Messages = {
+    ...inner,
+    of$: consume$,
+    send: (peer, topic, value, options) =>
+      send(topic, peer, options, (traced) => inner.send(peer, topic, value, traced)),
+    sendPaced: (peer, topic, value, options) =>
+      send(topic, peer, options, (traced) => inner.sendPaced(peer, topic, value, traced)),
+    broadcast: (topic, value, options) =>
+      send(topic, undefined, options, (traced) => inner.broadcast(topic, value, traced)),
+    broadcastPaced: (topic, value, options) =>
+      send(topic, undefined, options, (traced) => inner.broadcastPaced(topic, value, traced)),
+    request: (peer, topic, value, options) =>
+      call$(topic, peer, options, (traced) => inner.request(peer, topic, value, traced)),
+    requestAny: (topic, value, options) =>
+      call$(topic, undefined, options, (traced) => inner.requestAny(topic, value, traced)),
+    stream: (peer, topic, value, options) =>
+      call$(topic, peer, options, (traced) => inner.stream(peer, topic, value, traced)),
+    streamAny: (topic, value, options) =>
+      call$(topic, undefined, options, (traced) => inner.streamAny(topic, value, traced)),
+    answer: (topic, handler) => inner.answer(topic, handle(topic, handler)),
+    answerStream: (topic, handler) => inner.answerStream(topic, handle(topic, handler)),
+  }
+  return outer as unknown as M
+}
+
+/** A span, and the context in which it is the active one. */
+interface Traced {
+  readonly span: Span
+  readonly context: Context
+}
+
+/** Names and attributes follow the semantic conventions for RPC and for messaging. */
+const operations: Partial<Record<SpanKind, string>> = { [SpanKind.PRODUCER]: 'send', [SpanKind.CONSUMER]: 'process' }
+
+const describe = (kind: SpanKind, topic: string): [name: string, attributes: Attributes] => {
+  const operation = operations[kind]
+  if (operation === undefined) return [topic, { 'rpc.system': system, 'rpc.method': topic }]
+  return [
+    `${operation} ${topic}`,
+    { 'messaging.system': system, 'messaging.operation.name': operation, 'messaging.destination.name': topic },
+  ]
+}
+
+const withContext = <O extends SendOptions>(options: O | undefined, traced: Traced): O => {
+  const headers = { ...options?.headers }
+  propagation.inject(traced.context, headers)
+  return { ...options, headers } as O
+}
+
+const parentOf = ({ headers = {} }: SendOptions): Context => propagation.extract(ROOT_CONTEXT, headers)
+
+/** The SDK logs an error for a span that ends twice. */
+const end = (span: Span): void => {
+  if (span.isRecording()) span.end()
+}
+
+const fail = (span: Span, error: unknown): void => {
+  if (!span.isRecording()) return
+  const { code, name = 'Error' } = Object(error) as { code?: unknown; name?: unknown }
+  span.recordException(error instanceof Error ? error : messageOf(error))
+  span.setAttribute('error.type', String(typeof code === 'string' ? code : name))
+  span.setStatus({ code: SpanStatusCode.ERROR, message: messageOf(error) }).end()
+}
+
+const ending = <T>(span: Span): MonoTypeOperatorFunction<T> =>
+  tap({ error: (error: unknown) => fail(span, error), finalize: () => end(span) })
+
+/** Runs an action in the context of a span. The span ends with the result: at once, or with its promise, Observable or iterator. */
+const run = <R>(traced: Traced, action: () => R): R => {
+  try {
+    return follow(traced, context.with(traced.context, action)) as R
+  } catch (error) {
+    fail(traced.span, error)
+    throw error
+  }
+}
+
+const follow = (traced: Traced, result: unknown): unknown => {
+  const { span } = traced
+  if (typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function') {
+    return Promise.resolve(result).then(
+      (value) => follow(traced, value),
+      (error: unknown) => {
+        fail(span, error)
+        throw error
+      },
+    )
+  }
+  if (isObservable(result)) {
+    return new Observable((subscriber) =>
+      context.with(traced.context, () => result.pipe(ending(span)).subscribe(subscriber)),
+    )
+  }
+  if (Symbol.asyncIterator in Object(result)) return iterate(traced, result as AsyncIterable<unknown>)
+  end(span)
+  return result
+}
+
+/** A generator runs in the context of the caller of each `next`. */
+const iterate = (traced: Traced, values: AsyncIterable<unknown>): AsyncIterable<unknown> => {
+  const iterator = values[Symbol.asyncIterator]()
+  const next = async (): Promise<IteratorResult<unknown>> => {
+    try {
+      const step = await context.with(traced.context, () => iterator.next())
+      if (step.done === true) end(traced.span)
+      return step
+    } catch (error) {
+      fail(traced.span, error)
+      throw error
+    }
+  }
+  const stop = iterator.return?.bind(iterator)
+  return { [Symbol.asyncIterator]: () => ({ next, ...(stop && { return: context.bind(traced.context, stop) }) }) }
+}

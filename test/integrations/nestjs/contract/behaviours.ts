@@ -1,0 +1,225 @@
+// What a transport of NestJS does. Jest reads the expectations here, and `main.ts` observes them, because Jest cannot load NestJS 12.
+import type { ClientProxy } from '@nestjs/microservices'
+import { firstValueFrom, lastValueFrom, type Observable, take } from 'rxjs'
+
+export const transports = ['TCP', 'NATS', 'gossip'] as const
+export type TransportName = (typeof transports)[number]
+
+/** An application with the handlers of `handlers.ts`. */
+export interface Service {
+  readonly status: Observable<string>
+  readonly on: (event: string, callback: () => void) => unknown
+  readonly close: () => Promise<void>
+}
+
+/** A service and a client that work, and the means to start more. All of them end after the observation. */
+export interface Setup {
+  readonly service: Service
+  readonly client: ClientProxy
+  /** What the handlers of all services have noted, and the warnings and errors of all loggers. */
+  readonly noted: readonly unknown[]
+  readonly logged: readonly string[]
+  /** Resolves when `client` reaches it. With TCP, `client` still knows the first service only. */
+  readonly startService: (options: { readonly queue?: string; readonly isWorker?: boolean }) => Promise<Service>
+  /** A client of the latest service that has not connected yet. */
+  readonly newClient: () => Promise<ClientProxy>
+  /** All values of a stream, and its error. */
+  readonly outcomeOf: (stream$: Observable<unknown>) => Promise<unknown[]>
+  readonly until: (holds: () => boolean) => Promise<void>
+}
+
+interface Behaviour {
+  readonly observe: (setup: Setup) => Promise<unknown>
+  readonly expected: unknown
+  /** What single transports do instead. `null` if the transport lacks the feature. docs/guides/nestjs.md lists those of gossip. */
+  readonly except?: Partial<Record<TransportName, unknown>>
+}
+
+const sending =
+  (pattern: unknown, data: unknown = {}): Behaviour['observe'] =>
+  ({ client, outcomeOf }) =>
+    outcomeOf(client.send(pattern, data))
+
+/** What the handlers note, once they have noted `count` things. */
+const emitting =
+  (pattern: unknown, data: unknown, count = 1): Behaviour['observe'] =>
+  async ({ client, noted, until }) => {
+    client.emit(pattern, data)
+    await until(() => noted.length >= count)
+    return noted
+  }
+
+class Order {
+  readonly placedAt = new Date(0)
+  readonly note = undefined
+  readonly sizes = [NaN, undefined]
+  readonly tags = new Set(['gift'])
+  readonly label = Buffer.of(7)
+}
+
+const orderInJson = {
+  placedAt: '1970-01-01T00:00:00.000Z',
+  sizes: [null, null],
+  tags: {},
+  label: { type: 'Buffer', data: [7] },
+}
+const internalError = { error: { status: 'error', message: 'Internal server error' } }
+const noHandler = { error: { name: 'RequestError', code: 'NO_HANDLER' } }
+const numbers = (length: number): number[] => Array.from({ length }, (_, i) => i)
+
+export const behaviours: Readonly<Record<string, Behaviour>> = {
+  'matches a pattern that is an object, in any order of its keys': {
+    observe: sending({ version: 1, cmd: 'sum' }, [1, 2, 3]),
+    expected: [6],
+  },
+  'gives falsy responses to the caller': {
+    observe: sending('each', [0, '', false, null]),
+    expected: [0, '', false, null],
+  },
+  'completes without a value if the handler returns nothing': { observe: sending('nothing'), expected: [] },
+  'runs pipes': { observe: sending('number', '7'), expected: [7] },
+  'runs interceptors': { observe: sending('guarded', 'admin'), expected: [{ wrapped: 'welcome' }] },
+  'runs guards': {
+    observe: sending('guarded', 'guest'),
+    expected: [{ error: { status: 'error', message: 'Forbidden resource' } }],
+  },
+  'converts a payload as JSON does': { observe: emitting('note', new Order()), expected: [orderInJson] },
+  'converts a response as JSON does': {
+    observe: sending('receipt'),
+    expected: [{ paidAt: '1970-01-01T00:00:00.000Z' }],
+  },
+  'fails a call whose payload has no JSON': {
+    observe: sending('each', [1n]),
+    expected: [{ error: { name: 'TypeError' } }],
+  },
+  'fails a call whose response has no JSON': { observe: sending('bigint'), expected: [internalError] },
+  'gives the caller the earlier values, and then the object of an RpcException': {
+    observe: sending('partial', { code: 'SOLD_OUT', since: new Date(0), text: 'x'.repeat(20_000) }),
+    expected: [1, 2, { error: { code: 'SOLD_OUT', since: orderInJson.placedAt, text: 'x'.repeat(20_000) } }],
+  },
+  'gives the caller the text of an RpcException': {
+    observe: sending('partial', 'sold out'),
+    expected: [1, 2, { error: { status: 'error', message: 'sold out' } }],
+  },
+  'hides any other error': { observe: sending('bug'), expected: [internalError] },
+  'answers although an exception filter throws': { observe: sending('broken-filter'), expected: [internalError] },
+  'delivers a stream of 20,000 rows of 500 bytes': {
+    observe: async ({ client, outcomeOf }) => {
+      const rows = (await outcomeOf(client.send('rows', 20_000))) as { id: number }[]
+      return { count: rows.length, isInOrder: rows.every(({ id }, i) => id === i) }
+    },
+    expected: { count: 20_000, isInOrder: true },
+  },
+  'fails a call that has no handler, and lets an @EventPattern answer one': {
+    observe: (setup) => Promise.all([sending('unknown')(setup), sending('note')(setup)]),
+    expected: [[{ error: 'There is no matching message handler defined in the remote service.' }], []],
+    except: { NATS: [[{ error: { name: 'Error' } }], []], gossip: [[noHandler], [noHandler]] },
+  },
+  'fails the open calls of a client that closes, and connects again for the next one': {
+    observe: async ({ client, noted, outcomeOf, until }) => {
+      const open = outcomeOf(client.send('never', {}))
+      await until(() => noted.length > 0)
+      await client.close()
+      return [await open, await outcomeOf(client.send('each', [1]))]
+    },
+    expected: [[{ error: { name: 'Error' } }], [1]],
+  },
+  'gives an event to each @EventPattern, although one throws': {
+    observe: async (setup) => [...((await emitting('ordered', 'tea', 2)(setup)) as string[])].sort(),
+    expected: ['failing: tea', 'intercepted: tea'],
+  },
+  'gives an event to a @MessagePattern': { observe: emitting('mail', 'ada'), expected: ['mail: ada'] },
+  'logs an event that has no handler': {
+    observe: async (setup) => {
+      setup.client.emit('unknown', {})
+      await emitting('note', 'after')(setup)
+      return setup.logged.filter((line) => /no matching event handler.*pattern: unknown/.test(line)).length
+    },
+    expected: 1,
+    except: { NATS: 0 },
+  },
+  'delivers in order the events that follow connect()': {
+    observe: async ({ newClient, noted, until }) => {
+      const client = await newClient()
+      await client.connect()
+      for (const i of numbers(100)) client.emit('note', i)
+      await until(() => noted.length >= 100)
+      return noted
+    },
+    expected: numbers(100),
+  },
+  'answers after startAllMicroservices(), without listen() or init()': {
+    observe: async ({ service, startService, newClient, outcomeOf }) => {
+      await service.close()
+      await startService({ isWorker: true })
+      return outcomeOf((await newClient()).send('each', [1]))
+    },
+    expected: [1],
+  },
+  'carries the metadata of calls and events': {
+    observe: async (setup) => {
+      const { client, noted, outcomeOf } = setup
+      await outcomeOf(client.send('metadata', {}))
+      client.setOnDispatchHook((packet) => (packet.metadata = { tenant: 'acme' }))
+      await outcomeOf(client.send('metadata', {}))
+      await emitting('metadata', {}, 3)(setup)
+      return noted
+    },
+    expected: ['none', { tenant: 'acme' }, { tenant: 'acme' }],
+  },
+  'has a status and takes listeners on both sides': {
+    observe: async ({ service, client, outcomeOf }) => {
+      service.on('error', () => undefined)
+      client.on('error' as never, (() => undefined) as never)
+      return [await firstValueFrom(service.status), ...(await outcomeOf(client.status.pipe(take(1))))]
+    },
+    expected: ['connected', 'connected'],
+  },
+  'matches wildcards in events, and tells the handler the pattern of the sender': {
+    observe: async (setup) => {
+      for (const pattern of ['user.1.created', 'user.1.2.created', 'audit', 'audit.login.failed']) {
+        await lastValueFrom(setup.client.emit(pattern, {}), { defaultValue: undefined })
+      }
+      return emitting('note', 'end', 3)(setup)
+    },
+    expected: ['user.*.created: user.1.created', 'audit.>: audit.login.failed', 'end'],
+    except: { TCP: null },
+  },
+  'matches wildcards in calls, and prefers the exact pattern': {
+    observe: ({ client, outcomeOf }) =>
+      Promise.all(['time.eu', 'time.utc'].map((zone) => outcomeOf(client.send(zone, {})))),
+    expected: [['any zone'], ['UTC']],
+    except: { TCP: null },
+  },
+  'gives an event to each replica without a queue, and to one replica of each queue': {
+    observe: async ({ client, noted, startService, until }) => {
+      const queues = ['billing', 'billing', 'billing', 'mail', 'mail']
+      const replicas = await Promise.all([{}, ...queues.map((queue) => ({ queue }))].map(startService))
+      for (const i of numbers(60)) client.emit('work', i)
+      await until(() => noted.length >= 4 * 60)
+      await Promise.all(replicas.map((replica) => replica.close()))
+      const all = noted as { queue: string; replica: number }[]
+      return ['none', 'billing', 'mail'].map((queue) => {
+        const events = all.filter((event) => event.queue === queue)
+        return { queue, events: events.length, replicas: new Set(events.map(({ replica }) => replica)).size }
+      })
+    },
+    expected: [
+      { queue: 'none', events: 120, replicas: 2 },
+      { queue: 'billing', events: 60, replicas: 3 },
+      { queue: 'mail', events: 60, replicas: 2 },
+    ],
+    except: { TCP: null },
+  },
+  'lets a handler name its own queue': {
+    observe: async ({ client, noted, startService, until }) => {
+      const replica = await startService({})
+      for (const i of numbers(20)) client.emit('report', i)
+      await until(() => noted.length >= 20)
+      await replica.close()
+      return (noted as number[]).toSorted((a, b) => a - b)
+    },
+    expected: numbers(20),
+    except: { TCP: null },
+  },
+}

@@ -1,0 +1,126 @@
+// Observes the behaviours that `contract.slow.test.ts` names, on a real transport. The argument is the port of a NATS server.
+import { logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from '../scenarios/support.js'
+import type { ModuleMetadata } from '@nestjs/common'
+import { NestFactory } from '@nestjs/core'
+import { type ClientProxy, ClientProxyFactory, type MicroserviceOptions, Transport } from '@nestjs/microservices'
+import type { AddressInfo, Server } from 'node:net'
+import type { NatsConnection } from '@nats-io/transport-node'
+import { GossipService } from 'grapevine-rx/nestjs'
+import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { behaviours, type Service, type Setup, type TransportName } from './behaviours.js'
+import { Handlers, identity, noted } from './handlers.js'
+
+interface Started {
+  readonly unwrap: () => unknown
+  readonly get: (token: typeof GossipService) => GossipService
+}
+
+/** What differs between the transports. */
+interface Network {
+  readonly imports: (name: string) => NonNullable<ModuleMetadata['imports']>
+  readonly serverOptions: (queue: string | undefined) => object
+  /** Resolves when the clients that exist reach this service. */
+  readonly reach: (service: Started) => Promise<unknown>
+  readonly newClient: () => Promise<ClientProxy>
+}
+
+/** Ends the applications and clients of an observation. */
+const closers: (() => unknown)[] = []
+let lastId = 0
+
+const networks: Record<TransportName, () => Network | Promise<Network>> = {
+  TCP: () => {
+    const options = (port: number) => ({ transport: Transport.TCP, options: { host: '127.0.0.1', port } }) as const
+    let port = 0
+    return {
+      imports: () => [],
+      serverOptions: () => options(0),
+      reach: (service) => Promise.resolve(({ port } = (service.unwrap() as Server).address() as AddressInfo)),
+      newClient: () => Promise.resolve(ClientProxyFactory.create(options(port))),
+    }
+  },
+  NATS: () => {
+    const options = (queue?: string) =>
+      ({
+        transport: Transport.NATS,
+        options: { servers: `127.0.0.1:${process.argv[2]}`, ...(queue && { queue }) },
+      }) as const
+    return {
+      imports: () => [],
+      serverOptions: options,
+      reach: (service) => (service.unwrap() as NatsConnection).flush(),
+      newClient: () => Promise.resolve(ClientProxyFactory.create(options())),
+    }
+  },
+  gossip: async () => {
+    const seed = await startSeed()
+    closers.push(() => seed.stop())
+    const knowing = [seed]
+    return {
+      imports: (name) => [nodeBeside(seed, name)],
+      serverOptions: (queue) => gossipTransport({ queue }),
+      reach: (service) => {
+        const { name } = service.get(GossipService)
+        return until(() => knowing.every(({ peers }) => peers.get(name)?.isReady === true))
+      },
+      newClient: async () => {
+        const module = moduleOf({ imports: [nodeBeside(seed, `client-${++lastId}`)], providers: [GossipClient] })
+        const app = await NestFactory.createApplicationContext(module, quiet)
+        closers.push(() => app.close())
+        knowing.push(app.get(GossipService))
+        return app.get(GossipClient)
+      },
+    }
+  },
+}
+
+const startService = async (
+  network: Network,
+  { queue, isWorker }: Parameters<Setup['startService']>[0],
+): Promise<Service> => {
+  const replica = ++lastId
+  const providers = [{ provide: identity, useValue: { replica, queue: queue ?? 'none' } }]
+  const module = moduleOf({ imports: network.imports(`service-${replica}`), controllers: [Handlers], providers })
+  const options = network.serverOptions(queue) as MicroserviceOptions
+  const worker = isWorker === true ? await NestFactory.create(module, quiet) : undefined
+  const service =
+    worker?.connectMicroservice(options) ?? (await NestFactory.createMicroservice(module, { ...options, ...quiet }))
+  await (worker?.startAllMicroservices() ?? service.listen())
+  await network.reach(service)
+  let closed: Promise<void> | undefined
+  const close = (): Promise<void> => (closed ??= (worker ?? service).close())
+  closers.push(close)
+  return { status: service.status, on: (event, callback) => service.on(event, callback), close }
+}
+
+const observe = async (transport: TransportName, title: string): Promise<unknown> => {
+  const network = await networks[transport]()
+  const newClient = async (): Promise<ClientProxy> => {
+    const client = await network.newClient()
+    closers.push(() => client.close())
+    return client
+  }
+  try {
+    const service = await startService(network, {})
+    const client = await newClient()
+    await client.connect()
+    const more = { startService: startService.bind(undefined, network), newClient }
+    return plain(await behaviours[title]?.observe({ service, client, noted, logged, outcomeOf, until, ...more }))
+  } finally {
+    await Promise.all(closers.splice(0).map((close) => close()))
+    noted.length = logged.length = 0
+  }
+}
+
+/** The name and the code of each error take its place, because the texts are no part of the contract. */
+const plain = (value: unknown): unknown => {
+  if (value instanceof Error) return { name: value.name, ...('code' in value && { code: value.code }) }
+  if (Array.isArray(value)) return value.map(plain)
+  if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, plain(part)]))
+}
+
+process.on('message', ([transport, title]: [TransportName, string]) => {
+  void observe(transport, title).then((observed) => process.send?.([observed]))
+})
+process.on('disconnect', () => process.exit())

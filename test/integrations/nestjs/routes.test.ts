@@ -1,0 +1,45 @@
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { type Route, Routes } from '../../../src/integrations/nestjs/microservices/routes.js'
+
+const twoNodes = (...published: Route[]) => {
+  const cluster = new SimulatedCluster()
+  const [caller, service] = cluster.startMany(['caller', 'service'])
+  const serviceRoutes = new Routes(service, service.namespace('routes'))
+  const withdrawals = published.map((route) => serviceRoutes.publish(route))
+  cluster.advanceBy(3000)
+  return { cluster, withdrawals, routes: new Routes(caller, caller.namespace('routes')) }
+}
+
+test.each([
+  ['a.*', ['a.b', 'a.*'], ['a', 'a.b.c', 'b.b']],
+  ['*.b.*', ['a.b.c'], ['a.b', 'a.c.c']],
+  ['a.>', ['a.b', 'a.b.c'], ['a', 'b.a']],
+  ['>', ['a', 'a.b'], []],
+  ['a*', ['a*'], ['ab']],
+  ['a.>.c', ['a.>.c'], ['a.b.c']],
+])('the pattern %s matches %j, and not %j', (pattern, matched, others) => {
+  const { routes } = twoNodes({ pattern, takesCalls: false })
+  expect([...matched, ...others].filter((subject) => routes.matching(subject).length === 1)).toEqual(matched)
+})
+
+test('a failed peer keeps its routes for events, but takes no calls', () => {
+  const { cluster, routes } = twoNodes(
+    { pattern: 'a.b', takesCalls: true },
+    { pattern: 'a.*', takesCalls: true, queue: 'mail' },
+  )
+  expect(routes.matching('a.b')).toHaveLength(2)
+  cluster.crash('service')
+  cluster.advanceBy(20_000)
+  expect(routes.matching('a.b')).toEqual([
+    { pattern: 'a.b', takesCalls: false },
+    { pattern: 'a.*', takesCalls: false, queue: 'mail' },
+  ])
+})
+
+test('a route ends when its process withdraws it', () => {
+  const { cluster, routes, withdrawals } = twoNodes({ pattern: 'a', takesCalls: true })
+  expect(routes.matching('a')).toHaveLength(1)
+  for (const withdraw of withdrawals) withdraw()
+  cluster.advanceBy(1000)
+  expect(routes.matching('a')).toEqual([])
+})
