@@ -40,7 +40,7 @@ export const run: Run = async ({ runs, quick }) => {
   ]
   stopProcesses()
   return paragraphs(
-    'Three processes on loopback, without encryption. One asks the other two in turn. Each value is an object with two fields. ' +
+    'Three processes on loopback. Only grapevine-rx encrypts. One asks the other two in turn. Each value is an object with two fields. ' +
       `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
     requestTable,
     streamTable,

@@ -30,7 +30,9 @@ const produce = async (count: number, emit: (value: unknown) => void): Promise<v
 }
 
 const ours: Start = async (name, ports) => {
-  const gossip = createGossip({ cluster: 'bench', name, seeds: ports.map((port) => `127.0.0.1:${port}`) })
+  const seeds = ports.map((port) => `127.0.0.1:${port}`)
+  const encryptionKeys = [Buffer.alloc(32, 'bench').toString('base64')]
+  const gossip = createGossip({ cluster: 'bench', name, seeds, encryptionKeys })
   messages = createMessages(gossip)
   await gossip.start()
   messages.answer('echo', (value) => value)

@@ -1,4 +1,4 @@
-import { AsyncSubject, firstValueFrom, type Observable, of, switchMap } from 'rxjs'
+import { AsyncSubject, firstValueFrom, type Observable, of, type Subscription, switchMap } from 'rxjs'
 import type { PeerName } from '../index.js'
 import type { MessagesContext } from './context.js'
 import { closed, full, type Outbox } from './delivery/outbox.js'
@@ -22,6 +22,7 @@ interface Post {
 export class Sending {
   readonly #early: Post[] = []
   readonly #opened = new AsyncSubject<void>()
+  readonly #statuses: Subscription
   #earlyBytes = 0
   #state: 'waiting' | 'open' | 'closed' = 'waiting'
   #published: number | null = 0
@@ -31,7 +32,7 @@ export class Sending {
     private readonly outbox: Outbox,
   ) {
     context.directory.publish(this.#published)
-    context.gossip.status$.subscribe(() => this.#publishBroadcasts())
+    this.#statuses = context.gossip.status$.subscribe(() => this.#publishBroadcasts())
   }
 
   /** Emits when the node has joined or closed. `undefined` if that has happened. */
@@ -77,6 +78,7 @@ export class Sending {
   }
 
   close(): void {
+    this.#statuses.unsubscribe()
     this.#leaveWaiting('closed', (post) => this.#lose(post, closed))
   }
 
@@ -102,8 +104,7 @@ export class Sending {
   #publishBroadcasts(): void {
     const { broadcasts } = this.outbox
     const number = broadcasts === 0 || this.context.gossip.status.kind === 'draining' ? broadcasts : null
-    if (number !== this.#published && this.#state !== 'closed')
-      this.context.directory.publish((this.#published = number))
+    if (number !== this.#published) this.context.directory.publish((this.#published = number))
   }
 
   #peersOf(target: Target, includeSelf = false): Iterable<PeerName> {

@@ -38,7 +38,7 @@ export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload 
     return binaries.marker
   }
   const value = original === undefined ? undefined : copyJson(original, maxDepth, detach)
-  return { body: { value, headers: headers && { ...headers } }, binaries }
+  return { body: headers === undefined ? { value } : { value, headers: { ...headers } }, binaries }
 }
 
 /** Replaces each marker in parsed JSON with the next binary part. */

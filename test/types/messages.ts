@@ -1,0 +1,43 @@
+// Compiled by `npm run typecheck`, never run: the schema or the type argument of messages types their topics.
+import { createGossip } from 'grapevine-rx'
+import { createMessages, type Messages } from 'grapevine-rx/messages'
+import * as t from 'io-ts'
+import type { Observable } from 'rxjs'
+import { z } from 'zod'
+import type { Equal, Expect } from './expect.js'
+
+interface Topics {
+  chat: string
+  reload: undefined
+  price: { request: string; response: number }
+  time: { request: undefined; response: number }
+}
+
+const gossip = createGossip({ cluster: 'shop', schema: { load: t.number } })
+
+export const untyped = createMessages(gossip)
+export const typed = createMessages<Topics>(gossip)
+export const checked = createMessages(gossip, {
+  schema: { chat: t.string, price: { request: z.string(), response: z.number() } },
+})
+
+export const price$ = checked.request('b', 'price', 'tea')
+export const time$ = typed.requestAny('time')
+typed.broadcast('reload')
+
+export type Checks = [
+  Expect<Equal<typeof untyped, Messages>>,
+  Expect<Equal<typeof price$, Observable<number>>>,
+  Expect<Equal<typeof time$, Observable<number>>>,
+]
+
+// @ts-expect-error the topic of a message takes no requests
+typed.request('b', 'chat', 'hello')
+// @ts-expect-error the topic of a request takes no messages
+checked.broadcast('price', 'tea')
+// @ts-expect-error the request needs a value
+typed.request('b', 'price')
+// @ts-expect-error the response is a number
+typed.answer('price', (sku) => sku)
+// @ts-expect-error there is no such topic
+typed.of$('rumor')
