@@ -95,7 +95,7 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
 
   const fail = (cause: unknown): void => {
     report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
-    node.close(cause)
+    node.close(cause as Error)
   }
   const listen = (): void => {
     try {

@@ -12,8 +12,8 @@ import {
   mergeMap,
   Observable,
   race,
-  ReplaySubject,
   startWith,
+  Subject,
   Subscription,
   take,
   takeUntil,
@@ -51,8 +51,8 @@ export class MessageNode {
   readonly #outbox: Outbox
   readonly #startup: Startup
   readonly #subscribed = new KeyedSubject<ReceivedMessage<unknown>>()
-  readonly #ready = new ReplaySubject<never>()
-  readonly #closed = new ReplaySubject<never>()
+  readonly #ready = new Subject<never>()
+  readonly #closed = new Subject<never>()
   readonly #subscriptions = new Subscription()
 
   /** Completes when the node is ready, or errors if it closes before. */
@@ -138,7 +138,7 @@ export class MessageNode {
   }
 
   /** Delivers what is queued, and then releases everything. */
-  close(reason: unknown = new LifecycleError('the messages were closed before they were ready')): void {
+  close(reason: Error = new LifecycleError('the messages were closed before they were ready')): void {
     if (this.#subscriptions.closed) return
     this.#subscriptions.unsubscribe()
     const { scheduler, directory, losses } = this.context

@@ -1,4 +1,4 @@
-import { endWith, filter, type Observable, Subject, take, takeUntil } from 'rxjs'
+import { filter, merge, type Observable, Subject, take } from 'rxjs'
 import type { PeerName } from '../index.js'
 import type { MessagesContext } from './context.js'
 import type { Message } from './delivery/envelope.js'
@@ -41,12 +41,7 @@ export class Startup {
 
   /** Emits once, when the topic gets a handler or the startup ends. */
   handlerOf$(topic: string): Observable<unknown> {
-    return this.#handlers.pipe(
-      filter((added) => added === topic),
-      takeUntil(this.#over$),
-      endWith(topic),
-      take(1),
-    )
+    return merge(this.#handlers.pipe(filter((added) => added === topic)), this.#over$).pipe(take(1))
   }
 
   handlerAdded(topic: string): void {

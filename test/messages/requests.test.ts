@@ -137,7 +137,7 @@ test('a caller gets OVERFLOW at once if its request or its response finds a full
 describe('the error of a call', () => {
   const errorFor = (thrown: unknown, options?: MessagesOptions): unknown => {
     const { cluster, a, b } = startThree(options)
-    b.answer('open', () => throwError(() => thrown))
+    b.answer('open', () => throwError(() => thrown as Error))
     const outcome = endOf(a.request(b.name, 'open'))
     cluster.advanceBy(10)
     expect(outcome[0]).toMatchObject({ code: 'HANDLER_FAILED', peer: b.name, topic: 'open', hasRun: 'yes' })

@@ -195,7 +195,7 @@ export class Requests {
         tap({ next: succeeded, complete: succeeded, error: () => balancer.failed(peer) }),
       )
     })
-    const delay = (error: unknown): Observable<unknown> => {
+    const pause$ = (error: RequestError): Observable<unknown> => {
       const canMove =
         error instanceof RequestError && error.hasRun === 'no' && error.code !== 'INVALID' && !this.#isClosed
       if (!canMove || (call.kind === 'stream' && searchedMs >= call.timeoutMs)) return throwError(() => error)
@@ -204,7 +204,7 @@ export class Requests {
       searchedMs += searchIntervalMs
       return timer(searchIntervalMs, scheduler)
     }
-    return askNext$.pipe(retry({ delay }))
+    return askNext$.pipe(retry({ delay: pause$ }))
   }
 
   #check(attempt: Attempt): void {

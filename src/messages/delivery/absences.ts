@@ -69,8 +69,8 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
       take(1),
     )
     const return$ = end$.pipe(filter((next) => next.now?.generation === now.generation))
-    return timer(longAbsenceMs, scheduler).pipe(
-      takeUntil(end$),
+    const longFailure$ = timer(longAbsenceMs, scheduler).pipe(takeUntil(end$))
+    return longFailure$.pipe(
       switchMap(() => return$.pipe(startWith(undefined))),
       map(() => ({ peer, count: undefined })),
     )

@@ -119,11 +119,11 @@ export class Outgoing {
 
   #start(): void {
     const { scheduler } = this.context
-    const redial = (): Observable<unknown> => timer(this.#backoff.failed(scheduler.now()), scheduler)
+    const redial$ = (): Observable<unknown> => timer(this.#backoff.failed(scheduler.now()), scheduler)
     const connections$ = this.#endpoints.pipe(
       distinctUntilChanged(isSameRoute),
       switchMap((endpoint) =>
-        endpoint === undefined ? EMPTY : this.#connect$(endpoint).pipe(repeat({ delay: redial })),
+        endpoint === undefined ? EMPTY : this.#connect$(endpoint).pipe(repeat({ delay: redial$ })),
       ),
     )
     this.#delivery = interval(tickMs, scheduler).subscribe(() => this.#tick())
