@@ -6,9 +6,6 @@ import type { Run } from './workload.js'
 /** The DNS name that lists all running processes. It is the seed of each. */
 const service = 'pods'
 
-/** An application still works for this long after it has begun to leave, as a server does for its last requests. */
-const lastActMs = 2000
-
 /** Starts and ends the processes of a history, as Kubernetes does. */
 export class Platform {
   readonly #controls = new Map<Process, { readonly end: () => void; readonly isUp: Promise<unknown> }>()
@@ -102,6 +99,9 @@ export class Platform {
   async #runApplication(process: Process): Promise<void> {
     const { history, actEveryMs } = this
     const { ready, act } = this.run.start(process)
+    // An application may still work after it has begun to leave, as a server does for its last requests.
+    const lastWorkMs = history.dice.one([0, 300, 1500])
+    if (lastWorkMs > 0) process.gossip.delayLeave('application', timer(lastWorkMs, process.time))
     if (history.plan.delaysReady) process.gossip.delayReady('application', ready)
     try {
       await Promise.all([ready, process.gossip.ready()])
@@ -114,7 +114,7 @@ export class Platform {
     defer(() => timer(history.dice.between(0, 2 * actEveryMs), process.time))
       .pipe(
         repeat(),
-        takeWhile(() => history.nowMs < Math.min(history.quietMs, process.leaveMs + lastActMs)),
+        takeWhile(() => history.nowMs < Math.min(history.quietMs, process.leaveMs + lastWorkMs)),
         takeUntil(process.ended$),
       )
       .subscribe(act)

@@ -24,7 +24,7 @@ export interface Run {
 export interface Application {
   /** The deploy goes on when this has resolved. It may reject if the process ends before. */
   readonly ready: Promise<unknown>
-  /** Called at random times from then on, also for the first 2 s of a leave, but not while it is paused. */
+  /** Called at random times from then on, often also at the beginning of a leave, but not while it is paused. */
   readonly act: () => void
 }
 

@@ -153,7 +153,7 @@ const isStranded = (history: History, { writer, atMs, confirmedMs }: Write): boo
 const mustLast = (history: History, write: Write): boolean => {
   const { writer, confirmedMs } = write
   if (isStranded(history, write)) return false
-  const isReported = writer.diagnostics.some(({ atMs, severity }) => atMs >= writer.leaveMs && severity !== 'info')
+  const isReported = writer.diagnostics.some(({ kind }) => kind === 'map-unconfirmed')
   return confirmedMs < Infinity || !(writer.wasKilled || isReported)
 }
 
