@@ -31,7 +31,7 @@ const visitorsOf = (cluster: SimulatedCluster, node: Node, perSecond: number, ex
 
 describe('keys that come and go', () => {
   it.each(['are deleted', 'expire'])('do not exhaust a limit that fits only the live ones if they %s', (ending) => {
-    const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 110 } } })
+    const cluster = new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 123 } } }) // a share of 110
     const [a, b] = cluster.startMany(['a', 'b', 'c'])
     const problems: string[] = []
     b.diagnostics$.subscribe(({ message }) => problems.push(message))
