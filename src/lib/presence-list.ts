@@ -47,7 +47,7 @@ export class List<M, V> implements PresenceList<M> {
 
   /** Lets `console.log` show the items. */
   [Symbol.for('nodejs.util.inspect.custom')](): unknown {
-    return { ...this }
+    return { size: this.size, items: this.items }
   }
 }
 
