@@ -2,7 +2,6 @@ import { type EventEmitter, once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { Adapter, type BroadcastOptions } from 'socket.io-adapter'
 import { createGossip } from '../../src/index.js'
-import { createMessages } from '../../src/messages/index.js'
 import { type AdapterFactory, type AdapterOptions, createAdapter } from '../../src/integrations/socket.io/index.js'
 import { loadClient } from './brokers.js'
 
@@ -19,8 +18,9 @@ const gossipWith =
   (options: AdapterOptions): Start =>
   async ({ seed }) => {
     const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
+    const adapter = createAdapter(gossip, options)
     await gossip.start()
-    return { adapter: createAdapter(gossip, createMessages(gossip), options), seed: gossip.address.port }
+    return { adapter, seed: gossip.address.port }
   }
 
 const redisWith =

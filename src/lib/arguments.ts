@@ -10,14 +10,6 @@ export const checkNode = (caller: string, gossip: unknown): void => {
   throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
 }
 
-/** Throws a `ConfigError` unless the second argument of `caller` is the messages of a node. */
-export const checkMessages = (caller: string, messages: unknown): void => {
-  if (hasMethod(messages, 'broadcast')) return
-  throw new ConfigError(
-    `the second argument of ${caller} must be the result of "await createMessages(gossip)", not ${describe(messages)}`,
-  )
-}
-
 const hasMethod = (value: unknown, name: string): boolean =>
   typeof (value as Partial<Record<string, unknown>> | null | undefined)?.[name] === 'function'
 

@@ -90,7 +90,7 @@ export class Topics {
   /** Throws an `UnknownKeyError` for a topic that is not in the schema. */
   codecsOf(topic: string): Call<ValueCodec, ValueCodec> {
     if (typeof topic !== 'string') throw new ValueError(`a topic must be a string, not ${show(topic)}`)
-    if (this.#codecs === undefined || topic === drainTopic || topic.startsWith('grapevine-rx/')) return anyCall
+    if (this.#codecs === undefined || topic === drainTopic) return anyCall
     const codecs = this.#codecs.get(topic)
     if (codecs !== undefined) return codecs
     const known = [...this.#codecs.keys()].map(show).join(', ')

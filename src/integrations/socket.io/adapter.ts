@@ -1,3 +1,4 @@
+import { firstValueFrom } from 'rxjs'
 import {
   Adapter,
   type BroadcastFlags,
@@ -21,6 +22,7 @@ import {
   type Packet,
   type Selection,
 } from './socket-io.js'
+import { shorten } from './values.js'
 
 /** What all namespaces of one Socket.IO server share. */
 export interface Parts {
@@ -39,33 +41,43 @@ const maxIdLength = 64
 /** One namespace of a Socket.IO server. It passes each operation to all servers. Its base class, the in-memory adapter, serves the local sockets. */
 export class GossipAdapter extends Adapter implements LocalSockets {
   declare readonly nsp: IoNamespace
+  /** The shortened name of the namespace. */
+  readonly #name: string
+  /** The local rooms whose names are too long to travel, by their shortened names. */
+  readonly #longRooms = new Map<string, Room>()
   /** `undefined` without connection state recovery. */
   readonly #lifetimeMs: number | undefined
   /** The sessions of the connected sockets, by their ids. */
   readonly #sessions = new Map<string, Session>()
-  /** The sockets whose own rooms were announced before they connected. */
-  readonly #announcedIds = new Set<string>()
 
   constructor(
     namespace: IoNamespace,
     private readonly parts: Parts,
   ) {
     super(namespace)
+    this.#name = shorten(namespace.name)
     this.#lifetimeMs = namespace.server._opts.connectionStateRecovery?.maxDisconnectionDuration
   }
 
   override init(): void {
     const { nsp, parts } = this
-    parts.namespaces.add(nsp.name, this)
-    this.on('create-room', (room: Room) => parts.routes.hold(nsp.name, room))
-    this.on('delete-room', (room: Room) => parts.routes.release(nsp.name, room))
+    parts.namespaces.add(this.#name, this)
+    this.on('create-room', (room: Room) => {
+      const name = shorten(room)
+      if (name !== room) this.#longRooms.set(name, room)
+      parts.routes.hold(this.#name, name)
+    })
+    this.on('delete-room', (room: Room) => {
+      this.#longRooms.delete(shorten(room))
+      parts.routes.release(this.#name, shorten(room))
+    })
     // `io.adapter()` replaces an adapter without closing it.
     nsp.use((socket, next) => (nsp.adapter === this ? void this.#admit(socket, next) : next()))
     nsp.prependListener('connect', (socket) => nsp.adapter === this && this.#connect(socket))
   }
 
   override close(): void {
-    this.parts.namespaces.remove(this.nsp.name, this)
+    this.parts.namespaces.remove(this.#name, this)
   }
 
   override serverCount(): Promise<number> {
@@ -91,7 +103,6 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   override delAll(id: string): void {
     const session = this.#detach(id)
     if (session !== undefined) this.parts.sessions.remove(session)
-    if (this.#announcedIds.delete(id)) this.parts.routes.release(this.nsp.name, id)
     super.delAll(id)
   }
 
@@ -135,38 +146,37 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   override serverSideEmit(data: unknown[]): void {
     const { relay, questions, servers } = this.parts
-    if (typeof data.at(-1) !== 'function') return relay.emitToServers(this.nsp.name, data)
+    if (typeof data.at(-1) !== 'function') return relay.emitToServers(this.#name, data)
     const ack = data.pop() as (error: Error | null, answers: unknown[]) => void
-    void questions
-      .askServers(this.nsp.name, data)
-      .then(({ error, answers }) => servers.guard(() => ack(error, answers)))
+    void questions.askServers(this.#name, data).then(({ error, answers }) => servers.guard(() => ack(error, answers)))
   }
 
   // Operations on the local sockets
 
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
+    const options = this.#optionsOf(selection, flags)
     // The base class would encode the packet even if nobody gets it.
-    if (selection.rooms.length > 0 && !selection.rooms.some((room) => this.rooms.has(room))) return
+    if (selection.rooms.length > 0 && ![...options.rooms].some((room) => this.rooms.has(room))) return
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
-    super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, optionsOf(selection, flags))
+    super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, options)
   }
 
   ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void] {
     const packet: Packet = { type: eventType, data } // the base class adds the id
     let clients = 0
-    super.broadcastWithAck(packet, optionsOf(selection, flags), (count) => (clients = count), ack)
+    super.broadcastWithAck(packet, this.#optionsOf(selection, flags), (count) => (clients = count), ack)
     return [clients, () => this.nsp.sockets.forEach(({ acks }) => acks.delete(packet.id as number))]
   }
 
   execute(selection: Selection, command: Command): void {
-    const options = optionsOf(selection)
+    const options = this.#optionsOf(selection)
     if (command[0] === 'disconnect') super.disconnectSockets(options, command[1])
     else if (command[0] === 'join') super.addSockets(options, command[1])
     else super.delSockets(options, command[1])
   }
 
   find(selection: Selection): Promise<IoSocket[]> {
-    return super.fetchSockets(optionsOf(selection)) as Promise<IoSocket[]>
+    return super.fetchSockets(this.#optionsOf(selection)) as Promise<IoSocket[]>
   }
 
   receiveFromServer(data: Data): void {
@@ -179,15 +189,13 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     const session = this.#detach(sid)
     if (session === undefined) return
     session.data = data
-    session.expiresMs = this.parts.sessions.nowMs + session.lifetimeMs
+    session.expiresMs = this.parts.servers.nowMs + session.lifetimeMs
   }
 
   /** The missed events follow when the socket has connected, so none from the time of its middlewares is lost. */
   override async restoreSession(pid: string, offset: string): Promise<Restored> {
     const isPlausible = pid.length <= maxIdLength && offset.length <= maxIdLength
-    const session = isPlausible
-      ? await this.parts.recovery.restore({ namespace: this.nsp.name, pid, offset })
-      : undefined
+    const session = isPlausible ? await this.parts.recovery.restore({ namespace: this.#name, pid, offset }) : undefined
     // An earlier attempt of the client may still be in a middleware. Its end would take the new socket out of all rooms.
     if (session === undefined || this.sids.has(session.sid)) return null as never // as the base class does
     return { sid: session.sid, pid, rooms: [...session.rooms], data: session.data, missedPackets: [] }
@@ -195,20 +203,16 @@ export class GossipAdapter extends Adapter implements LocalSockets {
 
   /** Lets a client wait until the other servers send the packets for it here. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
-    const { servers, routes, recovery } = this.parts
-    if (routes.isEnabled && !socket.recovered) {
-      this.#announcedIds.add(socket.id)
-      routes.hold(this.nsp.name, socket.id)
-    }
-    await Promise.all([servers.started(), routes.announced])
+    const { servers, routes } = this.parts
+    await Promise.all([firstValueFrom(servers.started$), routes.isEnabled && socket.join(socket.id)])
     // The client keeps its session id, and tries again at another server.
-    if (recovery.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
+    if (servers.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
     next()
   }
 
   #connect(socket: IoSocket): void {
     const { namespaces, sessions } = this.parts
-    namespaces.add(this.nsp.name, this) // the namespace may have been cleaned up while the client was connecting
+    namespaces.add(this.#name, this) // the namespace may have been cleaned up while the client was connecting
     if (this.#lifetimeMs === undefined) return
     const session = socket.recovered ? sessions.get(socket.pid) : this.#createSession(socket)
     if (session === undefined || session.arrival !== undefined) return this.#refuse(socket)
@@ -229,7 +233,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Until its first event, the client presents the offset of its former session. */
   #createSession({ pid, id, handshake }: IoSocket): Session {
     const { offset } = handshake.auth
-    const session = this.parts.sessions.add(pid, id, this.nsp.name, [])
+    const session = this.parts.sessions.add(pid, id, this.#name, [])
     if (typeof offset === 'string' && offset.length <= maxIdLength) session.offset = offset
     return session
   }
@@ -256,14 +260,11 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   }
 
   #selectionOf({ rooms, except }: BroadcastOptions): Selection {
-    return { namespace: this.nsp.name, rooms: [...rooms], except: [...(except ?? [])] }
+    return { namespace: this.#name, rooms: [...rooms].map(shorten), except: [...(except ?? [])].map(shorten) }
+  }
+
+  #optionsOf({ rooms, except }: Selection, flags: BroadcastFlags = {}): BroadcastOptions {
+    const expand = (name: string): Room => this.#longRooms.get(name) ?? name
+    return { rooms: new Set(rooms.map(expand)), except: new Set(except.map(expand)), flags }
   }
 }
-
-const noRooms = new Set<Room>()
-
-const optionsOf = ({ rooms, except }: Selection, flags: BroadcastFlags = {}): BroadcastOptions => ({
-  rooms: new Set(rooms),
-  except: except.length === 0 ? noRooms : new Set(except),
-  flags,
-})

@@ -5,22 +5,22 @@
  * @module
  */
 import type { Adapter } from 'socket.io-adapter'
-import { ConfigError, type Gossip } from '../../index.js'
-import { checkMessages, checkNode, checkOptionNames } from '../../lib/arguments.js'
+import { ConfigError, type Gossip, LifecycleError } from '../../index.js'
+import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { show } from '../../lib/show.js'
-import type { Messages, MessageSchema, TypedMessages } from '../../messages/index.js'
-import { GossipAdapter, type Parts } from './adapter.js'
+import { createMessages, type MessagesOptions } from '../../messages/index.js'
+import { GossipAdapter } from './adapter.js'
 import { Namespaces } from './namespaces.js'
 import { Questions } from './questions.js'
 import { Recovery } from './recovery.js'
 import { Relay } from './relay.js'
 import { Routes } from './routes.js'
-import { type Node, Servers } from './servers.js'
+import { Servers } from './servers.js'
 import { Sessions } from './sessions.js'
 import type { IoNamespace, IoServer } from './socket-io.js'
 
 /** Which servers act as one, and which packets a server gets. Connection state recovery is an option of Socket.IO itself. */
-export interface AdapterOptions {
+export interface AdapterOptions extends Pick<MessagesOptions, 'maxPayloadBytes' | 'maxUnconfirmedBytes'> {
   /**
    * Servers with the same name act as one. Each Socket.IO server of a node needs its own: 1 to 64 letters, digits, `_`, `.` or `-`.
    *
@@ -36,75 +36,55 @@ export interface AdapterOptions {
   readonly routeByRoom?: boolean | undefined
 }
 
-/** What a Socket.IO server makes for each namespace. */
-export type AdapterFactory = (this: unknown, namespace: { readonly name: string }) => Adapter
-
-/** What a name has on one node. It lasts as long as the node's messages, so sessions outlive `io.close()`. */
-interface Slot {
-  readonly parts: Parts
-  server?: IoServer
+/** The option `adapter` of a Socket.IO server, which calls it for each namespace. Its sessions outlive `io.close()`. */
+export interface AdapterFactory extends AsyncDisposable {
+  (this: unknown, namespace: { readonly name: string }): Adapter
+  /** Resolves when the node has joined, and this server and the others know each other. Clients wait for that by themselves. */
+  ready(): Promise<void>
+  /** Hands the sessions over, and separates this server from the others. `gossip.leave()` does it, too. Idempotent. */
+  close(): Promise<void>
 }
-
-const slotsByMessages = new WeakMap<object, Map<string, Slot>>()
 
 /**
  * Makes the adapter with which several Socket.IO servers act as one: rooms, broadcasts, `fetchSockets` and connection state recovery
- * span all of them.
+ * span all of them. It has messages of its own, and does not start the node.
  *
- * @throws `ConfigError` for an invalid option. `new Server` throws one if another open server of this node has the same `name`.
+ * @throws `ConfigError` for an invalid option, and `LifecycleError` if the node has stopped or has an open adapter of this `name`.
  * @example
- * const messages = createMessages(gossip)
- * const io = new Server(httpServer, { adapter: createAdapter(gossip, messages), connectionStateRecovery: {} })
+ * const io = new Server(httpServer, { adapter: createAdapter(gossip), connectionStateRecovery: {} })
+ * await gossip.start()
  */
-export const createAdapter = <V extends object, S>(
-  gossip: Gossip<V>,
-  messages: Messages | TypedMessages<S>,
-  options: AdapterOptions = {},
-): AdapterFactory => {
+export const createAdapter = <V extends object>(gossip: Gossip<V>, options: AdapterOptions = {}): AdapterFactory => {
   checkNode('createAdapter', gossip)
-  checkMessages('createAdapter', messages)
-  const { name, routeByRoom } = readOptions(options)
-  const slots = slotsByMessages.get(messages) ?? new Map<string, Slot>()
-  const slot = slots.get(name) ?? { parts: start(gossip, messages as Messages, name, routeByRoom) }
-  slotsByMessages.set(messages, slots.set(name, slot))
-  const { parts } = slot
-  if (parts.routes.isEnabled !== routeByRoom) throw nameInUse(name)
-
-  // no arrow function: Socket.IO calls it with `new`
-  return function (untyped) {
-    const namespace = untyped as IoNamespace
-    if (slot.server !== namespace.server && !parts.namespaces.isEmpty) throw nameInUse(name)
-    slot.server = namespace.server
-    return new GossipAdapter(namespace, parts)
-  }
-}
-
-const start = (gossip: Node, messages: Messages, name: string, routeByRoom: boolean): Parts => {
-  const servers = new Servers(gossip, messages, name)
-  const routes = new Routes(servers, routeByRoom)
-  const sessions = new Sessions(servers, routes)
-  const recovery = new Recovery(servers, routes, sessions)
-  const namespaces = new Namespaces()
-  const relay = new Relay(servers, routes, namespaces, sessions)
-  const questions = new Questions(servers, routes, namespaces)
-  servers.start()
-  return { servers, routes, sessions, recovery, namespaces, relay, questions }
-}
-
-const nameInUse = (name: string): ConfigError =>
-  new ConfigError(
-    `this node has a Socket.IO server with the name ${show(name)} already: ` +
-      "give each one its own, like createAdapter(gossip, messages, { name: 'staff' })",
-  )
-
-const readOptions = (options: AdapterOptions) => {
-  checkOptionNames('createAdapter', options, ['name', 'routeByRoom'])
-  const { name = 'main', routeByRoom = false } = options
+  checkOptionNames('createAdapter', options, ['name', 'routeByRoom', 'maxPayloadBytes', 'maxUnconfirmedBytes'])
+  const { name = 'main', routeByRoom = false, ...limits } = options
   if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name)) {
     throw new ConfigError(`option "name" must be 1 to 64 letters, digits, "_", "." or "-", not ${show(name)}`)
   }
   if (typeof routeByRoom !== 'boolean') {
     throw new ConfigError(`option "routeByRoom" must be true or false, not ${show(routeByRoom)}`)
   }
-  return { name, routeByRoom }
+  const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
+  const servers = new Servers(gossip, messages)
+  const routes = new Routes(servers, routeByRoom)
+  const sessions = new Sessions(servers, routes)
+  const recovery = new Recovery(servers, routes, sessions)
+  const namespaces = new Namespaces()
+  const relay = new Relay(servers, routes, namespaces, sessions)
+  const questions = new Questions(servers, routes, namespaces)
+  let server: IoServer | undefined
+
+  // no arrow function: Socket.IO calls it with `new`
+  const factory = function (untyped: { readonly name: string }): Adapter {
+    const namespace = untyped as IoNamespace
+    if (server !== namespace.server && !namespaces.isEmpty) {
+      throw new LifecycleError(
+        "this adapter is in use: give each server its own, like createAdapter(gossip, { name: 'staff' })",
+      )
+    }
+    server = namespace.server
+    return new GossipAdapter(namespace, { servers, routes, sessions, recovery, namespaces, relay, questions })
+  }
+  const close = (): Promise<void> => recovery.leave().then(() => messages.close())
+  return Object.assign(factory, { ready: () => servers.ready, close, [Symbol.asyncDispose]: close })
 }

@@ -1,7 +1,9 @@
 import {
   catchError,
   EMPTY,
+  filter,
   firstValueFrom,
+  map,
   merge,
   mergeAll,
   mergeMap,
@@ -18,6 +20,7 @@ import type { Namespaces } from './namespaces.js'
 import type { Routes } from './routes.js'
 import { codeOf, isGone, type Servers } from './servers.js'
 import type { Data, IoSocket, Selection } from './socket-io.js'
+import { asJson, isSmall } from './values.js'
 
 /** An event that asks for acknowledgements yields the number of its receivers on a server, and then their answers. */
 export type Report = readonly ['count', clients: number] | readonly ['ack', answer: unknown]
@@ -48,12 +51,13 @@ export class Questions {
       const local = this.namespaces.get(namespace).at(-1)
       if (local === undefined) return []
       return new Promise<unknown[]>((resolve) =>
-        local.receiveFromServer([...data, (answer: unknown) => resolve([answer])]),
+        local.receiveFromServer([...data, (answer: unknown) => resolve([asJson(answer) ?? null])]),
       )
     })
     this.#askClients$ = servers.defineStream(
       'ask-clients',
-      ([selection, data, flags]: [Selection, Data, BroadcastFlags]) => this.#askLocalClients$(selection, data, flags),
+      ([selection, data, flags]: [Selection, Data, BroadcastFlags]) =>
+        this.#askLocalClients$(selection, data, flags).pipe(map((report) => asJson(report) as Report)),
     )
   }
 
@@ -66,14 +70,21 @@ export class Questions {
         catchError((cause: unknown) => (isGone(cause) && !hasCount ? of<Report>(['count', 0]) : this.#fail(cause))),
       )
     }
-    const peers$ = flags.local === true ? of([]) : this.#peers$(selection)
-    const remote$ = peers$.pipe(mergeMap((peers) => withOneCount$(peers.map(ask$))))
+    let [missingCounts, clients] = [2, 0]
+    const remote$ = (flags.local === true ? of([]) : this.#peers$(selection)).pipe(
+      tap((peers) => (missingCounts += peers.length)),
+      mergeMap((peers) => merge(of<Report>(['count', 0]), ...peers.map(ask$))),
+    )
     const local$ = this.#askLocalClients$(selection, data, flags).pipe(
       catchError((cause: unknown) => this.#fail(cause)),
     )
     // A short timeout must not take the event out of the queue. Socket.IO ignores late answers.
     const end$ = timer(Math.max(flags.timeout ?? 0, defaultTimeoutMs), this.servers.keys.scheduler)
-    return withOneCount$([remote$, local$]).pipe(takeUntil(end$))
+    return merge(remote$, local$).pipe(
+      map((report): Report => (report[0] === 'ack' ? report : ['count', (clients += report[1])])),
+      filter(([kind]) => kind === 'ack' || --missingCounts === 0),
+      takeUntil(end$),
+    )
   }
 
   async fetchSockets(selection: Selection, { local, timeout = defaultTimeoutMs }: BroadcastFlags): Promise<unknown[]> {
@@ -91,12 +102,7 @@ export class Questions {
 
   /** Emits once: the live servers that may have selected sockets. */
   #peers$(selection: Selection): Observable<readonly PeerName[]> {
-    return new Observable((subscriber) =>
-      this.servers.whenStarted(() => {
-        subscriber.next(this.routes.select(this.servers.live, selection))
-        subscriber.complete()
-      }),
-    )
+    return this.servers.started$.pipe(map(() => this.routes.select(selection) ?? this.servers.live))
   }
 
   /** Waits for all servers. One that is gone has no answers, and causes no error. */
@@ -148,29 +154,11 @@ export class Questions {
   }
 }
 
-/** What Socket.IO needs for a `RemoteSocket`. The session store of express-session is circular. */
-const describe = ({ id, handshake, rooms, data }: IoSocket) => ({
-  id,
-  handshake: { ...handshake, sessionStore: undefined },
-  rooms: [...rooms],
-  data,
-})
-
-/** Merges reports. Each source has one count, and the result has their sum. */
-const withOneCount$ = (sources: readonly Observable<Report>[]): Observable<Report> => {
-  const counts: number[] = []
-  const total$ = (): Observable<Report> =>
-    counts.length === sources.length ? of(['count', counts.reduce((a, b) => a + b, 0)]) : EMPTY
-  return merge(
-    total$(),
-    ...sources.map((reports$) =>
-      reports$.pipe(
-        mergeMap((report) => {
-          if (report[0] === 'ack') return of(report)
-          counts.push(report[1])
-          return total$()
-        }),
-      ),
-    ),
-  )
-}
+/** What Socket.IO needs for a `RemoteSocket`. The session store of express-session is circular. HTTP bounds all of a handshake but `auth`. */
+const describe = ({ id, handshake, rooms, data }: IoSocket): unknown =>
+  asJson({
+    id,
+    handshake: { ...handshake, sessionStore: undefined, auth: isSmall(handshake.auth) ? handshake.auth : {} },
+    rooms: isSmall([...rooms]) ? [...rooms] : [id],
+    data,
+  })

@@ -1,10 +1,10 @@
 import type { BroadcastFlags, Room } from 'socket.io-adapter'
-import type { PeerName } from '../../index.js'
 import type { Command, Namespaces } from './namespaces.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import type { Sessions } from './sessions.js'
-import type { Data, Selection } from './socket-io.js'
+import { type Data, type Selection } from './socket-io.js'
+import { asJson } from './values.js'
 
 /** Nearly all messages are events. They are short, because writing and parsing JSON is the largest cost of the adapter. */
 type Event = readonly [
@@ -25,38 +25,34 @@ type Notice =
 
 /** Carries out the operations without an answer on all servers. On this server they take effect at once, as with the in-memory adapter. */
 export class Relay {
-  readonly #noticeTopic: string
-
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
     private readonly namespaces: Namespaces,
     private readonly sessions: Sessions,
   ) {
-    const { messages, topic } = servers
-    this.#noticeTopic = `${topic}/notice`
-    messages.of$<Event>(topic).subscribe(({ peer, value }) => servers.guard(() => this.#receiveEvent(peer, value)))
-    messages.of$<Notice>(this.#noticeTopic).subscribe(({ value }) => servers.guard(() => this.#receiveNotice(value)))
+    const { messages } = servers
+    messages.of$<Event>('event').subscribe(({ value }) => servers.guard(() => this.#receiveEvent(value)))
+    messages.of$<Notice>('notice').subscribe(({ value }) => servers.guard(() => this.#receiveNotice(value)))
   }
 
   emit(selection: Selection, data: Data, flags: BroadcastFlags): void {
     const { namespace, rooms, except } = selection
     const isLocal = flags.local === true
-    const id = this.servers.nextId(isLocal)
+    const id = this.servers.positions.nextId(isLocal)
     const isPlain = except.length === 0 && flags.volatile === undefined && flags.compress === undefined
     const event: Event = isPlain ? [id, namespace, data, rooms] : [id, namespace, data, rooms, except, flags]
-    this.servers.whenStarted(() => {
-      const peers = isLocal ? [] : this.routes.select(this.servers.all, selection)
-      if (!this.#send(peers, this.servers.topic, event) && flags.volatile === undefined)
-        this.#notify(peers, ['lost', selection])
+    this.servers.started$.subscribe(() => {
+      if (isLocal || this.#send(selection, 'event', event)) return
+      if (flags.volatile === undefined) this.#send(selection, 'notice', ['lost', selection])
     })
     this.#deliver(selection, data, flags, id)
   }
 
   command(selection: Selection, command: Command, flags: BroadcastFlags): void {
     if (flags.local !== true) {
-      this.servers.whenStarted(() => {
-        this.#notify(this.routes.select(this.servers.all, selection), ['command', selection, command])
+      this.servers.started$.subscribe(() => {
+        this.#send(selection, 'notice', ['command', selection, command])
         if (command[0] === 'join') this.routes.suspend()
       })
       this.#endAbsentSessions(selection, command)
@@ -65,11 +61,12 @@ export class Relay {
   }
 
   emitToServers(namespace: string, data: Data): void {
-    this.servers.whenStarted(() => this.#notify(this.servers.all, ['server-event', namespace, data]))
+    const everybody = { namespace, rooms: [], except: [] }
+    this.servers.started$.subscribe(() => this.#send(everybody, 'notice', ['server-event', namespace, data]))
   }
 
-  #receiveEvent(peer: PeerName, [id, namespace, data, rooms, except = [], flags = {}]: Event): void {
-    this.servers.received(peer, id)
+  #receiveEvent([id, namespace, data, rooms, except = [], flags = {}]: Event): void {
+    this.servers.positions.advance(id)
     this.#deliver({ namespace, rooms, except }, data, flags, id)
   }
 
@@ -105,14 +102,12 @@ export class Relay {
     }
   }
 
-  #notify(peers: readonly PeerName[], notice: Notice): void {
-    this.#send(peers, this.#noticeTopic, notice)
-  }
-
   /** Returns `false` if the message cannot travel. */
-  #send(peers: readonly PeerName[], topic: string, message: Event | Notice): boolean {
+  #send(selection: Selection, topic: 'event' | 'notice', message: Event | Notice): boolean {
+    const peers = this.routes.select(selection)
     try {
-      if (peers.length > 0) this.servers.messages.send(peers, topic, message)
+      if (peers === undefined) this.servers.messages.broadcast(topic, asJson(message))
+      else if (peers.length > 0) this.servers.messages.send(peers, topic, asJson(message))
       return true
     } catch (cause) {
       this.servers.reportLoss(cause)

@@ -1,6 +1,18 @@
-import { EMPTY, filter, finalize, interval, mergeMap, retry, startWith, Subject, takeUntil, tap, timer } from 'rxjs'
+import {
+  EMPTY,
+  filter,
+  finalize,
+  interval,
+  mergeMap,
+  pairwise,
+  retry,
+  startWith,
+  Subject,
+  takeUntil,
+  tap,
+  timer,
+} from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import { Backoff } from '../../core/lib/pacing.js'
 import type { PeerName } from '../../index.js'
 import { fnv } from '../../lib/hash.js'
 import type { Servers } from './servers.js'
@@ -9,8 +21,7 @@ import type { Selection } from './socket-io.js'
 /** Rooms that a server has gained and lost, as hashes. */
 type Change = readonly [added: readonly number[], removed: readonly number[]]
 
-const firstRetryMs = 250
-const maxRetryMs = 30_000
+const retryMs = 1000
 const pauseCheckMs = 500
 /** The smallest `pauseToleranceMs`. */
 const pauseMs = 1000
@@ -41,32 +52,36 @@ export class Routes {
       isEnabled ? this.#changes.pipe(startWith<Change>([[...this.#holders.keys()], []])) : EMPTY,
     )
     const { scheduler } = servers.keys
-    const follow$ = (peer: PeerName) => {
-      const backoff = new Backoff(firstRetryMs, maxRetryMs)
-      return roomsOf$(peer, undefined).pipe(
-        tap(() => backoff.succeeded()),
+    const { peers$ } = servers.messages
+    const follow$ = (peer: PeerName) =>
+      roomsOf$(peer, undefined).pipe(
         tap((change) => this.#apply(peer, change)),
         finalize(() => this.#tables.delete(peer)),
-        retry({ delay: () => timer(backoff.failed(scheduler.now()), scheduler) }),
-        takeUntil(servers.removed$.pipe(filter((removed) => removed === peer))),
+        retry({ delay: () => timer(retryMs, scheduler) }),
+        takeUntil(peers$.pipe(filter((live) => !live.has(peer)))),
       )
-    }
-    servers.added$.pipe(mergeMap(follow$)).subscribe()
+    const added$ = peers$.pipe(
+      startWith(new Set<PeerName>()),
+      pairwise(),
+      mergeMap(([before, live]) => [...live].filter((peer) => !before.has(peer))),
+    )
+    added$.pipe(mergeMap(follow$)).subscribe()
   }
 
-  /** Those of the servers that may have selected sockets. */
-  select(peers: readonly PeerName[], { namespace, rooms }: Selection): readonly PeerName[] {
-    if (this.#tables.size === 0 || rooms.length === 0) return peers
+  /** The live servers that may have selected sockets. `undefined` stands for all servers, including those that have failed. */
+  select({ namespace, rooms }: Selection): readonly PeerName[] | undefined {
+    if (this.#tables.size === 0 || rooms.length === 0) return undefined
     this.#noticePause()
-    if (this.#suspensions > 0) return peers
+    // `messages` counts the broadcasts that a server misses, also after this one has left.
+    if (this.#suspensions > 0 || this.servers.isLeaving || this.servers.roster.absences.length > 0) return undefined
     const hashes = rooms.map((room) => hashOf(namespace, room))
-    return peers.filter((peer) => {
+    return this.servers.live.filter((peer) => {
       const table = this.#tables.get(peer)
       return table === undefined || hashes.some((hash) => table.has(hash))
     })
   }
 
-  /** Asks for the packets of a room, until as many calls of `release` have followed. */
+  /** Asks for the packets of a room by its shortened names, until as many calls of `release` have followed. */
   hold(namespace: string, room: Room): void {
     if (this.isEnabled) this.#count(hashOf(namespace, room), 1)
   }
@@ -121,9 +136,5 @@ export class Routes {
   }
 }
 
-/**
- * FNV-1a, cut to 30 bits. Clients choose names, so a name may be long, or no string at all. A collision costs only a needless packet.
- * All versions of this package must compute the same hash.
- */
-const hashOf = (namespace: string, room: unknown): number =>
-  fnv(`${namespace}\0${typeof room === 'string' || typeof room === 'number' ? room : ''}`) >>> 2
+/** A collision costs only a needless packet. All versions of this package must compute the same hash. */
+const hashOf = (namespace: string, room: Room): number => fnv(`${namespace}\0${room}`) >>> 2

@@ -1,8 +1,12 @@
-import { type Subscription, takeUntil, timer } from 'rxjs'
+import { exhaustMap, interval, noop, Subject, takeUntil, takeWhile } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { PeerName } from '../../index.js'
+import type { Gap } from '../../messages/index.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Data, interrupt, type IoSocket, type Selection } from './socket-io.js'
+import { shorten } from './values.js'
 
 /** An event that a client may have missed. The sessions of a server share it. */
 export interface StoredEvent {
@@ -17,6 +21,7 @@ export interface StoredEvent {
 export interface Session {
   readonly pid: string
   readonly sid: string
+  /** Shortened. */
   readonly namespace: string
   readonly rooms: Set<Room>
   data: unknown
@@ -32,7 +37,7 @@ export interface Session {
   /** Counts while the client is away. */
   expiresMs: number
   /** While the session moves to this server: resolves when that has succeeded or failed. */
-  arrival: Promise<void> | undefined
+  arrival: Promise<unknown> | undefined
 }
 
 const sweepIntervalMs = 5000
@@ -45,23 +50,35 @@ const everyRoom = Symbol('every room')
  */
 export class Sessions {
   readonly #byPid = new Map<string, Session>()
-  /** By namespace, then by room. */
+  /** By the shortened names of the namespace and the room. */
   readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<Session>>>()
-  #sweep: Subscription | undefined
+  /** The generations of the servers that have been failed for long. */
+  readonly #longFailed = new BoundedMap<PeerName, number>(1000)
+  readonly #added = new Subject<void>()
 
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
   ) {
-    servers.gaps$.subscribe(() => this.all.forEach((session) => this.remove(session)))
+    servers.messages.gaps$.subscribe((gap) => this.#endAffected(gap))
+    // Clients that have connected before the node has joined lack events, and `messages` reports no gap for that time.
+    servers.messages.ready().then(() => this.#endAll(), noop)
+    // `messages` reports only the missing broadcasts of a server that has left, and routed packets are none.
+    servers.gossip.membership$.subscribe(({ kind, peer }) => {
+      if (kind === 'left' && routes.isEnabled && servers.roster.absences.some(([, absent]) => absent === peer))
+        this.#endAll()
+    })
+    const sweeps$ = interval(sweepIntervalMs, servers.keys.scheduler).pipe(takeWhile(() => this.#byPid.size > 0))
+    this.#added
+      .pipe(
+        exhaustMap(() => sweeps$),
+        takeUntil(servers.closed$),
+      )
+      .subscribe(() => this.#removeExpired())
   }
 
   get all(): Session[] {
     return [...this.#byPid.values()]
-  }
-
-  get nowMs(): number {
-    return this.servers.keys.clock().monotonicMs
   }
 
   get(pid: string): Session | undefined {
@@ -87,9 +104,7 @@ export class Sessions {
     this.#byPid.set(pid, session)
     this.#addToIndex(session, everyRoom)
     for (const room of rooms) this.join(session, room)
-    this.#sweep ??= timer(sweepIntervalMs, sweepIntervalMs, this.servers.keys.scheduler)
-      .pipe(takeUntil(this.servers.closed$))
-      .subscribe(() => this.#removeExpired())
+    this.#added.next()
     return session
   }
 
@@ -101,7 +116,7 @@ export class Sessions {
   remove(session: Session): void {
     if (!this.has(session)) return
     this.#byPid.delete(session.pid)
-    for (const room of session.rooms) this.#removeFromIndex(session, room)
+    for (const room of session.rooms) this.#removeFromIndex(session, shorten(room))
     this.#removeFromIndex(session, everyRoom)
     this.disconnect(session)
   }
@@ -113,11 +128,11 @@ export class Sessions {
   join(session: Session, room: Room): void {
     if (session.rooms.has(room) || !this.has(session)) return
     session.rooms.add(room)
-    this.#addToIndex(session, room)
+    this.#addToIndex(session, shorten(room))
   }
 
   leave(session: Session, room: Room): void {
-    if (this.has(session) && session.rooms.delete(room)) this.#removeFromIndex(session, room)
+    if (this.has(session) && session.rooms.delete(room)) this.#removeFromIndex(session, shorten(room))
   }
 
   select({ namespace, rooms, except }: Selection): Session[] {
@@ -127,13 +142,13 @@ export class Sessions {
       rooms.length <= 1
         ? index.get(rooms.length === 0 ? everyRoom : (rooms[0] as Room))
         : new Set(rooms.flatMap((room) => [...(index.get(room) ?? [])]))
-    return [...(inRooms ?? [])].filter((session) => !except.some((room) => session.rooms.has(room)))
+    return [...(inRooms ?? [])].filter((session) => !except.some((room) => index.get(room)?.has(session)))
   }
 
   /** @param isLocal Whether the event is only for this server, where a session that is still arriving does not belong yet. */
   store(selection: Selection, id: string, data: Data | null, isLocal: boolean): void {
     if (this.#byPid.size === 0) return
-    const event = { id, data, storedMs: this.nowMs }
+    const event = { id, data, storedMs: this.servers.nowMs }
     for (const { events, arrival } of this.select(selection)) if (!isLocal || arrival === undefined) events.push(event)
   }
 
@@ -144,17 +159,30 @@ export class Sessions {
     return session.offset === offset
   }
 
+  #endAll(): void {
+    for (const session of this.all) this.remove(session)
+  }
+
+  /**
+   * A sender that runs counts what it has lost, so a gap without a count may only mean that a server has crashed. Connected clients stay
+   * then. But a sender stops routing to a server that has been failed for long, and does not count those packets.
+   */
+  #endAffected({ peer, count }: Gap): void {
+    const sender = peer === undefined ? undefined : this.servers.gossip.peers.get(peer)
+    if (sender?.status === 'failed') this.#longFailed.set(sender.name, sender.generation)
+    const hasReturned = sender?.status === 'alive' && this.#longFailed.get(sender.name) === sender.generation
+    const isLoss = peer === undefined || count !== undefined || (hasReturned && this.routes.isEnabled)
+    for (const session of this.all) if (isLoss || session.socket === undefined) this.remove(session)
+  }
+
   #removeExpired(): void {
-    const { nowMs } = this
+    const { nowMs } = this.servers
     for (const session of this.#byPid.values()) {
       if (session.socket !== undefined) {
         const recent = session.events.findIndex(({ storedMs }) => storedMs + session.lifetimeMs > nowMs)
         dropEvents(session, recent === -1 ? session.events.length : recent)
       } else if (session.expiresMs <= nowMs) this.remove(session)
     }
-    if (this.#byPid.size > 0) return
-    this.#sweep?.unsubscribe()
-    this.#sweep = undefined
   }
 
   #addToIndex(session: Session, room: Room | typeof everyRoom): void {

@@ -37,7 +37,7 @@ export interface IoSocket {
   readonly recovered: boolean
   readonly rooms: ReadonlySet<Room>
   readonly data: unknown
-  readonly handshake: { readonly auth: { readonly offset?: unknown }; readonly sessionStore?: unknown }
+  readonly handshake: { readonly auth: { readonly offset?: unknown } }
   readonly acks: Map<number, unknown>
   readonly conn: { close(discard: true): void }
   join(room: Room): unknown
@@ -45,7 +45,7 @@ export interface IoSocket {
   _onclose(reason: 'transport close'): void
 }
 
-/** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. */
+/** The sockets of a namespace that are in one of `rooms` and in none of `except`. Without `rooms`, all rooms count. The names are shortened. */
 export interface Selection {
   readonly namespace: string
   readonly rooms: readonly Room[]

@@ -4,6 +4,7 @@ import { calls } from './calls.js'
 import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
+import { socketIo } from './socket-io.js'
 import { values } from './values.js'
 
-export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence]
+export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo]

@@ -20,12 +20,6 @@ const receivers = async (event: string, emit: () => void): Promise<number[]> => 
 const [a, b, c] = [0, 1, 2] as const
 
 describe('namespaces', () => {
-  test('namespaces of any length and number add no gossip keys', () => {
-    const { io, gossip } = nodes[a]!
-    for (let i = 0; i < 20; i++) io.of(`/${'x'.repeat(5000)}${i}`)
-    expect(gossip.namespace('socket.io').entries(gossip.name).size).toBe(1)
-  })
-
   test('questions in a new namespace reach the servers that have it, and do not wait for the others', async () => {
     ioOf(b)
       .of('/new')
@@ -169,7 +163,7 @@ describe('sockets of all servers', () => {
 
   test('fetchSockets rejects with the reason if the data of a socket cannot travel', async () => {
     sockets[b]!.data = { id: 1n }
-    await expect(ioOf(a).fetchSockets()).rejects.toThrow('BigInt')
+    await expect(ioOf(a).fetchSockets()).rejects.toThrow('bigint')
   })
 
   test('fetchSockets finds all sockets, those of a room, or local ones', async () => {

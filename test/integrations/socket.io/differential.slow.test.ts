@@ -146,7 +146,7 @@ const compare = async (options: SiteOptions, steps: readonly Step[]): Promise<vo
       await connectAll()
       if (change === 'join' && servers.length < 5) {
         const donor = servers[choice % servers.length]
-        servers.push(prepare(await site.start(`new-${i}`)))
+        servers.push(prepare(site.start(`new-${i}`)))
         move((server) => server === donor, servers.at(-1)!)
       } else if (change === 'leave' && servers.length > 2) {
         const [old] = servers.splice(choice % servers.length, 1)

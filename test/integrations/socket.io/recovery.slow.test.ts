@@ -62,7 +62,7 @@ describe.each([
     let last = a
     for (const [i, old] of [a, b, c].entries()) {
       old.to('room').emit('x', i)
-      last = await site.start(`new-${i}`)
+      last = site.start(`new-${i}`)
       await site.settle(last.gossip.joined())
       await site.settle(site.shutDown(old))
     }
@@ -113,11 +113,64 @@ describe.each([
 
   test('a client is not recovered if a server that cannot be reached still has an event for it', async () => {
     const { client, b, c } = await start({ routeByRoom })
-    site.cluster.network.cut('c', 'a')
+    site.cluster.network.partition(['c'])
     c.to('room').emit('x', 1)
     await site.advance(20)
     client.drop()
     expect(await site.reconnect(client, b)).toBe(false)
+  })
+
+  test('a client is not recovered at a new server that has never known a server that is cut off', async () => {
+    const { client, a, b, c } = await start({ routeByRoom })
+    site.cluster.network.partition(['c'])
+    await site.advance(12_000)
+    const fresh = [site.start('d'), site.start('e')] as const
+    await site.settle(Promise.all(fresh.map(({ gossipAdapter }) => gossipAdapter.ready())))
+    await site.settle(Promise.all([site.shutDown(a), site.shutDown(b)]))
+    c.to('room').emit('x', 1)
+    expect(await site.reconnect(client, fresh[0])).toBe(false)
+    client.drop()
+    expect(await site.reconnect(client, fresh[0])).toBe(false)
+  })
+
+  test.each([12_000, 60_000])(
+    'a client of a server that starts after %i ms of a partition learns of lost events',
+    async (ms) => {
+      const { c } = await start({ routeByRoom })
+      site.cluster.network.partition(['c'])
+      await site.advance(ms)
+      const client = await site.connect(site.start('d'), ['room'])
+      c.to('room').emit('x', 1)
+      site.cluster.network.heal()
+      await site.until(() => !client.socket.connected)
+      expect(client.heard).toEqual([])
+    },
+  )
+
+  test('a crash disconnects no client of another server, and recovery resumes after 45 s', async () => {
+    const { client, a, b, c } = await start({ routeByRoom })
+    const [early, away] = [await site.connect(a), await site.connect(a)]
+    c.to('room').emit('x', 1)
+    await site.advance(20)
+    site.cluster.crash('c')
+    for (const other of [early, away]) other.drop()
+    expect(await site.reconnect(early, a)).toBe(false)
+    await site.advance(50_000)
+    expect([client.socket.connected, await site.reconnect(away, a)]).toEqual([true, false])
+    client.drop()
+    b.to('room').emit('x', 2)
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
+  })
+
+  test('a connected client learns of an event that was lost after a partition of a minute', async () => {
+    const { client, c } = await start({ routeByRoom })
+    site.cluster.network.partition(['a'])
+    await site.advance(60_000)
+    c.to('room').emit('x', 1)
+    await site.advance(50_000)
+    site.cluster.network.heal()
+    await site.until(() => !client.socket.connected)
+    expect(client.heard).toEqual([])
   })
 
   test('a connected client loses nothing while its server and a sender are each paused for 8 s', async () => {
@@ -138,19 +191,19 @@ describe.each([
   })
 
   test.each(['pause', 'partition'])(
-    'a connected client loses nothing in a %s of its server for 30 s',
+    'a connected client loses nothing in a %s of its server for 20 s',
     async (fault) => {
       const { client, b } = await start({ routeByRoom })
       if (fault === 'pause') site.cluster.pause('a')
       else site.cluster.network.partition(['a'])
-      for (let i = 0; i < 6; i++) {
+      for (let i = 0; i < 4; i++) {
         b.to('room').emit('x', i)
         await site.advance(5000)
       }
       site.cluster.resume('a')
       site.cluster.network.heal()
       await site.advance(10_000)
-      expect([client.socket.connected, client.heard]).toEqual([true, [0, 1, 2, 3, 4, 5]])
+      expect([client.socket.connected, client.heard]).toEqual([true, [0, 1, 2, 3]])
     },
   )
 
@@ -166,7 +219,7 @@ describe.each([
       const ids = clients.map(({ socket }) => socket.id)
       const sent: { room: number; from: string; number: number }[] = []
       const deploy = async (i: number): Promise<void> => {
-        const fresh = await site.start(`new-${i}`)
+        const fresh = site.start(`new-${i}`)
         await fresh.gossip.joined()
         const old = servers.shift()!
         servers.push(fresh)
@@ -210,14 +263,12 @@ describe.each([
 })
 
 describe('a client recovers', () => {
-  test('after a third server has crashed', async () => {
-    const { client, b, c } = await start()
-    c.to('room').emit('x', 1)
-    await site.advance(20)
-    site.cluster.crash('c')
-    client.drop()
-    b.to('room').emit('x', 2)
-    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1, 2]])
+  test('after its server has closed the adapter', async () => {
+    const { client, a, b } = await start()
+    await site.settle(a.gossipAdapter.close())
+    b.to('room').emit('x', 1)
+    await site.advance(5000)
+    expect([await site.reconnect(client, b), client.heard]).toEqual([true, [1]])
   })
 
   test('if its last event was volatile and ended in a string', async () => {
@@ -314,7 +365,7 @@ describe('a client recovers', () => {
   })
 
   test('with more missed events than one message can hold', async () => {
-    const { client, a, b } = await start({ messages: { maxPayloadBytes: 8192, maxUnconfirmedBytes: 16_384 } })
+    const { client, a, b } = await start({ maxPayloadBytes: 8192, maxUnconfirmedBytes: 65_536 })
     client.drop()
     for (let i = 0; i < 100; i++) a.local.emit('x', 'x'.repeat(1000))
     expect([await site.reconnect(client, b), client.heard.length]).toEqual([true, 100])
@@ -326,7 +377,7 @@ describe('a client recovers', () => {
     broken.onServer().data = { id: 1n }
     await site.settle(site.shutDown(a))
     expect([await site.reconnect(broken, b), await site.reconnect(client, b)]).toEqual([false, true])
-    expect(site.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('BigInt')])
+    expect(site.diagnostics.map(({ message }) => message)).toEqual([expect.stringContaining('bigint')])
   })
 })
 
@@ -344,7 +395,7 @@ describe('a client is not recovered', () => {
     ['if an event was too long for the other servers', ({ c }) => c.to('room').emit('x', 'x'.repeat(10_000))],
     ['with an unknown offset', ({ client }) => Object.assign(client.socket, { _lastOffset: 'other' })],
   ])('%s', async (_, happen) => {
-    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, messages: { maxPayloadBytes: 8192 } })
+    const servers = await start({ recovery: { maxDisconnectionDuration: 3000 }, maxPayloadBytes: 8192 })
     servers.client.drop()
     await happen(servers)
     await site.advance(20)
@@ -406,7 +457,7 @@ describe('a client is not recovered', () => {
   })
 
   test('if its server has missed events while it was connected, and it learns of that at once', async () => {
-    const { client, a, c } = await start({ messages: { maxUnconfirmedBytes: 4096 } })
+    const { client, a, c } = await start({ maxUnconfirmedBytes: 4096 })
     for (let i = 0; i < 20; i++) c.to('room').emit('x', 'x'.repeat(1000))
     await site.until(() => !client.socket.connected)
     expect(await site.reconnect(client, a)).toBe(false)

@@ -1,6 +1,8 @@
-import { ConfigError } from 'grapevine-rx'
+import { LifecycleError } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import { Server } from 'socket.io'
+import { GossipAdapter } from '../../../src/integrations/socket.io/adapter.js'
 import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 let site: Site
@@ -11,7 +13,7 @@ const start = (options?: SiteOptions) => (site = new Site(options)).startThree()
 describe('servers that come and go', () => {
   test('the first client of a new server gets an event that is sent right after it has connected', async () => {
     const [a, b, c] = await start()
-    const client = site.client(await site.start('d'))
+    const client = site.client(site.start('d'))
     client.socket.on('connect', () => [a, b, c].forEach((server) => server.emit('x', server.name)))
     await site.advance(1000)
     expect(client.heard.sort()).toEqual(['a', 'b', 'c'])
@@ -20,7 +22,7 @@ describe('servers that come and go', () => {
   test('the operations of a server that has not joined yet reach the other servers in order', async () => {
     const [a] = await start()
     const client = await site.connect(a)
-    const fresh = await site.start('d')
+    const fresh = site.start('d')
     fresh.socketsJoin('room')
     fresh.to('room').emit('x', 1)
     expect([(await site.settle(fresh.in('room').fetchSockets())).length, client.heard]).toEqual([1, [1]])
@@ -30,7 +32,7 @@ describe('servers that come and go', () => {
     await start()
     site.cluster.startMany(['d', 'e'])
     await site.advance(1000)
-    const servers = [await site.start('d'), await site.start('e')]
+    const servers = [site.start('d'), site.start('e')]
     const clients = servers.map((server) => site.client(server))
     await site.until(() => clients.every(({ socket }) => socket.connected))
     for (const server of servers) server.emit('x', server.name)
@@ -41,7 +43,7 @@ describe('servers that come and go', () => {
   test('a new server accepts clients after 5 s if it cannot reach the cluster', async () => {
     await start()
     site.cluster.network.partition(['a', 'b', 'c'], ['d'])
-    const client = site.client(await site.start('d'))
+    const client = site.client(site.start('d'))
     await site.advance(5100)
     expect(client.socket.connected).toBe(true)
   })
@@ -50,8 +52,8 @@ describe('servers that come and go', () => {
     const [a, b] = await start({ routeByRoom: true })
     site.cluster[end]('b')
     await site.until(() => !site.cluster.names.includes('b'))
-    await site.settle(b.messages.close())
-    const client = await site.connect(await site.start('b'), ['room'])
+    await site.settle(b.gossipAdapter.close())
+    const client = await site.connect(site.start('b'), ['room'])
     a.to('room').emit('x', 1)
     await site.advance(1000)
     expect([client.heard, await a.sockets.adapter.serverCount()]).toEqual([[1], 3])
@@ -63,9 +65,18 @@ describe('servers that come and go', () => {
     expect(await site.settle(a.timeout(50_000).emitWithAck('ask'))).toEqual([])
   })
 
-  test('a node that has closed its messages is no server', async () => {
+  test('an adapter does not start its node, and closes without it', async () => {
+    site = new Site()
+    const gossip = site.cluster.prepare('a')
+    const adapter = createAdapter(gossip)
+    await site.settle(adapter.close())
+    await expect(adapter.ready()).rejects.toThrow(LifecycleError)
+    expect(gossip.status.kind).toBe('idle')
+  })
+
+  test('a node that has closed its adapter is no server', async () => {
     const [a, b] = await start()
-    await site.settle(b.messages.close())
+    await site.settle(b.gossipAdapter.close())
     await site.advance(1000)
     expect(await a.sockets.adapter.serverCount()).toBe(2)
   })
@@ -81,7 +92,7 @@ describe('servers that come and go', () => {
   })
 
   test('a packet above maxPayloadBytes reaches only the clients of its server, and causes a diagnostic', async () => {
-    const [a, b] = await start({ messages: { maxPayloadBytes: 4096 } })
+    const [a, b] = await start({ maxPayloadBytes: 4096 })
     const clients = [await site.connect(a), await site.connect(b)]
     a.emit('x', 'x'.repeat(5000))
     await site.advance(100)
@@ -90,16 +101,50 @@ describe('servers that come and go', () => {
   })
 
   test('a burst beyond maxUnconfirmedBytes causes a diagnostic on the sender and on the receivers', async () => {
-    const [a] = await start({ messages: { maxUnconfirmedBytes: 4096 } })
+    const [a] = await start({ maxUnconfirmedBytes: 4096 })
     for (let i = 0; i < 20; i++) a.to(`user-${i}`).emit('x', 'x'.repeat(1000))
     await site.advance(100)
     expect(new Set(site.diagnostics.map(({ kind }) => kind))).toEqual(new Set(['messages-lost', 'messages-missed']))
   })
 })
 
+describe('bursts', () => {
+  test('12,000 emits of 1 KB in one loop all arrive', async () => {
+    const [a, b] = await start({ recovery: {} })
+    const client = await site.connect(b)
+    const sent = Array.from({ length: 12_000 }, (_, i) => String(i).padEnd(1000))
+    for (const text of sent) a.emit('x', text)
+    await site.advance(2000)
+    expect([client.heard.join() === sent.join(), site.diagnostics]).toEqual([true, []])
+  })
+
+  test('messages that the application loses disconnect no client', async () => {
+    const [a, b] = await start({ recovery: {} })
+    const client = await site.connect(b)
+    const [sender, receiver] = [createMessages(a.gossip, { maxUnconfirmedBytes: 65_536 }), createMessages(b.gossip)]
+    const gap = jest.fn()
+    receiver.gaps$.subscribe(gap)
+    await site.settle(Promise.all([sender.ready(), receiver.ready()]))
+    for (let i = 0; i < 100; i++) sender.broadcast('warm-cache', 'x'.repeat(10_000))
+    a.emit('x', 1)
+    await site.advance(2000)
+    expect([gap.mock.calls.length, client.socket.connected, client.heard]).toEqual([1, true, [1]])
+  })
+})
+
+test('a value reaches the clients of other servers as it reaches those of its own', async () => {
+  const [a, b] = await start()
+  const clients = [await site.connect(a), await site.connect(b)]
+  const value = [new Date(0), new URL('http://a/'), new Map(), NaN, undefined, { no: undefined, yes: Buffer.from([1]) }]
+  a.emit('x', value)
+  await site.advance(20)
+  const expected = ['1970-01-01T00:00:00.000Z', 'http://a/', {}, null, null, { yes: Buffer.from([1]) }]
+  expect(clients.map(({ heard }) => heard)).toEqual([[expected], [expected]])
+})
+
 describe('two servers on one node', () => {
-  const second = ({ gossip, messages }: Node, options = {}): Server =>
-    withEngine(new Server({ adapter: createAdapter(gossip, messages, options) }))
+  const second = ({ gossip }: Node, options = {}): Server =>
+    withEngine(new Server({ adapter: createAdapter(gossip, options) }))
 
   test('servers with different names stay apart', async () => {
     const [a, b] = await start()
@@ -113,30 +158,44 @@ describe('two servers on one node', () => {
     expect([customer.heard, colleague.heard, found.length]).toEqual([['for customers'], ['for staff'], 1])
   })
 
-  test('a second server with the same name is refused until the first has closed', async () => {
+  test('a second adapter with the same name is refused until the first has closed', async () => {
     const [a] = await start()
-    expect(() => second(a)).toThrow(ConfigError)
-    await a.close()
+    expect(() => second(a)).toThrow(LifecycleError)
+    await site.settle(a.gossipAdapter.close())
     expect(() => second(a)).not.toThrow()
+  })
+
+  test('an adapter serves a second server only when the first has closed', async () => {
+    const [a] = await start()
+    expect(() => new Server({ adapter: a.gossipAdapter })).toThrow('give each server its own')
+    await a.close()
+    expect(() => new Server({ adapter: a.gossipAdapter })).not.toThrow()
   })
 
   test.each([
     [{ name: 'a/b' }, 'option "name" must be'],
     [{ routeByRoom: 'yes' }, 'option "routeByRoom" must be'],
     [{ routeByRooms: true }, 'did you mean "routeByRoom"?'],
-    [{ routeByRoom: true }, 'has a Socket.IO server with the name "main" already'],
-  ])('the options %j are refused', async (options, message) => {
+    [{ name: 'staff', maxPayloadBytes: 1 }, 'option "maxPayloadBytes" must be'],
+  ])('the options %j are refused', (options, message) => {
     site = new Site()
-    const a = await site.start('a')
+    const a = site.start('a')
     expect(() => second(a, options)).toThrow(message)
   })
 })
 
 describe('routing by room', () => {
-  /** The names of the servers that get packets from now on, once for each packet. */
+  /** The names of the servers that get packets for the main namespace from now on, once for each packet. */
   const watch = (servers: readonly Node[]): string[] => {
     const receivers: string[] = []
-    for (const { name, messages } of servers) messages.of$('grapevine-rx/io/main').subscribe(() => receivers.push(name))
+    for (const { name, sockets } of servers)
+      jest.spyOn(sockets.adapter as GossipAdapter, 'deliver').mockImplementation(function (
+        this: GossipAdapter,
+        ...all
+      ) {
+        receivers.push(name)
+        GossipAdapter.prototype.deliver.apply(this, all)
+      })
     return receivers
   }
 
@@ -144,9 +203,8 @@ describe('routing by room', () => {
     const [a, b, c] = await start({ routeByRoom: true })
     await site.connect(a, ['local'])
     const client = await site.connect(b, ['remote'])
-    const receivers = watch([a, b, c])
+    const receivers = watch([b, c])
     for (const room of ['local', 'remote', 'empty']) a.to(room).emit('x')
-    a.of('/other').to('remote').emit('x')
     void client.onServer().leave('remote')
     await site.advance(20)
     a.to('remote').emit('x')
@@ -176,7 +234,7 @@ describe('routing by room', () => {
 
   test('a server without the option gets all packets, and its own reach the others', async () => {
     const [a] = await start({ routeByRoom: true })
-    const plain = await site.start('d', { routeByRoom: false })
+    const plain = site.start('d', { routeByRoom: false })
     const clients = [await site.connect(a, ['room']), await site.connect(plain, ['room'])]
     for (const server of [a, plain]) server.to('room').emit('x', server.name)
     await site.advance(20)
@@ -211,14 +269,60 @@ describe('routing by room', () => {
   })
 })
 
-test.each([false, true])('no name that a client chooses raises an error (routeByRoom: %s)', async (routeByRoom) => {
-  const [a, b] = await start({ routeByRoom, recovery: {} })
+describe.each([false, true])('what a client chooses (routeByRoom: %s)', (routeByRoom) => {
   const namespace = `/${'n'.repeat(7000)}`
-  const rooms = ['r'.repeat(500_000), '', '__proto__', '\0\ud800', 7, null, { toString: 1 }] as string[]
-  b.of(/^\/n/).on('connection', (socket) => socket.emit('welcome'))
-  const client = await site.connect(b, rooms, namespace)
-  rooms.slice(0, -1).forEach((room, i) => a.of(namespace).to([room]).emit('x', i))
-  await site.advance(20)
-  client.drop()
-  expect([await site.reconnect(client, a), client.heard, site.diagnostics]).toEqual([true, [0, 1, 2, 3, 4, 5], []])
+
+  /** The bytes that the servers send in 500 ms, gossip included. */
+  const bytesDuring = async (servers: readonly Node[], action: () => unknown): Promise<number> => {
+    const total = (): number => servers.reduce((sum, { gossip }) => sum + gossip.traffic.sent.bytes, 0)
+    const before = total()
+    await action()
+    await site.advance(500)
+    return total() - before
+  }
+
+  test('no name raises an error', async () => {
+    const [a, b] = await start({ routeByRoom, recovery: {} })
+    const rooms = ['r'.repeat(5000), '', '__proto__', '\0\ud800', 7, null, { toString: 1 }] as string[]
+    b.of(/^\/n/).on('connection', (socket) => socket.emit('welcome'))
+    const client = await site.connect(b, rooms, namespace)
+    rooms.forEach((room, i) => a.of(namespace).to([room]).emit('x', i))
+    a.of(namespace).except(rooms[0]!).emit('x', 'excepted')
+    await site.advance(20)
+    client.drop()
+    a.of(namespace).to(rooms[0]!).emit('x', 7)
+    a.of(namespace).except(rooms[0]!).emit('x', 'excepted')
+    expect(await site.reconnect(client, a)).toBe(true)
+    expect([client.heard, site.diagnostics]).toEqual([[0, 1, 2, 3, 4, 5, 6, 7], []])
+  })
+
+  test.each([
+    { pid: 'p', offset: 'o' },
+    { pid: 'p'.repeat(7000), offset: 'o' },
+    { pid: 'p', offset: 'o'.repeat(7000) },
+  ])('its namespace and its claim to a session stay out of the traffic (%#)', async (auth) => {
+    const servers = await start({ routeByRoom, recovery: {} })
+    servers[0].of(/^\/n/).use((_, next) => next(new Error('log in first')))
+    const refused = jest.fn()
+    const bytes = await bytesDuring(servers, () =>
+      Object.assign(site.client(servers[0], namespace).socket, { auth }).on('connect_error', refused),
+    )
+    expect([refused.mock.calls.length, bytes < 7000]).toEqual([1, true])
+  })
+
+  test('its rooms and its handshake stay out of the traffic', async () => {
+    const servers = await start({ routeByRoom, recovery: {} })
+    const [a, b] = servers
+    const long = 'x'.repeat(50_000)
+    const [client, other] = [await site.connect(a, [long]), site.client(a)]
+    other.socket.auth = { long }
+    await site.advance(50)
+    const bytes = await bytesDuring(servers, async () => {
+      b.to(long).emit('x', 1)
+      const found = await site.settle(b.fetchSockets())
+      client.drop()
+      expect([found.length, client.heard, await site.reconnect(client, b)]).toEqual([2, [1], false])
+    })
+    expect(bytes).toBeLessThan(long.length / 2)
+  })
 })

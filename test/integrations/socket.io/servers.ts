@@ -1,9 +1,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
-import * as t from 'io-ts'
 import { Server, type ServerOptions, type Socket as ServerSocket } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
@@ -27,10 +25,9 @@ export const startServer = async (
   options: Partial<ServerOptions> = {},
 ): Promise<Node> => {
   const gossip = createGossip({ cluster: 'sockets', name, seeds, ...pace })
-  const messages = createMessages(gossip, { schema: { chat: t.string } }) // the adapter is exempt from it
-  await gossip.start()
   const http = createServer()
-  const io = new Server(http, { adapter: createAdapter(gossip, messages), ...options })
+  const io = new Server(http, { adapter: createAdapter(gossip), ...options })
+  await gossip.start()
   await new Promise<void>((resolve) => http.listen(0, resolve))
   return { gossip, io, port: (http.address() as AddressInfo).port }
 }

@@ -2,16 +2,14 @@
 import { EventEmitter } from 'node:events'
 import { Transport } from 'engine.io-client'
 import type { Diagnostic } from 'grapevine-rx'
-import { createMessages, type MessagesOptions } from 'grapevine-rx/messages'
 import { type AdapterOptions, createAdapter } from 'grapevine-rx/socket.io'
-import { SimulatedCluster } from 'grapevine-rx/testing'
+import { type NodeTime, SimulatedCluster } from 'grapevine-rx/testing'
 import { Server, type ServerOptions } from 'socket.io'
 import { io as connect, type Socket } from 'socket.io-client'
 
 export interface SiteOptions extends AdapterOptions {
   readonly seed?: number
   readonly recovery?: ServerOptions['connectionStateRecovery'] | undefined
-  readonly messages?: MessagesOptions
 }
 
 /** A cluster of servers, and their clients. */
@@ -25,22 +23,21 @@ export class Site {
   }
 
   /** Starts a server, and its node unless that runs. It greets each client, because a client can recover only after its first event. */
-  async start(name: string, overrides: SiteOptions = {}) {
-    const { recovery, messages: limits, routeByRoom } = { ...this.options, ...overrides }
+  start(name: string, overrides: SiteOptions = {}) {
+    const { recovery, seed: _, ...options } = { ...this.options, ...overrides }
     const seeds = this.cluster.names.filter((other) => this.cluster.gossip(other).status.kind !== 'draining')
     const gossip = this.cluster.names.includes(name) ? this.cluster.gossip(name) : this.cluster.start(name, { seeds })
     gossip.diagnostics$.subscribe(
       (one) => /^(messages|handler|leave|stopped)/.test(one.kind) && this.diagnostics.push(one),
     )
-    const messages = createMessages(gossip, limits)
-    const adapter = createAdapter(gossip, messages, { routeByRoom })
+    const adapter = createAdapter(gossip, options)
     const io = withEngine(new Server({ adapter, ...(recovery && { connectionStateRecovery: recovery }) }))
     if (recovery) io.on('connection', (socket) => socket.recovered || socket.emit('welcome'))
-    return Object.assign(io, { name, gossip, messages })
+    return Object.assign(io, { name, gossip, gossipAdapter: adapter })
   }
 
   async startThree() {
-    const servers = [await this.start('a'), await this.start('b'), await this.start('c')] as const
+    const servers = [this.start('a'), this.start('b'), this.start('c')] as const
     await this.advance(1000)
     return servers
   }
@@ -99,9 +96,13 @@ export class Site {
   }
 }
 
-export type Node = Awaited<ReturnType<Site['start']>>
+export type Node = ReturnType<Site['start']>
 
-export const withEngine = (io: Server): Server => {
+/** A paused server reads its connections only when it runs again. */
+const timesByServer = new WeakMap<Server, NodeTime>()
+
+export const withEngine = (io: Server, time?: NodeTime): Server => {
+  if (time !== undefined) timesByServer.set(io, time)
   const connections = new Set<Connection>()
   const close = (): void => connections.forEach((connection) => connection.close())
   const engine = Object.assign(new EventEmitter(), { close })
@@ -146,6 +147,10 @@ export class Client {
     const transmit = (connection: Connection, work: () => void): void => {
       if (!connection.isCut) cluster.scheduler.schedule(work, 1)
     }
+    const atServer = (connection: Connection, work: () => void): void => {
+      const time = timesByServer.get(this.server)
+      transmit(connection, () => (time === undefined ? work() : time.whenRunning(work)))
+    }
     const open = (receive: (packet: object) => void, closed: () => void): Connection => {
       const connection: Connection = new Connection(
         (data) => transmit(connection, () => receive({ type: 'message', data })),
@@ -172,7 +177,7 @@ export class Client {
       }
 
       override write(packets: readonly { data?: unknown }[]): void {
-        for (const { data } of packets) transmit(this.#end, () => this.#end.emit('data', data))
+        for (const { data } of packets) atServer(this.#end, () => this.#end.emit('data', data))
         this.writable = false
         queueMicrotask(() => {
           this.writable = true
@@ -181,7 +186,7 @@ export class Client {
       }
 
       override doClose(): void {
-        transmit(this.#end, () => this.#end.close())
+        atServer(this.#end, () => this.#end.close())
       }
     }
 

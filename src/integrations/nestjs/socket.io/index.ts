@@ -7,7 +7,7 @@
 import type { INestApplicationContext } from '@nestjs/common'
 import { IoAdapter } from '@nestjs/platform-socket.io'
 import { type AdapterOptions, createAdapter } from '../../socket.io/index.js'
-import { GossipService, MessagesService } from '../services.js'
+import { GossipService } from '../services.js'
 
 type CreateServer = IoAdapter['createIOServer']
 
@@ -32,11 +32,8 @@ export class GossipIoAdapter extends IoAdapter {
 
   /** Nest calls this for each port and path of the gateways. */
   override createIOServer(...[port, options]: Parameters<CreateServer>): ReturnType<CreateServer> {
-    const adapter = createAdapter(
-      this.app.get<GossipService>(GossipService),
-      this.app.get<MessagesService>(MessagesService),
-      { ...this.options, name: this.#nameFor(port, options?.path) },
-    )
+    const name = this.#nameFor(port, options?.path)
+    const adapter = createAdapter(this.app.get<GossipService>(GossipService), { ...this.options, name })
     return super.createIOServer(port, { ...options, adapter } as NonNullable<typeof options>)
   }
 

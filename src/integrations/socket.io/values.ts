@@ -1,0 +1,25 @@
+/** Prepares the values of the application and of its clients for the way to another server. */
+import { createHash } from 'node:crypto'
+import { inspect, types } from 'node:util'
+import { isWithinDepth } from '../../core/lib/json.js'
+
+/** A value as Socket.IO writes it: like `JSON.stringify`, but with its binary parts. `messages` would refuse a `Date`, for example. */
+export const asJson = (value: unknown): unknown => {
+  if (typeof value === 'number') return Number.isFinite(value) ? value : null
+  if (typeof value === 'function' || typeof value === 'symbol') return undefined
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) return [...(value as unknown[])].map((item) => asJson(item) ?? null)
+  if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) return value
+  if ('toJSON' in value && typeof value.toJSON === 'function') return asJson((value.toJSON as () => unknown)())
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, asJson(part)]))
+}
+
+/** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name travels as its hash. */
+export const shorten = (name: string): string => {
+  if (typeof name === 'string' ? name.length <= 128 : typeof name !== 'object' || name === null) return name
+  const text = typeof name === 'string' ? name : inspect(name)
+  return createHash('sha256').update(text).digest('base64url')
+}
+
+/** Whether a value that a client may have chosen is small enough to travel. */
+export const isSmall = (value: object): boolean => isWithinDepth(value, 20) && JSON.stringify(value).length <= 32_000
