@@ -1,13 +1,15 @@
 import {
-  defer,
   interval,
+  map,
   Observable,
   of,
   retry,
   Subject,
   type Subscriber,
+  type Subscription,
   switchMap,
-  tap,
+  takeWhile,
+  type TeardownLogic,
   throwError,
   timer,
 } from 'rxjs'
@@ -39,6 +41,8 @@ interface Call {
   /** For a stream, this only limits the search for a node. */
   readonly timeoutMs: number
   attempt: Attempt | undefined
+  /** Chooses the node for `requestAny` and `streamAny`. */
+  balancer?: Balancer
 }
 
 /** A call that is on its way to a peer, or whose handler runs there. */
@@ -67,6 +71,7 @@ export class Requests {
   readonly #attempts = new Map<PeerName, Map<number, Attempt>>()
   readonly #balancers = new BoundedMap<string, Balancer>(1000)
   readonly #ended = new Subject<void>()
+  #checks: Subscription | undefined
   #lastId = 0
   #isClosed = false
 
@@ -124,6 +129,7 @@ export class Requests {
     const isLast = reply[0] === 'complete' || call.kind === 'request'
     if (isLast) this.#forget(attempt)
     attempt.hasValues = true
+    call.balancer?.succeeded(peer)
     try {
       if (reply[0] === 'next') subscriber.next(this.context.topics.decode(call.topic, 'response', reply[2].value))
       if (isLast) subscriber.complete()
@@ -149,53 +155,54 @@ export class Requests {
   /** Fails all calls that start from now on. */
   close(): void {
     this.#isClosed = true
+    this.#checks?.unsubscribe()
   }
 
   #ask$(call: Call, peer: PeerName | undefined): Observable<unknown> {
+    return new Observable((subscriber) => this.#ask(call, peer, subscriber))
+  }
+
+  #ask(call: Call, peer: PeerName | undefined, subscriber: Subscriber<unknown>): TeardownLogic {
     const { directory, scheduler } = this.context
     const { kind, topic, payload, timeoutMs } = call
-    return new Observable((subscriber) => {
-      // The error comes in a later turn, so that `retry` cannot block the event loop.
-      const refuse = (code: Code, detail: string) =>
-        scheduler.schedule(() => subscriber.error(errorOf(call, peer, code, 'no', detail)))
-      if (this.#isClosed) return refuse('GONE', 'the messages of this node are closed')
-      if (peer === undefined) return refuse('GONE', 'the peer is undefined; has this node joined?')
-      if (directory.isDown(peer)) return refuse('GONE', 'the peer has left, failed or closed its messages')
-      if (this.outbox.isFull(peer)) return refuse('OVERFLOW', full.detail)
-      const id = ++this.#lastId
-      const opening: Opening =
-        kind === 'stream' ? [kind, id, topic, payload.body] : [kind, id, topic, payload.body, timeoutMs]
-      const entry = this.outbox.send(peer, opening, payload.binaries) as Entry // the peer is not gone
-      const attempt = (call.attempt = { call, peer, id, entry, subscriber, hasValues: false, quietMs: 0 })
-      this.#attempts.set(peer, (this.#attempts.get(peer) ?? new Map<number, Attempt>()).set(id, attempt))
-      if (kind === 'stream') subscriber.add(interval(checkIntervalMs, scheduler).subscribe(() => this.#check(attempt)))
-      return () => {
-        if (this.#forget(attempt) && entry.wasWritten) this.outbox.send(peer, ['cancel', id])
-      }
-    })
+    // The error comes in a later turn, so that `retry` cannot block the event loop.
+    const refuse = (code: Code, detail: string) =>
+      scheduler.schedule(() => subscriber.error(errorOf(call, peer, code, 'no', detail)))
+    if (this.#isClosed) return refuse('GONE', 'the messages of this node are closed')
+    if (peer === undefined) return refuse('GONE', 'the peer is undefined; has this node joined?')
+    if (directory.isDown(peer)) return refuse('GONE', 'the peer has left, failed or closed its messages')
+    if (this.outbox.isFull(peer)) return refuse('OVERFLOW', full.detail)
+    const id = ++this.#lastId
+    const opening: Opening =
+      kind === 'stream' ? [kind, id, topic, payload.body] : [kind, id, topic, payload.body, timeoutMs]
+    const entry = this.outbox.send(peer, opening, payload.binaries) as Entry // the peer is not gone
+    const attempt = (call.attempt = { call, peer, id, entry, subscriber, hasValues: false, quietMs: 0 })
+    this.#attempts.set(peer, (this.#attempts.get(peer) ?? new Map<number, Attempt>()).set(id, attempt))
+    if (kind === 'stream') this.#watchStreams()
+    return () => {
+      if (this.#forget(attempt) && entry.wasWritten) this.outbox.send(peer, ['cancel', id])
+    }
   }
 
   /** Tries one node after the other, for as long as no handler has run. */
   #askAny$(call: Call): Observable<unknown> {
     const { directory, scheduler } = this.context
-    const balancer = this.#balancers.get(call.topic) ?? new Balancer()
+    const balancer = (call.balancer = this.#balancers.get(call.topic) ?? new Balancer())
     this.#balancers.set(call.topic, balancer)
     const tried: PeerName[] = []
     let searchedMs = 0
     const openCallsOf = (peer: PeerName): number =>
       tried.includes(peer) || this.outbox.isReconnecting(peer) ? Infinity : (this.#attempts.get(peer)?.size ?? 0)
-    const askNext$ = defer(() => {
+    const askNext$ = new Observable((subscriber) => {
       call.attempt = undefined
-      if (this.#isClosed) return this.#ask$(call, undefined)
+      if (this.#isClosed) return this.#ask(call, undefined, subscriber)
       const peer = balancer.choose(directory.answerers(call.topic), openCallsOf)
-      if (peer === undefined) return throwError(() => timeoutOf(call))
+      if (peer === undefined) return subscriber.error(timeoutOf(call))
       tried.push(peer)
-      const succeeded = (): void => balancer.succeeded(peer)
-      return this.#ask$(call, peer).pipe(
-        tap({ next: succeeded, complete: succeeded, error: () => balancer.failed(peer) }),
-      )
+      return this.#ask(call, peer, subscriber)
     })
     const pause$ = (error: RequestError): Observable<unknown> => {
+      if (error.peer !== undefined) balancer.failed(error.peer)
       const canMove =
         error instanceof RequestError && error.hasRun === 'no' && error.code !== 'INVALID' && !this.#isClosed
       if (!canMove || (call.kind === 'stream' && searchedMs >= call.timeoutMs)) return throwError(() => error)
@@ -205,6 +212,18 @@ export class Requests {
       return timer(searchIntervalMs, scheduler)
     }
     return askNext$.pipe(retry({ delay: pause$ }))
+  }
+
+  /** One timer for all streams, because most of them end long before their first check. */
+  #watchStreams(): void {
+    if (this.#checks?.closed === false) return
+    this.#checks = interval(checkIntervalMs, this.context.scheduler)
+      .pipe(
+        map(() => [...this.#attempts.keys()].flatMap((peer) => this.#attemptsTo(peer))),
+        map((attempts) => attempts.filter(({ call }) => call.kind === 'stream')),
+        takeWhile((streams) => streams.length > 0),
+      )
+      .subscribe((streams) => streams.forEach((attempt) => this.#check(attempt)))
   }
 
   #check(attempt: Attempt): void {

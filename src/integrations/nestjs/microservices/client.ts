@@ -81,13 +81,15 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
 
   protected publish(packet: ReadPacket<unknown>, callback: (packet: WritePacket) => void): () => void {
     const call = this.#call$(this.#encode(packet)).subscribe({
-      next: callback,
+      next: (reply) => callback(JSON.parse(reply) as WritePacket),
       error: (error: unknown) => callback({ err: rpcErrorOf(error) ?? error }),
       complete: () => callback({ isDisposed: true }),
     })
     this.#openCalls.add(callback)
-    call.add(() => this.#openCalls.delete(callback))
-    return () => call.unsubscribe()
+    return () => {
+      this.#openCalls.delete(callback)
+      call.unsubscribe()
+    }
   }
 
   /** Like Nest's own clients, this does not wait for the handlers. */
@@ -133,11 +135,10 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
    * Until a handler is known, the call waits for one with the exact pattern, and moves when one with wildcards appears. It cannot run
    * twice, because a process publishes its route before it answers.
    */
-  #call$({ subject, json, headers }: Outgoing): Observable<WritePacket> {
+  #call$({ subject, json, headers }: Outgoing): Observable<string> {
     const { messages, routes } = this.#link
     const findTopic = (): string | undefined => routes.matching(subject).find(({ takesCalls }) => takesCalls)?.pattern
-    const replies$ = (topic: string): Observable<WritePacket> =>
-      messages.streamAny<string>(topic, json, { headers }).pipe(map((reply) => JSON.parse(reply) as WritePacket))
+    const replies$ = (topic: string): Observable<string> => messages.streamAny(topic, json, { headers })
     const topic = findTopic()
     if (topic !== undefined) return replies$(topic)
     return routes.changes$.pipe(
