@@ -11,6 +11,7 @@ import { cpuMs } from '../lib/usage.js'
 import { serve } from './processes.js'
 
 const value = { sku: 'tea-4711', quantity: 3 }
+const encryptionKeys = [Buffer.alloc(32, 1).toString('base64')]
 const quiet = { logger: false } as const
 
 @Controller()
@@ -42,7 +43,10 @@ const commands = {
   /** `natsPort` is 0 without a broker. Returns the port that the caller needs. */
   async startService(system: System, natsPort: number) {
     if (system === 'ours') {
-      const module = moduleOf({ imports: [GossipModule.forRoot({ cluster: 'bench' })], controllers: [Echo] })
+      const module = moduleOf({
+        imports: [GossipModule.forRoot({ cluster: 'bench', encryptionKeys })],
+        controllers: [Echo],
+      })
       const app = await NestFactory.createMicroservice(module, { ...gossipTransport(), ...quiet })
       await app.listen()
       return app.get<GossipService>(GossipService).address.port
@@ -58,7 +62,7 @@ const commands = {
       client = ClientProxyFactory.create(optionsOf(system, port))
       return
     }
-    const imports = [GossipModule.forRoot({ cluster: 'bench', seeds: `127.0.0.1:${port}` })]
+    const imports = [GossipModule.forRoot({ cluster: 'bench', encryptionKeys, seeds: `127.0.0.1:${port}` })]
     const app = await NestFactory.createApplicationContext(moduleOf({ imports, providers: [GossipClient] }), quiet)
     client = app.get(GossipClient)
   },

@@ -18,7 +18,7 @@ export const run: Run = async ({ runs, quick }) => {
   })
   stopProcesses()
   return paragraphs(
-    'Two NestJS processes on loopback, without encryption. Each question and answer is an object with two fields. ' +
+    'Two NestJS processes on loopback. Only grapevine-rx encrypts. Each request and response is an object with two fields. ' +
       `The figures are medians of ${turns} samples, and CPU is that of all processes, the broker included.`,
     table,
   )
