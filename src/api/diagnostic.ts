@@ -55,6 +55,8 @@ const severities: Readonly<Record<Reported['kind'], Severity>> = {
   'job-failed': 'warning',
   'job-late': 'warning',
   'job-skipped': 'warning',
+  'job-repeated': 'warning',
+  'job-clock': 'warning',
   stopped: 'info',
   'internal-error': 'error',
   sink: 'warning',

@@ -1,59 +1,98 @@
+// What follows a claim. The node asks every live holder of the records, and each answers with the best claim that it knows. So of two
+// rivals at least one learns of the other, and all nodes order claims alike. This needs no bound on latency. It is no consensus, though:
+// each side of a partition confirms its own claim.
 import {
-  catchError,
+  concat,
   defer,
-  EMPTY,
-  endWith,
-  from,
-  fromEvent,
+  filter,
   ignoreElements,
-  isObservable,
+  map,
+  merge,
+  NEVER,
   type Observable,
   of,
-  takeUntil,
+  switchMap,
+  take,
   tap,
+  timer,
 } from 'rxjs'
-import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
+import { formatDuration } from '../core/lib/clock.js'
+import { messageOf, stackOf } from '../lib/show.js'
+import { clockToleranceMs } from './cluster-clock.js'
+import type { Job } from './job.js'
+import type { RunRecord } from './records.js'
+import { type Outcome, outcome$ } from './work.js'
 
-/** How an attempt has ended. */
-export type Outcome = Pick<JobEvent, 'kind' | 'error'>
+/** A run that starts later than this is reported. */
+const lateAfterMs = 5000
+const dayMs = 86_400_000
 
-/** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
-export const attempt$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
-  const work$ = defer(() => {
-    run.signal.throwIfAborted() // the node may have stopped while the lock waited
-    return endOf$(work(run), run.signal)
-  })
-  const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
-  if (lock === undefined) {
-    return work$.pipe(
-      endWith<Outcome>({ kind: 'completed' }),
-      catchError((error: unknown) => of(thrown(error))),
-    )
-  }
-  return defer(async (): Promise<Outcome> => {
-    const call: { working?: Promise<void> } = {}
-    try {
-      await lock(run, () => {
-        call.working ??= work$.forEach(() => undefined)
-        call.working.catch(() => undefined) // the lock may not await it
-        return call.working
-      })
-      await call.working
-      return { kind: call.working === undefined ? 'locked' : 'completed' }
-    } catch (error) {
-      if (call.working === undefined) return { kind: 'aborted', error }
-      await Promise.allSettled([call.working])
-      return thrown(error)
-    }
-  })
+/** Writes the claim, and does the work if the claim stands. Completes when the peers know how the attempt has ended. */
+export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
+  const { replica, records, clock } = job.context
+  return of(claim).pipe(
+    tap(() => job.write(claim)),
+    switchMap(() => replica.confirm$(job.key)),
+    filter(() => records.isOwn(job.key) && records.last(job.key)?.state === 'claimed'),
+    switchMap(() => {
+      // Meanwhile the node may have begun to drain, and the answers may have corrected its time.
+      if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, claim, controller)
+      return of(job.write({ ...claim, state: 'released', attempt: claim.attempt - 1 }))
+    }),
+    switchMap(() => replica.confirm$(job.key)),
+  )
 }
 
-/** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
-const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
-  if (isObservable(result)) {
-    const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
-    return result.pipe(ignoreElements(), takeUntil(aborted$))
+/** Emits once, when the end of the work is recorded. */
+const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
+  const { gossip, node, records, clock, emit } = job.context
+  const { lock, timeoutMs } = job.options
+  const { atMs, attempt, nextMs = Infinity } = claim
+  const id = job.idOf(atMs)
+  const facts = { name: job.name, id, scheduledAt: new Date(job.timetable ? atMs : job.registeredAt), attempt }
+  job.write({ ...claim, state: 'started' })
+  const lateMs = job.timetable === undefined ? 0 : clock.nowMs() - atMs
+  if (lateMs > lateAfterMs) job.report('job-late', `"${id}" starts ${formatDuration(lateMs)} late`)
+  if (attempt > 1) job.report('job-repeated', `"${id}" starts as attempt ${attempt}: an earlier one was interrupted`)
+
+  // A lock may have refused the other node, so with a lock this node goes on.
+  const overtaken$ = records.changesOf$(job.key).pipe(
+    filter(() => lock === undefined && !records.isOwn(job.key)),
+    tap(() => controller.abort()),
+  )
+  const reminders$ = timer(Math.min(Math.max(0, nextMs - clock.nowMs()) + 60_000, dayMs), dayMs, node.scheduler).pipe(
+    tap(() => job.report('job-late', `"${id}" still runs, and later runs wait for it: give the job a "timeoutMs"`)),
+    tap(() => job.write({ ...claim, state: 'started' })), // so that the record does not expire
+  )
+  const timeout: Outcome = {
+    kind: 'failed',
+    error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
   }
-  const isPromise = typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
-  return isPromise ? from(result as PromiseLike<unknown>).pipe(ignoreElements()) : EMPTY
+  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, node.scheduler).pipe(map(() => timeout))
+  const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<Outcome>({ kind: 'aborted' }))
+  const work$ = defer(() => {
+    emit({ ...facts, kind: 'started' })
+    return outcome$({ ...facts, signal: controller.signal }, job.work, lock)
+  })
+  return merge(merge(overtaken$, reminders$).pipe(ignoreElements()), timedOut$, stopped$, work$).pipe(
+    take(1),
+    tap((outcome) => {
+      if (outcome === timeout) controller.abort(outcome.error)
+      if (gossip.status.kind !== 'stopped') recordEnd(job, claim, outcome, controller.signal)
+      emit({ ...facts, ...outcome })
+    }),
+  )
+}
+
+const recordEnd = (job: Job, claim: RunRecord, { kind, error }: Outcome, signal: AbortSignal): void => {
+  job.thrown = error
+  if (kind === 'failed') return job.fail(claim, messageOf(error), stackOf(error))
+  if (kind === 'locked' && claim.attempt > 1) {
+    return job.fail(claim, 'an attempt was interrupted, and the lock refuses another: check whether it is complete')
+  }
+  if (kind !== 'aborted') return job.write({ ...claim, state: 'completed' })
+  if (signal.aborted) return job.write({ ...claim, state: 'released' })
+  const { atMs, attempt, interruptions } = claim
+  job.report('job-failed', `the lock of "${job.idOf(atMs)}" failed in attempt ${attempt}: ${stackOf(error)}`)
+  job.write({ ...claim, state: 'released', interruptions: interruptions + 1, error: 'the lock failed' })
 }

@@ -1,12 +1,28 @@
-import { Subject, Subscription } from 'rxjs'
-import { pollWhile$ } from '../lib/polling.js'
+import {
+  catchError,
+  EMPTY,
+  filter,
+  first,
+  firstValueFrom,
+  merge,
+  retry,
+  startWith,
+  Subject,
+  switchMap,
+  timer,
+} from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
-import { show } from '../lib/show.js'
-import { Job, type JobContext, type JobDefinition } from './job.js'
-import { createRecords, statusesOf$ } from './progress.js'
+import { inEmptyContext } from '../lib/async-context.js'
+import { messageOf, show } from '../lib/show.js'
+import { Replica } from '../shared-map/replica.js'
+import { attempt$ } from './attempt.js'
+import { claims$, retryDelayMs } from './claims.js'
+import { ClusterClock } from './cluster-clock.js'
+import { Job, type JobContext } from './job.js'
+import { byProgress, hasEnded, Records, type RunRecord } from './records.js'
 import { Timetable } from './timetable.js'
-import type { JobEvent, JobOptions, Jobs, JobsOptions, JobWork, OnceOptions, ScheduleOptions } from './types.js'
+import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions, ScheduleOptions } from './types.js'
 
 /** The work of `once` has failed. On the node that ran it, `cause` is what it threw. */
 export class JobError extends GossipError {
@@ -15,9 +31,9 @@ export class JobError extends GossipError {
 
 /**
  * Lets this node run scheduled and one-time jobs together with its peers. Jobs may be registered before the node starts, and end when
- * it stops. A draining node begins no run, and `leave` waits for those that it has begun.
+ * it stops. A starting or draining node begins no run, and `leave` waits for those that it has begun.
  *
- * @throws `ConfigError` for an invalid option, or if this node has jobs already.
+ * @throws `ConfigError` for an invalid option; `LifecycleError` if this node has jobs already.
  * @see docs/guides/scheduled-jobs.md
  * @example
  * const jobs = createJobs(gossip)
@@ -26,43 +42,78 @@ export class JobError extends GossipError {
 export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
   checkOptions('createJobs', options, ['file'])
-  if (nodesWithJobs.has(gossip))
-    throw new ConfigError('this node has jobs already: create them once, and pass them around')
-  const records = createRecords(gossip, options.file)
-  nodesWithJobs.add(gossip)
+  const replica = new Replica(gossip, 'grapevine-rx:jobs', { file: options.file, order: byProgress })
+  const node = gossip.namespace('jobs')
+  const clock = new ClusterClock(node, replica)
+  const records = new Records(replica, clock, node.report)
   const events = new Subject<JobEvent>()
-  const context: JobContext = { gossip, flags: gossip.namespace('jobs'), records, emit: (event) => events.next(event) }
+  const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
+  const context: JobContext = { gossip, node, replica, records, clock, emit }
   const jobs = new Map<string, Job>()
   const pendingOnce = new Map<string, Promise<void>>()
-
-  gossip.delayLeave(
-    'jobs',
-    pollWhile$(() => [...jobs.values()].some((job) => job.hasClaim), context.flags.scheduler),
+  /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
+  const attempts = new Map<string, AbortController>()
+  const attemptEnds = new Subject<void>()
+  const idle$ = attemptEnds.pipe(
+    startWith(0),
+    first(() => attempts.size === 0),
   )
-  gossip.status$.subscribe({
-    complete: () => {
-      for (const job of jobs.values()) job.stop()
-      events.complete()
-    },
-  })
+  let closed: Promise<void> | undefined
 
-  const register = (given: JobDefinition): Job => {
-    if (gossip.status.kind === 'stopped') throw new LifecycleError('this node has been stopped')
-    const closed: JobDefinition['closed'] = (record, cause) => {
-      jobs.delete(given.key)
-      given.closed(record, cause)
+  const register = (name: string, work: JobWork, options: OnceOptions, timetable?: Timetable): Job => {
+    if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) {
+      throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
     }
-    const definition = { ...given, closed }
-    const existing = jobs.get(given.key)
-    existing?.redefine(definition)
-    const job = existing ?? new Job(context, definition)
-    jobs.set(given.key, job)
+    if (typeof work !== 'function') throw new ConfigError(`the work of a job must be a function, not ${show(work)}`)
+    if (closed !== undefined) throw closedError()
+    const job = new Job(context, name, work, options, timetable)
+    if (jobs.has(job.key)) throw new ConfigError(`this node has a job ${show(name)} already`)
+    jobs.set(job.key, job)
+    job.add(() => jobs.delete(job.key))
+    const turns$ = records.changesOf$(job.key).pipe(
+      startWith(0),
+      switchMap(() => (attempts.has(job.key) ? EMPTY : claims$(job))),
+      retry({ delay: (cause) => pauseAfter$(job, cause) }),
+    )
+    job.add(turns$.subscribe((claim) => begin(job, claim)))
     return job
   }
 
+  const begin = (job: Job, claim: RunRecord): void => {
+    const controller = new AbortController()
+    attempts.set(job.key, controller)
+    records.touch(job.key)
+    const complete = (): void => {
+      attempts.delete(job.key)
+      records.touch(job.key)
+      attemptEnds.next()
+    }
+    const guarded$ = attempt$(job, claim, controller).pipe(catchError((cause) => pauseAfter$(job, cause)))
+    guarded$.subscribe({ complete })
+  }
+
+  const close = (): Promise<void> => {
+    closed ??= idle$
+      .forEach(() => undefined)
+      .then(() => replica.close())
+      .then(() => events.complete())
+    for (const job of jobs.values()) job.unsubscribe()
+    for (const controller of attempts.values()) controller.abort()
+    return closed
+  }
+  gossip.delayLeave('jobs', idle$)
+  gossip.status$.subscribe({ complete: () => void close() })
+
   return {
     runs$: events.asObservable(),
-    statuses$: statusesOf$(records),
+    statuses$: records.statuses$,
+    ready: () =>
+      firstValueFrom(replica.isCurrent$.pipe(filter(Boolean))).then(
+        () => undefined,
+        () => Promise.reject(closedError()),
+      ),
+    close,
+    [Symbol.asyncDispose]: close,
 
     schedule: (name, expression, work, options = {}) => {
       if (typeof expression !== 'string') {
@@ -73,40 +124,47 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
       }
       checkOptions('schedule', options, [...commonOptions, 'timezone', 'catchUpMs'])
       const timetable = new Timetable(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
-      const common = definitionOf('schedule', name, work, options)
-      const job = register({ ...common, timetable, keepMs: Infinity, closed: () => undefined })
-      return new Subscription(() => job.remove())
+      return register(name, work, options, timetable)
     },
 
     once: async (name, work, options = {}) => {
-      checkOptions('once', options, [...commonOptions, 'keepMs'])
-      const common = definitionOf('once', name, work, options)
-      const run = (resolve: () => void, reject: (error: Error) => void): void => {
-        const closed: JobDefinition['closed'] = (record, cause) => {
-          if (record?.state === 'completed') resolve()
-          else if (record?.state !== 'failed')
-            reject(new LifecycleError(`this node stopped before the job ${show(name)} ended`))
-          else reject(new JobError(`the job ${show(name)} failed on ${record.node}: ${record.error}`, { cause }))
-        }
-        register({ ...common, timetable: undefined, keepMs: options.keepMs ?? Infinity, closed })
-      }
-      const pending = pendingOnce.get(name) ?? new Promise<void>(run).finally(() => pendingOnce.delete(name))
+      checkOptions('once', options, [...commonOptions, 'keepMs', 'whileStarting'])
+      const pending =
+        pendingOnce.get(name) ??
+        endOf(register(name, work, { ...options, keepMs: options.keepMs ?? Infinity })).finally(() =>
+          pendingOnce.delete(name),
+        )
       pendingOnce.set(name, pending)
       return pending
     },
   }
 }
 
-const nodesWithJobs = new WeakSet<object>()
-const maxNameBytes = 200
+/** Settles when the run of `once` has ended on any node, and removes the job. */
+const endOf = (job: Job): Promise<void> =>
+  new Promise((resolve, reject) => {
+    const { replica, records } = job.context
+    const check = (): void => {
+      const record = replica.isCurrent ? records.get(job.key) : undefined
+      if (record === undefined || !hasEnded(record)) return
+      const message = `the job ${show(job.name)} failed on ${record.node}: ${record.error}`
+      if (record.state === 'completed') resolve()
+      else reject(new JobError(message, { cause: job.thrown }))
+      job.unsubscribe()
+    }
+    job.add(() => reject(closedError()))
+    job.add(merge(replica.isCurrent$, records.changesOf$(job.key)).subscribe(check))
+  })
 
-const definitionOf = (kind: string, name: string, work: JobWork, { role, lock, maxAttempts = 5 }: JobOptions) => {
-  if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) {
-    throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
-  }
-  if (typeof work !== 'function') throw new ConfigError(`the work of a job must be a function, not ${show(work)}`)
-  return { name, key: `${kind}:${name}`, work, role, lock, maxAttempts }
+const closedError = (): Error => new LifecycleError('the jobs of this node are closed, or the node has stopped')
+
+/** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
+const pauseAfter$ = (job: Job, cause: unknown) => {
+  job.report('job-failed', `this node cannot coordinate the job "${job.name}", and tries again: ${messageOf(cause)}`)
+  return timer(retryDelayMs, job.context.node.scheduler)
 }
+
+const maxNameBytes = 200
 
 type OptionName = keyof (JobsOptions & ScheduleOptions & OnceOptions)
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean]
@@ -116,14 +174,16 @@ const atLeast = (min: number): Rule => [
   `a number of at least ${min}`,
   (value) => typeof value === 'number' && value >= min,
 ]
-const commonOptions = ['role', 'lock', 'maxAttempts'] as const
+const commonOptions = ['role', 'lock', 'maxAttempts', 'timeoutMs'] as const
 
 const rules: Record<OptionName, Rule> = {
   file: text,
   role: text,
   timezone: text,
   lock: ['a function', (value) => typeof value === 'function'],
+  whileStarting: ['a boolean', (value) => typeof value === 'boolean'],
   maxAttempts: atLeast(1),
+  timeoutMs: ['a number from 1 to 2 ** 31 - 1', (value) => typeof value === 'number' && value >= 1 && value < 2 ** 31],
   catchUpMs: atLeast(0),
   keepMs: atLeast(1000),
 }

@@ -1,14 +1,15 @@
 import type { Observable, Unsubscribable } from 'rxjs'
 
 /** Jobs that run on one of the nodes that have registered them. Each run starts once, unless its node dies or the network splits. */
-export interface Jobs {
+export interface Jobs extends AsyncDisposable {
   /**
    * Runs `work` at the times of a cron expression. Runs of one job follow each other and do not overlap. Unsubscribing removes the job
    * from this node, after a run that has begun.
    *
    * @param name Identifies the job in the cluster.
    * @param expression Five fields, or six with seconds first, in the syntax of croner.
-   * @throws `ConfigError` for an invalid expression, time zone or option, or if this node has scheduled the name already.
+   * @throws `ConfigError` for an invalid expression, time zone or option, or if this node has scheduled the name already;
+   *   `LifecycleError` after `close`.
    * @example jobs.schedule('report', '0 3 * * *', ({ scheduledAt }) => sendReport(scheduledAt), { timezone: 'Europe/Berlin' })
    */
   schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable
@@ -16,17 +17,21 @@ export interface Jobs {
    * Runs `work` on one of the nodes that call this with the same name. Resolves on all of them when it has ended, also on nodes that
    * call it later.
    *
-   * Rejects with a `JobError` if the work has failed, a `ConfigError` for an invalid option, or a `LifecycleError` if this node stops
-   * first.
+   * Rejects with a `JobError` if the work has failed, a `ConfigError` for an invalid option, or a `LifecycleError` if the jobs close
+   * or the node stops first.
    *
    * @example await jobs.once('import:2027-01', importPrices)
    */
   once(name: string, work: JobWork, options?: OnceOptions): Promise<void>
-  /** The start and the end of each attempt on this node. No replay. Completes when the node stops. */
+  /** Resolves when this node has the records of all its peers. Jobs wait for that by themselves. Rejects with a `LifecycleError` after `close`. */
+  ready(): Promise<void>
+  /** Removes all jobs from this node, aborts its runs, and resolves when their work has ended. Other nodes repeat them. Idempotent. */
+  close(): Promise<void>
+  /** The start and the end of each attempt on this node. No replay. Completes on `close`, and when the node stops. */
   readonly runs$: Observable<JobEvent>
   /**
    * How far the cluster has come with its jobs, also with those that only other nodes have registered. A new subscriber gets the status
-   * of each job, and then each change. Completes when the node stops.
+   * of each job, and then each change. Completes with `runs$`.
    *
    * @example jobs.statuses$.pipe(filter(({ lastRun }) => lastRun?.state === 'failed')).subscribe(alert)
    */
@@ -58,7 +63,10 @@ export interface LastRun {
   readonly error: string | undefined
 }
 
-/** The work of a job. It ends when it returns, when its promise settles, or when its Observable ends. */
+/**
+ * The work of a job. It ends when it returns, when its promise settles, or when its RxJS Observable ends. Any other result that
+ * waits to be started, such as a generator or an Effect, fails the run.
+ */
 export type JobWork = (run: JobRun) => unknown
 
 /** One attempt at one run of a job. */
@@ -71,7 +79,7 @@ export interface JobRun {
   readonly scheduledAt: Date
   /** Starts at 1. A higher number means that another attempt may have done a part of the work. */
   readonly attempt: number
-  /** Aborts when this node stops, or learns that another node has taken over the run. */
+  /** Aborts after `timeoutMs`, on `close`, and when this node stops or learns that another node has taken over the run. */
   readonly signal: AbortSignal
 }
 
@@ -79,7 +87,7 @@ export interface JobRun {
 export interface JobEvent extends Omit<JobRun, 'signal'> {
   /**
    * - `started`, `completed`.
-   * - `failed`: the work threw. The run is not repeated.
+   * - `failed`: the work threw, or took longer than `timeoutMs`. The run is not repeated.
    * - `aborted`: this node stopped or lost the run, or the lock threw. The cluster repeats the run unless it has ended elsewhere.
    * - `locked`: the lock did not call the work. The run is not repeated.
    */
@@ -120,10 +128,17 @@ export interface JobOptions {
   readonly lock?: JobLock | undefined
   /**
    * A run fails after this many interrupted attempts, at least 1. So a job that kills its process does not kill all processes in turn.
+   * An attempt whose node leaves does not count.
    *
    * @defaultValue `5`
    */
   readonly maxAttempts?: number | undefined
+  /**
+   * A run fails if an attempt takes longer than this, also if it blocks its process. In milliseconds, from 1 to 2 ** 31 - 1.
+   *
+   * @defaultValue No limit. Another node repeats a run that blocks its process for a minute, the next one after two more, and so on.
+   */
+  readonly timeoutMs?: number | undefined
 }
 
 /** The options of `schedule`. */
@@ -150,4 +165,10 @@ export interface OnceOptions extends JobOptions {
    * @defaultValue `Infinity`
    */
   readonly keepMs?: number | undefined
+  /**
+   * Lets a node run the job before it is ready. Set it if the start of the application waits for the job, as for a migration.
+   *
+   * @defaultValue `false`
+   */
+  readonly whileStarting?: boolean | undefined
 }

@@ -2,34 +2,31 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createGossip } from 'grapevine-rx'
-import { createJobs, JobError, type JobLock, type OnceOptions, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { createJobs, JobError, type JobLock, type OnceOptions } from 'grapevine-rx/jobs'
 import { concat, throwError } from 'rxjs'
-import { Fleet, overlapping } from './fleet.js'
+import { Replica } from '../../src/shared-map/replica.js'
+import { Fleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const everySecond = '* * * * * *'
 const every10s = '*/10 * * * * *'
 
-/** Three nodes with one job. */
-const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): Fleet =>
-  new Fleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
-
-const range = (first: number, last: number): number[] => Array.from({ length: last - first + 1 }, (_, i) => first + i)
-const kindsOf = (list: readonly { readonly kind: string }[]): string[] => list.map(({ kind }) => kind)
-
 describe('a long job', () => {
-  test('never overlaps itself, and its late runs follow in order', () => {
+  test('never overlaps itself, and its late runs follow in order; those that are 5 s late are reported', () => {
     const fleet = scheduling(everySecond, 2500)
     fleet.cluster.advanceBy(25_000)
     expect(overlapping(fleet.calls)).toEqual([])
-    expect([fleet.seconds, fleet.diagnostics]).toEqual([range(1, 9), []])
+    expect(fleet.seconds).toEqual(range(1, 10))
+    expect(
+      fleet.diagnostics.map(({ message }) => Number(/:(\d\d).000Z" starts \d+ s late/.exec(message)?.[1])),
+    ).toEqual(range(5, 10))
   })
 
   test('with catchUpMs 0 goes on with the newest run, and reports the skipped ones', () => {
     const fleet = scheduling(everySecond, 2550, { catchUpMs: 0 })
     fleet.cluster.advanceBy(10_000)
-    expect(fleet.seconds).toEqual([1, 4, 6, 9])
+    expect(fleet.seconds).toEqual([1, 3, 6, 8])
     expect(kindsOf(fleet.diagnostics)).toEqual(['job-skipped', 'job-skipped', 'job-skipped'])
-    expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z until before 2026-01-01T00:00:04/)
+    expect(fleet.diagnostics[0]?.message).toMatch(/from 2026-01-01T00:00:02.000Z until before 2026-01-01T00:00:03/)
   })
 
   test('makes up for the runs of the last minute by default, and for the newest one before them', () => {
@@ -47,6 +44,7 @@ describe('a long job', () => {
     const second = fleet.untilNextCall()
     expect(first.endMs).toBeCloseTo(first.startMs + 4000)
     expect(second.startMs).toBeGreaterThan(first.endMs)
+    fleet.cluster.advanceBy(1000)
     expect([fleet.seconds, second.attempt, fleet.cluster.names.length]).toEqual([[1, 2], 1, 2])
   })
 
@@ -86,17 +84,18 @@ describe('an interrupted run', () => {
     fleet.untilNextCall()
     expect(fleet.seconds).toEqual([60, 60, 120])
     expect(fleet.diagnostics).toMatchObject([
+      { kind: 'job-repeated' },
       { kind: 'job-failed', message: expect.stringMatching(/2 attempts/) as string },
     ])
   })
 
   test('is aborted on a node that wakes from a pause and finds that another node repeats it', () => {
-    const fleet = scheduling('0 * * * * *', 30_000)
+    const fleet = scheduling('10 0 * * * *', 90_000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
     fleet.untilNextCall()
     fleet.cluster.resume(node)
-    fleet.cluster.advanceBy(35_000)
+    fleet.cluster.advanceBy(95_000)
     expect(fleet.events.map(({ kind, attempt }) => `${kind} ${attempt}`)).toEqual([
       'started 1',
       'started 2',
@@ -109,16 +108,16 @@ describe('an interrupted run', () => {
     const fleet = scheduling(every10s, 3000)
     const { node } = fleet.untilNextCall()
     fleet.cluster.pause(node)
-    fleet.cluster.advanceBy(25_000)
+    fleet.cluster.advanceBy(95_000)
     fleet.cluster.resume(node)
     fleet.cluster.advanceBy(10_000)
-    expect(fleet.seconds).toEqual([10, 10, 20, 30, 40])
+    expect(fleet.seconds).toEqual([10, ...range(1, 11).map((i) => 10 * i)])
   })
 
   test('that fails after a pause does not end the attempt that replaces it', () => {
     const fleet: Fleet = new Fleet(({ jobs, work }) => {
       const fail$ = throwError(() => new Error('timeout'))
-      jobs.schedule('report', '0 * * * * *', (run) =>
+      jobs.schedule('report', '10 0 * * * *', (run) =>
         run.attempt === 1 ? concat(work(1000)(run), fail$) : work(10_000)(run),
       )
     }).startThree()
@@ -130,15 +129,16 @@ describe('an interrupted run', () => {
     expect(kindsOf(fleet.events)).toEqual(['started', 'started', 'failed', 'completed'])
   })
 
-  test.each([50, 150, 250])('is not begun by a node that pauses %i ms after its claim', (afterMs) => {
-    const fleet = scheduling(every10s, 0)
+  test.each([-50, 50])('is not begun by a node that pauses %i ms after its time and is replaced', (afterMs) => {
+    const link = { latencyMs: 40 }
+    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link }).startThree()
     const { node } = fleet.untilNextCall()
     fleet.cluster.scheduler.advanceTo(20_000 + afterMs)
     fleet.cluster.pause(node)
-    fleet.cluster.advanceBy(8000)
+    fleet.cluster.advanceBy(72_000)
     fleet.cluster.resume(node)
     fleet.cluster.advanceBy(5000)
-    expect(fleet.seconds).toEqual([10, 20, 30])
+    expect(fleet.seconds).toEqual(range(1, 9).map((i) => 10 * i))
   })
 })
 
@@ -183,12 +183,14 @@ describe('the nodes that run a job', () => {
     expect([fleet.seconds, overlapping(fleet.calls)]).toEqual([[1, 2], []])
   })
 
-  test('exclude a node that cannot write the record', () => {
-    const first = scheduling(every10s, 0).untilNextCall().node
-    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
-    const limited = { options: { limits: { maxEntryBytes: 100 } } }
-    for (const name of ['a', 'b', 'c']) fleet.start(name, name === first ? limited : {})
-    expect(fleet.untilNextCall().node).not.toBe(first)
+  test('exclude a node whose write of the record is refused', () => {
+    const fleet = scheduling(every10s, 0)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.advanceBy(1000)
+    jest.spyOn(Replica.prototype, 'write').mockImplementationOnce(() => {
+      throw new Error('the map is full') // which takes 128 MiB
+    })
+    expect(fleet.untilNextCall().node).not.toBe(node)
     expect(fleet.diagnostics[0]?.message).toMatch(/cannot coordinate the job/)
   })
 })
@@ -226,20 +228,6 @@ test('two nodes that register a due job at the same moment and both claim it run
   expect(fleet.seconds).toEqual([10])
 })
 
-test('a node whose claim waits in flow control does not begin the run', () => {
-  const fleet = new Fleet(() => undefined)
-  const members = [fleet.start('a'), fleet.start('b')]
-  fleet.cluster.advanceBy(5000)
-  const [owner, busy] = members[0]!.gossip.owner('schedule:report') === 'a:7000' ? members : members.reverse()
-  busy!.jobs.schedule('report', every10s, busy!.work())
-  fleet.cluster.advanceBy(4990)
-  for (let i = 0; i < 4000; i++) busy!.gossip.set(`key-${i}`, i)
-  fleet.cluster.advanceBy(1000)
-  owner!.jobs.schedule('report', every10s, owner!.work())
-  fleet.cluster.advanceBy(8000)
-  expect(fleet.seconds).toEqual([10])
-})
-
 test('the first run of a job is not lost if its only node is replaced at that time', () => {
   const fleet = new Fleet(({ name, jobs, work }) => name !== 'web' && jobs.schedule('report', every10s, work()))
   for (const name of ['web', 'old']) fleet.start(name)
@@ -256,16 +244,6 @@ test.each([
 ])('a job with the timezone %p runs by the clock of that zone', (timezone, expression) => {
   const fleet = scheduling(expression, 0, { timezone })
   expect(fleet.untilNextCall().scheduledMs).toBe(10_000)
-})
-
-test('each side of a partition runs the job, and afterwards one node does', () => {
-  const fleet = scheduling(every10s, 0)
-  fleet.cluster.advanceBy(11_000)
-  fleet.cluster.network.partition(['a'])
-  fleet.cluster.advanceBy(20_000)
-  fleet.cluster.network.heal()
-  fleet.cluster.advanceBy(20_000)
-  expect(fleet.seconds).toEqual([10, 20, 20, 30, 30, 40, 50])
 })
 
 describe('once', () => {
@@ -310,7 +288,8 @@ describe('once', () => {
 
   test('resolves on the other nodes after one of them has repeated the work of a crashed node', async () => {
     const { fleet, outcomes } = calling()
-    fleet.cluster.crash(fleet.untilNextCall().node)
+    fleet.cluster.advanceBy(1000)
+    fleet.cluster.crash(fleet.calls[0]!.node)
     await fleet.cluster.advanceByAsync(10_000)
     expect(fleet.calls.map(({ attempt }) => attempt)).toEqual([1, 2])
     for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeGreaterThanOrEqual(fleet.calls[1]!.endMs)
@@ -360,13 +339,14 @@ describe('once', () => {
     const { jobs, work } = fleet.start('a')
     const outcome = jobs.once('import', work(), { lock }).catch(String)
     await fleet.cluster.advanceByAsync(60_000)
-    expect(seconds.slice(1).map((second, i) => Math.round(second - seconds[i]!))).toEqual([5, 5, 5, 5])
+    expect(seconds.slice(1).map((second, i) => Math.floor(second - seconds[i]!))).toEqual([5, 5, 5, 5])
     expect(await outcome).toMatch(/^JobError: .*5 attempts/)
   })
 
   test('rejects if the lock refuses to repeat an interrupted attempt, because the work may be incomplete', async () => {
     const { fleet, outcomes } = calling({ lock: ({ attempt }, work) => (attempt === 1 ? work() : Promise.resolve()) })
-    fleet.cluster.crash(fleet.untilNextCall().node)
+    fleet.cluster.advanceBy(1000)
+    fleet.cluster.crash(fleet.calls[0]!.node)
     await fleet.cluster.advanceByAsync(10_000)
     expect(kindsOf(fleet.events)).toEqual(['started', 'aborted', 'started', 'locked'])
     for (const name of fleet.cluster.names) expect(outcomes.get(name)).toBeInstanceOf(JobError)

@@ -1,5 +1,5 @@
 import type { Diagnostic, Gossip } from 'grapevine-rx'
-import { createJobs, type JobEvent, type JobRun, type Jobs } from 'grapevine-rx/jobs'
+import { createJobs, type JobEvent, type JobRun, type Jobs, type ScheduleOptions } from 'grapevine-rx/jobs'
 import {
   type NodeOptions,
   SimulatedCluster,
@@ -88,6 +88,15 @@ export class Fleet {
     return timer(durationMs, this.cluster.time(node)).pipe(finalize(() => (call.endMs = this.nowMs)))
   }
 }
+
+/** Three nodes with one job. */
+export const scheduling = (expression: string, durationMs: number, options?: ScheduleOptions): Fleet =>
+  new Fleet(({ jobs, work }) => jobs.schedule('report', expression, work(durationMs), options)).startThree()
+
+export const range = (first: number, last: number): number[] =>
+  Array.from({ length: last - first + 1 }, (_, i) => first + i)
+
+export const kindsOf = (list: readonly { readonly kind: string }[]): string[] => list.map(({ kind }) => kind)
 
 /** The calls of one job that began before the previous one had ended. */
 export const overlapping = (calls: readonly Call[]): Call[] =>

@@ -1,8 +1,17 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import * as Task from 'fp-ts/lib/Task.js'
 import { ConfigError, LifecycleError } from 'grapevine-rx'
-import { createJobs, type JobStatus, type ScheduleOptions } from 'grapevine-rx/jobs'
+import {
+  createJobs,
+  type JobLock,
+  type JobStatus,
+  type JobWork,
+  type OnceOptions,
+  type ScheduleOptions,
+} from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
-import { timer } from 'rxjs'
-import { Timetable } from '../../src/jobs/timetable.js'
+import { Subject, timer } from 'rxjs'
+import { Fleet } from './fleet.js'
 
 const nothing = (): void => undefined
 
@@ -10,7 +19,7 @@ test('a scheduled job starts and completes on time in a marble test', () => {
   withCluster({ nodes: ['a'], columnMs: 1000 }, ({ cluster, expectStream }) => {
     const jobs = createJobs(cluster.gossip('a'))
     jobs.schedule('report', '*/3 * * * * *', () => timer(1000))
-    expectStream(jobs.runs$).toBe('---sc-tc-', {
+    expectStream(jobs.runs$).toBe('---sc-tc', {
       s: { kind: 'started', id: 'report@2026-01-01T00:00:03.000Z', attempt: 1 },
       t: { kind: 'started', scheduledAt: new Date('2026-01-01T00:00:06Z') },
       c: { kind: 'completed', name: 'report' },
@@ -46,6 +55,7 @@ describe('registration', () => {
     ['0 3 * * *', { timeZone: 'UTC' } as ScheduleOptions, /did you mean "timezone"/],
     ['0 3 * * *', { catchUpMs: NaN }, /"catchUpMs" must be a number of at least 0/],
     ['0 3 * * *', { maxAttempts: 0 }, /"maxAttempts" must be a number of at least 1/],
+    ['0 3 * * *', { timeoutMs: Infinity }, /"timeoutMs" must be a number from 1 to/],
     ['0 3 * * *', { role: '' }, /"role" must be a non-empty string/],
   ])('schedule throws for %j with %j', (expression, options, message) => {
     const schedule = () => jobs.schedule('report', expression, nothing, options)
@@ -76,7 +86,7 @@ describe('registration', () => {
   })
 
   test('a second createJobs for one node throws', () => {
-    expect(() => createJobs(gossip)).toThrow(/has jobs already/)
+    expect(() => createJobs(gossip)).toThrow(LifecycleError)
   })
 
   test('once rejects if the node stops before the end, or has stopped', async () => {
@@ -89,12 +99,96 @@ describe('registration', () => {
   })
 })
 
-test.each([
-  ['begins', '2026-03-28T12:00Z', '2026-03-29T01:00Z', '2026-03-30T00:30Z'],
-  ['ends', '2026-10-24T12:00Z', '2026-10-25T00:30Z', '2026-10-26T01:30Z'],
-])('a job at 02:30 in Berlin is due once on the day when summer time %s', (_, before, due, next) => {
-  const timetable = new Timetable('30 2 * * *', 'Europe/Berlin', 0)
-  expect(timetable.after(Date.parse(before))).toBe(Date.parse(due))
-  expect(timetable.after(Date.parse(due))).toBe(Date.parse(next))
-  expect(timetable.catchUp(Date.parse(due), Date.parse(due) + 7_200_000)).toBe(Date.parse(due))
+const failureOf = async (work: JobWork, options?: OnceOptions): Promise<unknown> => {
+  const cluster = new SimulatedCluster()
+  const failure = createJobs(cluster.start('a')).once('import', work, options).catch(String)
+  await cluster.advanceByAsync(2000)
+  return failure
+}
+
+describe('the result of the work', () => {
+  /** The shape of the Observable of the web standard. */
+  const standard = { [Symbol.toStringTag]: 'Observable', subscribe: nothing }
+
+  test.each<[string, JobWork]>([
+    [
+      'an async generator',
+      async function* () {
+        yield await Promise.resolve(1)
+      },
+    ],
+    [
+      'a generator',
+      function* () {
+        yield 1
+      },
+    ],
+    ['a standard Observable', () => standard],
+    ['an Effect', () => ({ [Symbol.for('effect/Effect')]: {} })],
+    ['a task of fp-ts', () => Task.of(1)],
+    ['an Observable in a promise', () => Promise.resolve(timer(1))],
+  ])('fails the run if it is %s, which nobody starts', async (_, work) => {
+    expect(await failureOf(work)).toMatch(/^JobError: .*returned something that nobody starts/)
+  })
+
+  test.each([null, 'done', [1], Object.create(null), { subscribe: nothing }])('may be %p', async (result: unknown) => {
+    expect(await failureOf(() => Promise.resolve(result))).toBeUndefined()
+  })
+})
+
+test('work that takes longer than timeoutMs fails, and its signal aborts', async () => {
+  const aborted = jest.fn()
+  const work: JobWork = ({ signal }) => new Promise(() => signal.addEventListener('abort', aborted))
+  expect(await failureOf(work, { timeoutMs: 500 })).toMatch(/took longer than "timeoutMs", 500 ms/)
+  expect(aborted).toHaveBeenCalledTimes(1)
+})
+
+test('a starting node runs only the jobs with whileStarting, and says why the others wait', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.prepare('a')
+  const [started, log, reports] = [new Subject<void>(), [] as string[], [] as string[]]
+  gossip.delayReady('cache', started)
+  gossip.diagnostics$.subscribe(({ message }) => reports.push(message))
+  const jobs = createJobs(gossip)
+  void jobs.once('import', () => log.push('import'))
+  void jobs.once('migrate', () => log.push('migrate'), { whileStarting: true })
+  jobs.schedule('report', '*/8 * * * * *', () => log.push('report'))
+  cluster.run('a')
+  await cluster.advanceByAsync(12_000)
+  expect(log).toEqual(['migrate'])
+  expect(reports.join()).toMatch(/"import" waits for a node that is ready.*"whileStarting"/)
+  started.complete()
+  await cluster.advanceByAsync(1000)
+  expect(log.sort()).toEqual(['import', 'migrate', 'report'])
+})
+
+test('close aborts a run, which a peer repeats, and then refuses further calls', async () => {
+  const fleet = new Fleet(() => undefined)
+  const [a, b] = [fleet.start('a'), fleet.start('b')]
+  const outcome = a.jobs.once('import', a.work(60_000)).catch((error: unknown) => error)
+  const isReady = jest.fn()
+  void a.jobs.ready().then(isReady)
+  fleet.untilNextCall()
+  void b.jobs.once('import', b.work(), { maxAttempts: 1 })
+  const closed = a.jobs[Symbol.asyncDispose]()
+  await fleet.cluster.advanceByAsync(3000)
+  await closed
+  expect(isReady).toHaveBeenCalled()
+  expect(fleet.events.map(({ node, kind }) => `${node} ${kind}`)).toEqual([
+    'a started',
+    'a aborted',
+    'b started',
+    'b completed',
+  ])
+  expect(await outcome).toBeInstanceOf(LifecycleError)
+  expect(() => a.jobs.schedule('report', '0 3 * * *', nothing)).toThrow(LifecycleError)
+  await expect(a.jobs.ready()).rejects.toThrow(LifecycleError)
+})
+
+test('a job that a request has registered runs outside the context of that request', async () => {
+  const storage = new AsyncLocalStorage<string>()
+  const stores: unknown[] = []
+  const lock: JobLock = (_, work) => (stores.push(storage.getStore()), work())
+  await storage.run('request', () => failureOf(() => stores.push(storage.getStore()), { lock }))
+  expect(stores).toEqual([undefined, undefined])
 })

@@ -86,7 +86,7 @@ test('a run whose node crashes is not repeated, and is reported', async () => {
   fleet.cluster.crash(fleet.calls[0]!.node)
   await advanceTo(25_000)
   expect(fleet.seconds).toEqual([10, 20])
-  expect(fleet.diagnostics[0]?.message).toMatch(/an attempt was interrupted, and the lock refuses another/)
+  expect(fleet.diagnostics.at(-1)?.message).toMatch(/an attempt was interrupted, and the lock refuses another/)
 })
 
 test('a connection that breaks during the work does not end the process or fail the run', async () => {

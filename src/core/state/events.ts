@@ -98,8 +98,10 @@ export interface Diagnostic {
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs
     | 'job-failed' // the work or the lock of a job threw, or all its attempts were interrupted
-    | 'job-late' // a run waits for a node that can run it, or for a run that does not end
+    | 'job-late' // a run starts late, or waits: for a node that can run it, or for a run that does not end
     | 'job-skipped' // runs of a job were too late to start
+    | 'job-repeated' // a run starts again, or has run on both sides of a partition
+    | 'job-clock' // the clock of this node differs from the others, or a wrong clock has moved a job into the future
     | 'stopped' // the application writes to a node that has stopped
     | 'internal-error' // the library or a part of its environment threw, and this node stops
     | 'sink' // a stream that writes a key failed, or emitted a value that `set` refuses

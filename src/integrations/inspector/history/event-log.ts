@@ -45,6 +45,8 @@ type Harmless =
   | 'leave-timeout'
   | 'job-late'
   | 'job-skipped'
+  | 'job-repeated'
+  | 'job-clock'
   | 'internal-error'
 
 /**

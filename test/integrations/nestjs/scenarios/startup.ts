@@ -163,7 +163,7 @@ export const scheduledJob = async () => {
     ) {}
 
     onModuleInit(): Promise<void> {
-      return this.jobs.once('import', () => imports.push(this.gossip.name))
+      return this.jobs.once('import', () => imports.push(this.gossip.name), { whileStarting: true })
     }
 
     @ScheduledJob('report', '* * * * * *', { role: 'worker' })

@@ -1,0 +1,51 @@
+import { formatDuration } from '../core/lib/clock.js'
+import type { Namespace } from '../index.js'
+import type { Replica } from '../shared-map/replica.js'
+
+/** A clock that differs from that of the cluster by more than this is wrong. */
+export const clockToleranceMs = 5000
+
+/**
+ * The time by which jobs are due: the median of the wall clocks of the live nodes, so that no single clock decides. A node uses its own
+ * clock unless that is wrong, because work that reads `Date.now()` must not find itself a few milliseconds early.
+ */
+export class ClusterClock {
+  /** Whether the latest reading has overruled the clock of this node. */
+  isOwnWrong = false
+  /** The latest reading minus the monotonic clock. */
+  #offsetMs: number | undefined
+
+  constructor(
+    private readonly node: Pick<Namespace, 'clock' | 'report'>,
+    private readonly replica: Pick<Replica, 'clockOffsetsMs'>,
+  ) {}
+
+  /** In Unix ms. An even number of clocks has two medians, and any time between them stays valid: so one of two nodes cannot move it. */
+  nowMs(): number {
+    const { monotonicMs, wallMs } = this.node.clock()
+    const { lowMs, highMs } = this.#medians()
+    const agreedMs = Math.min(Math.max(monotonicMs + (this.#offsetMs ?? wallMs - monotonicMs), lowMs), highMs)
+    const errorMs = Math.abs(wallMs - agreedMs)
+    const wasWrong = this.isOwnWrong
+    this.isOwnWrong = errorMs > clockToleranceMs
+    const nowMs = Math.floor(this.isOwnWrong ? agreedMs : wallMs)
+    this.#offsetMs = nowMs - monotonicMs
+    if (this.isOwnWrong && !wasWrong) {
+      const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
+      this.node.report({ kind: 'job-clock', message })
+    }
+    return nowMs
+  }
+
+  /** Whether this time is more than a minute ahead of most clocks. */
+  isInFuture(unixMs: number): boolean {
+    return unixMs > this.#medians().highMs + 60_000
+  }
+
+  #medians(): { readonly lowMs: number; readonly highMs: number } {
+    const { monotonicMs, wallMs } = this.node.clock()
+    const ofPeers = Array.from(this.replica.clockOffsetsMs.values(), (offsetMs) => monotonicMs + offsetMs)
+    const times = [wallMs, ...ofPeers].sort((a, b) => a - b)
+    return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }
+  }
+}

@@ -1,0 +1,157 @@
+import * as t from 'io-ts'
+import { isDeepStrictEqual } from 'node:util'
+import { concat, defer, filter, map, type Observable } from 'rxjs'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
+import type { Namespace } from '../index.js'
+import type { Entry, Replica } from '../shared-map/replica.js'
+import type { ClusterClock } from './cluster-clock.js'
+import type { JobStatus } from './types.js'
+
+/** A record expires when its job has been due for this long, because then no node has the job any more. */
+const abandonedAfterMs = 7 * 86_400_000
+const maxRunners = 5
+
+const unixMs = t.refinement(t.number, (ms) => !Number.isNaN(new Date(ms).getTime()), 'Unix ms')
+
+/** In their order. A `released` run has not ended, and waits for the next claim. */
+const states = { claimed: 0, started: 1, released: 2, failed: 3, completed: 4 }
+
+const runRecord = t.intersection([
+  t.type({
+    /** Rises when a job begins anew, because its record has expired or lay in the future. */
+    epoch: t.number,
+    /** The scheduled time; 0 for `once`. */
+    atMs: unixMs,
+    /** Counts the claims of this run. 0 in the first record of a schedule, which only marks the time of its registration. */
+    round: t.number,
+    attempt: t.number,
+    /** The attempts that count towards `maxAttempts`. */
+    interruptions: t.number,
+    state: t.keyof(states),
+    node: t.string,
+    address: t.type({ host: t.string, port: t.number }),
+    processId: t.number,
+    /** The latest processes whose claims have led to this record, each with its latest `atMs`. The newest comes first. */
+    runners: t.array(t.tuple([t.number, unixMs])),
+  }),
+  t.partial({ nextMs: unixMs, error: t.string }),
+])
+
+/** The latest run of a job. `nextMs` is the following time by the expression of the writer. */
+export type RunRecord = t.TypeOf<typeof runRecord>
+
+export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= states.failed
+
+/** The `runners` of a claim that follows a record. */
+export const runnersAfter = (last: RunRecord | undefined, processId: number, atMs: number): RunRecord['runners'] => [
+  [processId, atMs],
+  ...(last?.runners ?? []).filter(([id]) => id !== processId).slice(0, maxRunners - 1),
+]
+
+/** What decides between two records, in this order. A failure does not end a later attempt, but a success does. */
+const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
+  ({ epoch }) => epoch,
+  ({ round }) => round > 0,
+  ({ atMs }) => atMs,
+  ({ state }) => state === 'completed',
+  ({ round }) => round,
+  ({ state }) => states[state],
+  ({ node }) => node,
+  ({ processId }) => processId,
+]
+
+const recordOf = (entry: Entry | undefined) => (runRecord.is(entry?.value) ? entry.value : undefined)
+
+/** Orders entries by progress instead of time, so that a late write about an earlier run changes nothing. */
+export const byProgress = (one: Entry, other: Entry): number => {
+  const [a, b] = [recordOf(one), recordOf(other)]
+  if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined)
+  const decisive = criteria.find((of) => of(a) !== of(b))
+  return decisive === undefined ? 0 : decisive(a) > decisive(b) ? 1 : -1
+}
+
+/** One record for each job, under the key `schedule:NAME` or `once:NAME`. Every node with jobs holds all of them. */
+export class Records {
+  readonly statuses$: Observable<JobStatus>
+  readonly #changes = new KeyedSubject<void>()
+
+  constructor(
+    private readonly replica: Replica,
+    private readonly clock: ClusterClock,
+    private readonly report: Namespace['report'],
+  ) {
+    replica.changes$.subscribe(({ entry, previous }) => {
+      this.#checkSuccession(entry, previous)
+      this.touch(entry.key)
+    })
+    const changed$ = replica.changes$.pipe(
+      map(({ entry, previous }) => [this.#statusOf(entry), this.#statusOf(previous)]),
+      map(([status, previous]) => (isDeepStrictEqual(status, previous) ? undefined : status)),
+    )
+    this.statuses$ = defer(() => concat(Array.from(replica.entries(), this.#statusOf), changed$)).pipe(filter(Boolean))
+  }
+
+  /** Emits after each change of the record, and after `touch`. */
+  changesOf$(key: string): Observable<void> {
+    return this.#changes.of$(key)
+  }
+
+  touch(key: string): void {
+    this.#changes.next(key)
+  }
+
+  get(key: string): RunRecord | undefined {
+    return this.#unlessExpired(this.replica.get(key))
+  }
+
+  /** Also a record that has expired. */
+  last(key: string): RunRecord | undefined {
+    return recordOf(this.replica.get(key))
+  }
+
+  /** Whether the latest claim is of this process. */
+  isOwn(key: string): boolean {
+    return this.last(key)?.processId === this.replica.id
+  }
+
+  /** Does nothing if the cluster is further already. `keepMs` applies once the run has ended. */
+  write(key: string, value: RunRecord, keepMs?: number): void {
+    const nowMs = this.clock.nowMs()
+    const abandonedAt = Math.max(nowMs, value.nextMs ?? 0) + abandonedAfterMs
+    const expiresAt = keepMs !== undefined && hasEnded(value) ? nowMs + keepMs : abandonedAt
+    this.replica.write(key, expiresAt === Infinity ? { value } : { value, expiresAt })
+  }
+
+  /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
+  #checkSuccession(entry: Entry, previous: Entry | undefined): void {
+    const { key } = entry
+    const [next, last] = [recordOf(entry), this.#unlessExpired(previous)]
+    if (next === undefined || last === undefined || last.attempt === 0 || last.state === 'claimed') return
+    if (next.epoch > last.epoch && (last.atMs === 0 || this.clock.isInFuture(last.atMs))) return
+    // A node that was alone with a slow clock has set aside a valid record.
+    if (next.atMs < last.atMs && next.epoch > last.epoch) this.write(key, { ...last, epoch: next.epoch + 1 })
+    const isKnown = next.runners.some(
+      ([id, atMs], i) => (id === last.processId || i === maxRunners - 1) && atMs >= last.atMs,
+    )
+    if (isKnown || next.attempt === 0) return
+    const message = `${next.node} has run the job "${nameOf(key)}" without knowing that ${last.node} ran it, too: runs were probably repeated while the cluster was split; a "lock" prevents that`
+    this.report({ kind: 'job-repeated', key: nameOf(key), message })
+  }
+
+  #unlessExpired(entry: Entry | undefined): RunRecord | undefined {
+    return (entry?.expiresAt ?? Infinity) > this.clock.nowMs() ? recordOf(entry) : undefined
+  }
+
+  readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined => {
+    const record = this.#unlessExpired(entry)
+    if (entry === undefined || record === undefined) return undefined
+    const { atMs, attempt, node, state, error, nextMs } = record
+    const kind = entry.key.startsWith('once:') ? 'once' : 'schedule'
+    const scheduledAt = kind === 'once' ? undefined : new Date(atMs)
+    const shown = state === 'failed' || state === 'completed' ? state : 'running'
+    const lastRun = attempt === 0 ? undefined : ({ scheduledAt, attempt, node, state: shown, error } as const)
+    return { name: nameOf(entry.key), kind, lastRun, nextRunAt: nextMs === undefined ? undefined : new Date(nextMs) }
+  }
+}
+
+const nameOf = (key: string): string => key.slice(key.indexOf(':') + 1)

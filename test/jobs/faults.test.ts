@@ -1,0 +1,211 @@
+import { createJobs, type JobStatus, type ScheduleOptions } from 'grapevine-rx/jobs'
+import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
+import { Observable } from 'rxjs'
+import { Fleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
+
+const every10s = '*/10 * * * * *'
+const dayMs = 86_400_000
+
+describe('a claim', () => {
+  test.each([10, 80, 300])('of three new nodes starts one run, with links of %i ms', (latencyMs) => {
+    for (const seed of range(1, 4)) {
+      const cluster = new SimulatedCluster({ seed, link: { latencyMs, jitterMs: 5 } })
+      const work = jest.fn()
+      cluster.start('old')
+      for (const name of ['a', 'b', 'c']) {
+        cluster.advanceBy(cluster.random() * 200)
+        void createJobs(cluster.start(name)).once('migrate', work)
+      }
+      cluster.advanceBy(20_000)
+      expect(work).toHaveBeenCalledTimes(1)
+    }
+  })
+
+  test('beats its rivals if all claims cross on slow links', () => {
+    const link = { latencyMs: 900 }
+    const fleet = new Fleet(() => undefined, { link })
+    const members = ['a', 'b', 'c'].map((name) => fleet.start(name))
+    fleet.cluster.advanceBy(41_000)
+    for (const { jobs, work } of members) jobs.schedule('report', every10s, work())
+    fleet.cluster.advanceBy(28_000)
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[50, 60], []])
+  })
+
+  test('passes to the next node if its node begins to drain before the peers have confirmed it', () => {
+    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()), { link: { latencyMs: 80 } })
+    const { node } = fleet.startThree().untilNextCall()
+    fleet.cluster.scheduler.advanceTo(20_050)
+    void fleet.cluster.gossip(node).drain()
+    const next = fleet.untilNextCall()
+    expect([next.node === node, next.scheduledMs, next.attempt, fleet.diagnostics]).toEqual([false, 20_000, 1, []])
+  })
+
+  test('waits for running members after the restart of the only seed', () => {
+    const fleet = new Fleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
+    for (const name of ['a', 'b', 'c']) fleet.start(name, { seeds: ['a'] })
+    fleet.untilNextCall()
+    fleet.cluster.leave('a')
+    fleet.cluster.advanceBy(7000)
+    fleet.start('a', { seeds: ['a'] })
+    fleet.cluster.advanceBy(15_000)
+    expect(fleet.calls).toHaveLength(1)
+  })
+})
+
+describe('one node cannot stop a job', () => {
+  test('with an old expression', () => {
+    const first = scheduling(every10s, 0).untilNextCall().node
+    const fleet = new Fleet(({ name, jobs, work }) =>
+      jobs.schedule('report', name === first ? '0 3 * * *' : every10s, work()),
+    )
+    fleet.startThree().cluster.advanceBy(35_000)
+    expect(fleet.calls.map(({ startMs }) => Math.floor(startMs / 100))).toEqual([105, 205, 305])
+  })
+
+  test.each([
+    ['abc', dayMs],
+    ['abc', -dayMs],
+    ['ab', dayMs],
+    ['ab', -dayMs],
+  ])('of the nodes %s with a clock that is off by %i ms for a while', (names, stepMs) => {
+    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
+    for (const name of names) fleet.start(name)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.time(node).step(stepMs)
+    expect([fleet.untilNextCall().node, fleet.untilNextCall().node]).not.toContain(node)
+    fleet.cluster.time(node).step(-stepMs)
+    fleet.cluster.advanceBy(25_000)
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30, 40, 50], ['job-clock']])
+  })
+
+  test('with a wrong clock, although no other node has the job', () => {
+    const fleet = new Fleet(({ name, jobs, work }) => name === 'c' && jobs.schedule('report', every10s, work()))
+    for (const name of ['a', 'b']) fleet.start(name)
+    fleet.cluster.advanceBy(2000)
+    fleet.start('c', { clockOffsetMs: -dayMs })
+    fleet.cluster.advanceBy(23_000)
+    expect(fleet.seconds).toEqual([10, 20])
+  })
+
+  test('with runs of tomorrow, which it has made while it was cut off', () => {
+    const fleet = scheduling(every10s, 0, { catchUpMs: 0 })
+    fleet.untilNextCall()
+    fleet.cluster.network.partition(['a'])
+    fleet.cluster.time('a').step(dayMs)
+    fleet.cluster.advanceBy(21_000)
+    fleet.cluster.network.heal()
+    fleet.cluster.advanceBy(24_000)
+    expect(fleet.seconds.filter((second) => second < 100)).toEqual([10, 20, 30, 40, 50])
+    expect(fleet.diagnostics.map(({ message }) => message).join()).toMatch(/has moved the job "report" to 2026-01-02/)
+  })
+
+  test('with runs of yesterday, and the others repeat nothing', () => {
+    const fleet = scheduling(every10s, 0)
+    fleet.untilNextCall()
+    fleet.cluster.network.partition(['a'])
+    fleet.cluster.time('a').step(-dayMs)
+    fleet.cluster.advanceBy(31_000)
+    fleet.cluster.network.heal()
+    fleet.cluster.advanceBy(24_000)
+    expect(fleet.seconds.filter((second) => second > 0)).toEqual([10, 20, 30, 40, 50, 60])
+  })
+
+  test('with a lock that fails only there', async () => {
+    const first = scheduling(every10s, 0).untilNextCall().node
+    const fleet = new Fleet(({ name, jobs, work }) =>
+      jobs.schedule('report', every10s, work(), {
+        lock: (_, locked) => (name === first ? Promise.reject(new Error('no route')) : locked()),
+      }),
+    )
+    await fleet.startThree().cluster.advanceByAsync(18_000)
+    expect(fleet.calls).toMatchObject([{ scheduledMs: 10_000, attempt: 2 }])
+  })
+})
+
+describe('a job that blocks its process', () => {
+  const blocking = (durationMs: number, options?: ScheduleOptions): Fleet => {
+    const fleet: Fleet = new Fleet(({ name, jobs, work }) => {
+      const block$ = new Observable((subscriber) => {
+        fleet.cluster.pause(name)
+        return fleet.cluster.scheduler.schedule(() => (fleet.cluster.resume(name), subscriber.complete()), durationMs)
+      })
+      jobs.schedule('export', '10 0 0 * * *', (run) => (work()(run), block$), options)
+    })
+    return fleet.startThree()
+  }
+
+  test('for 30 s starts once, and the others report that they wait', () => {
+    const fleet = blocking(30_000)
+    fleet.cluster.advanceBy(25_000)
+    fleet.start('new', { seeds: ['a', 'b', 'c'] })
+    fleet.cluster.advanceBy(55_000)
+    expect(kindsOf(fleet.events)).toEqual(['started', 'completed'])
+    expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-late', 'job-late'])
+  })
+
+  test('for good starts again after one minute, and then after two', () => {
+    const fleet = blocking(dayMs)
+    fleet.cluster.advanceBy(210_000)
+    expect(fleet.calls.map(({ startMs }) => Math.floor(startMs / 30_000) * 30)).toEqual([0, 60, 180])
+  })
+
+  test('for longer than timeoutMs fails, and no other node starts it', () => {
+    const fleet = blocking(dayMs, { timeoutMs: 8000 })
+    fleet.cluster.advanceBy(30_000)
+    expect(fleet.calls).toHaveLength(1)
+    expect(fleet.diagnostics.at(-1)?.message).toMatch(/failed: .* was silent for longer than "timeoutMs"/)
+  })
+
+  test('starts again as soon as that process is killed', () => {
+    const fleet = blocking(dayMs)
+    const { node } = fleet.untilNextCall()
+    fleet.cluster.advanceBy(10_000)
+    fleet.cluster.crash(node)
+    expect(fleet.untilNextCall().startMs).toBeLessThan(21_000)
+  })
+})
+
+test('a run whose machine has vanished starts again within seconds, and is reported as late and as repeated', () => {
+  const fleet = scheduling('0 * * * * *', 30_000)
+  const { node } = fleet.untilNextCall()
+  fleet.cluster.network.partition([node])
+  fleet.cluster.crash(node)
+  expect(fleet.untilNextCall().startMs).toBeLessThan(68_000)
+  expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-repeated'])
+})
+
+test('each side of a partition runs the job; afterwards one node does, and the repeats are reported', () => {
+  const fleet = scheduling(every10s, 0)
+  fleet.cluster.advanceBy(11_000)
+  fleet.cluster.network.partition(['a'])
+  fleet.cluster.advanceBy(20_000)
+  fleet.cluster.network.heal()
+  fleet.cluster.advanceBy(20_000)
+  expect(fleet.seconds).toEqual([10, 20, 20, 30, 30, 40, 50])
+  expect(new Set(kindsOf(fleet.diagnostics))).toEqual(new Set(['job-repeated']))
+})
+
+test('an attempt that a leave interrupts does not count towards maxAttempts', () => {
+  const fleet = scheduling('0 * * * * *', 30_000, { maxAttempts: 1 })
+  for (let i = 0; i < 2; i++) void fleet.cluster.gossip(fleet.untilNextCall().node).leave({ timeoutMs: 500 })
+  expect([fleet.untilNextCall().attempt, overlapping(fleet.calls)]).toEqual([3, []])
+})
+
+test('the record of a removed job expires after a week, and the job then returns without a stale run', () => {
+  const fleet = new Fleet(() => undefined)
+  const { jobs, work } = fleet.start('a')
+  const nextRunsAfter = (stepMs: number): JobStatus['nextRunAt'][] => {
+    const times: JobStatus['nextRunAt'][] = []
+    fleet.cluster.time('a').step(stepMs)
+    fleet.cluster.advanceBy(1000)
+    jobs.statuses$.subscribe(({ nextRunAt }) => times.push(nextRunAt)).unsubscribe()
+    return times
+  }
+  const job = jobs.schedule('reminder', '0 9 * * *', work())
+  fleet.cluster.advanceBy(1000)
+  job.unsubscribe()
+  expect([nextRunsAfter(7 * dayMs).length, nextRunsAfter(dayMs).length]).toEqual([1, 0])
+  jobs.schedule('reminder', '0 9 * * *', work())
+  expect(nextRunsAfter(0)).toEqual([new Date(simulationEpochMs + 8.375 * dayMs)])
+  expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['job-skipped']])
+})
