@@ -1,7 +1,7 @@
 import { simulatedPort } from 'grapevine-rx/testing'
 import { AsyncSubject, defer, filter, firstValueFrom, merge, repeat, takeUntil, takeWhile, timer } from 'rxjs'
 import type { History, Process } from './history.js'
-import type { Run } from './workload.js'
+import type { Application, Run } from './workload.js'
 
 /** The DNS name that lists all running processes. It is the seed of each. */
 const service = 'pods'
@@ -54,7 +54,8 @@ export class Platform {
       ended$.complete()
     }
     this.#record(process)
-    this.#controls.set(process, { end, isUp: firstValueFrom(merge(this.#runApplication(process), ended$)) })
+    const isReady = this.#runApplication(process, this.run.start(process))
+    this.#controls.set(process, { end, isUp: firstValueFrom(merge(isReady, ended$)) })
     // Subscribed last, so that the application still records what the library reports when the node stops.
     gossip.status$.subscribe({ complete: () => queueMicrotask(end) })
     cluster.run(host)
@@ -96,9 +97,8 @@ export class Platform {
       .subscribe(({ kind, peer }) => history.note(`${id} sees ${peer} ${kind}`))
   }
 
-  async #runApplication(process: Process): Promise<void> {
+  async #runApplication(process: Process, { ready, act }: Application): Promise<void> {
     const { history, actEveryMs } = this
-    const { ready, act } = this.run.start(process)
     // An application may still work after it has begun to leave, as a server does for its last requests.
     const lastWorkMs = history.dice.one([0, 300, 1500])
     if (lastWorkMs > 0) process.gossip.delayLeave('application', timer(lastWorkMs, process.time))

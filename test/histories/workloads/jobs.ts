@@ -77,7 +77,7 @@ const start = (history: History, process: Process, attempts: Attempt[], waits: W
   // The first process of each generation of the deploy runs a migration, and all later ones find it done.
   once('migration')
   once(`migration-${Math.floor(history.processes.length / 3)}`)
-  return { ready: Promise.resolve(), act: () => once(`task-${Math.floor(history.nowMs / 5000)}`) }
+  return { ready: jobs.ready(), act: () => once(`task-${Math.floor(history.nowMs / 5000)}`) }
 }
 
 const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Attempt[]): void => {
