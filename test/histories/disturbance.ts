@@ -4,7 +4,7 @@ import type { History, Process } from './history.js'
 const relayWithinMs = (latencyMs: number): number => (latencyMs <= 80 ? 10_000 : 25_000)
 
 /** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
-export const recoveryMs = 10_000
+const recoveryMs = 10_000
 
 /** A time during which a fault excuses a failure between two processes. */
 interface Disturbance {
@@ -50,4 +50,16 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
 export const isDisturbed = (history: History, pair: [Process, Process], fromMs: number, untilMs = fromMs): boolean => {
   const disturbance = disturbanceOf(history, ...pair)
   return disturbance !== undefined && disturbance.fromMs <= untilMs && fromMs <= disturbance.untilMs
+}
+
+/** Whether a process did something, in this time, on a side of a partition whose processes had all ended before it healed. */
+export const isStranded = (history: History, process: Process, fromMs: number, untilMs: number): boolean => {
+  const { fault, processes } = history
+  if (fault?.kind !== 'partition' || untilMs < fault.fromMs || fromMs > fault.untilMs + recoveryMs) return false
+  return !processes.some(
+    (other) =>
+      other.readyMs < fault.untilMs &&
+      other.endMs > fault.untilMs + recoveryMs &&
+      !isDisturbed(history, [process, other], fault.untilMs),
+  )
 }

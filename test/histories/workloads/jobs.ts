@@ -1,7 +1,7 @@
 import { createJobs, type JobRun } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, takeUntil, timer } from 'rxjs'
-import { transitMs } from '../disturbance.js'
+import { isStranded, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
@@ -95,8 +95,10 @@ const checkAttempt = (history: History, attempt: Attempt, attempts: readonly Att
   const detail = `${describe(first)} and ${describe(attempt)}`
   // The record of a finished run may still be on its way when the runner is killed.
   const hasDied = first.runner.wasKilled && first.runner.endMs <= Math.min(startMs, first.endMs + transitMs(history))
+  const isUnknowable = [first, attempt].some((one) => isStranded(history, one.runner, one.startMs, one.endMs))
   if (!hasDied && !isSplit) history.violate('a run starts once, unless its node dies or gossip reports a split', detail)
-  else if (!isReported(history, 'job-repeated', run.name)) history.violate('a repeated run is reported', detail)
+  else if (!isUnknowable && !isReported(history, 'job-repeated', run.name))
+    history.violate('a repeated run is reported', detail)
 }
 
 const checkSchedule = (history: History, name: string, attempts: readonly Attempt[]): void => {

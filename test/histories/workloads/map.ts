@@ -1,6 +1,6 @@
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 import { takeUntil } from 'rxjs'
-import { calmUntilMs, isDisturbed, recoveryMs } from '../disturbance.js'
+import { calmUntilMs, isDisturbed, isStranded } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
@@ -134,25 +134,14 @@ const canReach = (history: History, { reader, atMs }: Snapshot, write: Write): b
   const { fault, processes } = history
   if (fault?.kind !== 'partition') return true
   const isConnected = (other: Process): boolean => !isDisturbed(history, [reader, other], reader.startMs, atMs)
-  if (write.confirmedMs >= fault.fromMs) return isConnected(write.writer) && !isStranded(history, write)
+  if (write.confirmedMs >= fault.fromMs)
+    return isConnected(write.writer) && !isStranded(history, write.writer, write.atMs, write.confirmedMs)
   return processes.some((other) => other.readyMs < atMs && other.endMs > atMs && isConnected(other))
-}
-
-/** Whether the write was made on a side of a partition whose processes have all ended before it healed. */
-const isStranded = (history: History, { writer, atMs, confirmedMs }: Write): boolean => {
-  const { fault, processes } = history
-  if (fault?.kind !== 'partition' || confirmedMs < fault.fromMs || atMs > fault.untilMs + recoveryMs) return false
-  return !processes.some(
-    (other) =>
-      other.readyMs < fault.untilMs &&
-      other.endMs > fault.untilMs + recoveryMs &&
-      !isDisturbed(history, [writer, other], fault.untilMs),
-  )
 }
 
 const mustLast = (history: History, write: Write): boolean => {
   const { writer, confirmedMs } = write
-  if (isStranded(history, write)) return false
+  if (isStranded(history, write.writer, write.atMs, write.confirmedMs)) return false
   const isReported = writer.diagnostics.some(({ kind }) => kind === 'map-unconfirmed')
   return confirmedMs < Infinity || !(writer.wasKilled || isReported)
 }
