@@ -9,7 +9,6 @@
  */
 import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, type Observable, timeout } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import { pollWhile$ } from '../../lib/polling.js'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
 import { isAfter, isBehind, type Vector } from './positions.js'
