@@ -116,8 +116,9 @@ export class Recovery {
   async #move(peer: PeerName, offers: readonly Offer[]): Promise<boolean> {
     const { servers, sessions } = this
     await firstValueFrom(servers.started$)
-    await Promise.all(offers.flatMap(({ pid }) => sessions.get(pid)?.arrival ?? [])) // a server that leaves must wait for these, too
-    if (this.servers.isLeaving) return false
+    // A server that leaves must also wait for the sessions that this one is taking already.
+    await Promise.all(offers.flatMap(({ pid }) => sessions.get(pid)?.arrival ?? []))
+    if (servers.isLeaving) return false
     const wanted = offers.filter(({ pid }) => sessions.get(pid) === undefined)
     const arriving = wanted.map(({ pid, sid, namespace, rooms }) => sessions.add(pid, sid, namespace, rooms))
     const arrival = this.#receive(peer, wanted).then((received) => {
@@ -155,9 +156,8 @@ export class Recovery {
       .forEach(read)
       .catch((cause: unknown) => {
         const message = `a Socket.IO session could not move from ${peer} to this server: ${messageOf(cause)}`
-        if (isGone(cause))
-          end ??= [] // it may have handed the sessions to a third server
-        else servers.keys.report({ kind: 'messages-missed', peer, message })
+        if (!isGone(cause)) return servers.keys.report({ kind: 'messages-missed', peer, message })
+        end ??= [] // it may have handed the sessions to a third server
       })
     if (end === undefined || !(await servers.sync())) return undefined
     const isComplete = !isBehind(end, start) && !isBehind(servers.positions.vector, end)

@@ -22,9 +22,13 @@ export class Roster {
     return all.filter(([, , remainingMs]) => remainingMs > 0)
   }
 
+  isLeaving(peer: PeerName): boolean {
+    return this.#present.get(peer)?.isLeaving === true
+  }
+
   synced(peer: PeerName, sender: string, isLeaving: boolean): void {
     if ((this.#present.get(peer)?.sender ?? sender) !== sender) this.gone(peer)
-    this.#present.set(peer, { sender, isLeaving })
+    this.#present.set(peer, { sender, isLeaving: isLeaving || this.isLeaving(peer) })
     for (const key of [sender, peer]) this.#absent.delete(key)
   }
 

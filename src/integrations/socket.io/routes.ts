@@ -1,8 +1,8 @@
 import {
   EMPTY,
+  exhaustMap,
   filter,
   finalize,
-  interval,
   mergeMap,
   pairwise,
   retry,
@@ -22,9 +22,9 @@ import type { Selection } from './socket-io.js'
 type Change = readonly [added: readonly number[], removed: readonly number[]]
 
 const retryMs = 1000
-const pauseCheckMs = 500
-/** The smallest `pauseToleranceMs`. */
-const pauseMs = 1000
+/** Shorter than it takes to report a silent server as failed, after which a `join` no longer waits for it. */
+const leaseMs = 3000
+const renewalMs = 1000
 
 /**
  * Which servers have which rooms, for the option `routeByRoom`.
@@ -41,8 +41,8 @@ export class Routes {
   readonly #unannounced = new Set<number>()
   readonly #changes = new Subject<Change>()
   #suspensions = 0
-  /** When this process was last known to run. `undefined` until a server has sent its rooms. */
-  #runningMs: number | undefined
+  /** Until when the tables are known to be current. `undefined` until a server has sent its rooms. */
+  #leaseEndMs: number | undefined
 
   constructor(
     private readonly servers: Servers,
@@ -71,9 +71,10 @@ export class Routes {
   /** The live servers that may have selected sockets. `undefined` stands for all servers, including those that have failed. */
   select({ namespace, rooms }: Selection): readonly PeerName[] | undefined {
     if (this.#tables.size === 0 || rooms.length === 0) return undefined
-    this.#noticePause()
+    const { nowMs, isLeaving, roster } = this.servers
     // `messages` counts the broadcasts that a server misses, also after this one has left.
-    if (this.#suspensions > 0 || this.servers.isLeaving || this.servers.roster.absences.length > 0) return undefined
+    if (nowMs >= (this.#leaseEndMs ?? 0) || this.#suspensions > 0 || isLeaving || roster.absences.length > 0)
+      return undefined
     const hashes = rooms.map((room) => hashOf(namespace, room))
     return this.servers.live.filter((peer) => {
       const table = this.#tables.get(peer)
@@ -120,19 +121,20 @@ export class Routes {
     for (const hash of added) table.add(hash)
     for (const hash of removed) table.delete(hash)
     this.#tables.set(peer, table)
-    if (this.#runningMs !== undefined) return
-    const { keys, closed$ } = this.servers
-    this.#noticePause()
-    interval(pauseCheckMs, keys.scheduler)
-      .pipe(takeUntil(closed$))
-      .subscribe(() => this.#noticePause())
+    if (this.#leaseEndMs !== undefined) return
+    this.#leaseEndMs = 0
+    timer(0, renewalMs, this.servers.keys.scheduler)
+      .pipe(
+        exhaustMap(() => this.#renewLease()),
+        takeUntil(this.servers.closed$),
+      )
+      .subscribe()
   }
 
-  /** A `join` does not wait for a server that is reported as failed. So after a pause, this server may lack rooms. */
-  #noticePause(): void {
-    const nowMs = this.servers.keys.clock().monotonicMs
-    if (nowMs - (this.#runningMs ?? nowMs) > pauseMs) this.suspend()
-    this.#runningMs = nowMs
+  /** A sync brings all earlier changes of the rooms. Without one, a paused or cut-off server would go on with outdated tables. */
+  async #renewLease(): Promise<void> {
+    const { nowMs } = this.servers
+    if (await this.servers.sync()) this.#leaseEndMs = nowMs + leaseMs
   }
 }
 

@@ -52,6 +52,7 @@ export class Servers {
     })
     this.ready = messages.ready().then(async () => {
       this.#isConnected = true
+      this.roster.synced(gossip.name, senderOf(this.positions.idOf()), false) // another server may report this one as absent
       await this.sync()
     })
     const settled = this.ready.catch(() => undefined)
@@ -147,13 +148,13 @@ export class Servers {
       try {
         const [theirs, live, absences] = await firstValueFrom(this.#sync$(peer, own))
         this.#note(peer, theirs)
-        for (const absence of absences)
-          if (absence[0] !== senderOf(own[0]) && absence[0] !== this.gossip.name) this.roster.add(absence)
+        for (const absence of absences) this.roster.add(absence)
         return await this.#syncWith(live, asked)
       } catch (error) {
         // If a server has left or closed its adapter without a goodbye, the roster has it.
         const status = this.gossip.peers.get(peer)?.status
-        return isGone(error) && !this.live.includes(peer) && (status === 'left' || status === 'alive')
+        const hasEnded = !this.live.includes(peer) && (status === 'left' || status === 'alive')
+        return isGone(error) && (hasEnded || this.roster.isLeaving(peer))
       }
     }
     return (await Promise.all(peers.filter((peer) => !asked.has(peer)).map(ask))).every(Boolean)

@@ -253,6 +253,18 @@ describe('routing by room', () => {
     expect(client.heard).toEqual([1])
   })
 
+  test('a server that is cut off, and has not noticed that yet, reaches a room that was joined meanwhile', async () => {
+    const [a, b] = await start({ routeByRoom: true })
+    const client = await site.connect(b)
+    site.cluster.network.partition(['a'])
+    await site.settle(Promise.resolve(client.onServer().join('room')))
+    a.to('room').emit('x', 1)
+    expect(a.gossip.peers.get(b.gossip.name)?.status).toBe('alive')
+    site.cluster.network.heal()
+    await site.advance(10_000)
+    expect(client.heard).toEqual([1])
+  })
+
   test('a room that was joined during a partition gets its packets afterwards, and routing resumes', async () => {
     const [a, b, c] = await start({ routeByRoom: true })
     const client = await site.connect(b)
