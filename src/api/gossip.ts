@@ -22,10 +22,12 @@ import type { Failure } from '../core/state/events.js'
 import { noPressure } from '../core/state/own/write-throttle.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Json } from '../core/lib/json.js'
+import type { GossipNode } from '../core/node.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { type Stats, statsBeforeStart } from '../core/stats.js'
 import { LifecycleError } from '../lib/errors.js'
 import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
+import { NodeChannels } from './channels.js'
 import { Lifecycle } from './lifecycle.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
 import { createNamespace, isReserved } from './namespace.js'
@@ -70,10 +72,6 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
 
   get traffic(): Traffic {
     return { ...this.trafficCounter.traffic, relayedPeers: this.channels?.relayedPeers ?? 0 }
-  }
-
-  protected get gossip(): this {
-    return this
   }
 
   get stats(): Stats {
@@ -193,6 +191,12 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
         ? streams.events$('keyChanges').pipe(ofApplication())
         : merge(...keys.map((key) => streams.changesOf$(key)))
     return changes$.pipe(map(({ peer = this.name, key }) => ({ peer, key })))
+  }
+
+  protected createChannels(node: GossipNode, bound: Address): NodeChannels {
+    const { config, environment, driver, trafficCounter } = this
+    const { keyring } = this.keys
+    return new NodeChannels({ gossip: this, node, config, environment, driver, bound, keyring, trafficCounter })
   }
 
   #candidates(role: string | undefined): readonly PeerName[] {

@@ -22,7 +22,7 @@ import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
 import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
-import { type ChannelOwner, NodeChannels } from './channels.js'
+import type { NodeChannels } from './channels.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { createNode, Driver } from './driver.js'
@@ -31,7 +31,6 @@ import type { DrainOptions, LeaveOptions, NodeStatus } from './lifecycle-types.j
 import { addressMoves$, advertisedAddress, isDiscovered, type Place } from './local-address.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
-import { problemInput } from './problem-input.js'
 import { nodeSessions } from './security/node-sessions.js'
 import { NodeKeys } from './security/node-keys.js'
 import { seedLists } from './seed-lookup.js'
@@ -127,8 +126,7 @@ export abstract class Lifecycle<V extends object> {
     return this.isStopping ? undefined : this.#channels
   }
 
-  /** This object with its public members, which the subclass has. */
-  protected abstract get gossip(): ChannelOwner['gossip']
+  protected abstract createChannels(node: GossipNode, bound: Address): NodeChannels
 
   start(): Promise<void> {
     if (this.isStopping) {
@@ -197,17 +195,7 @@ export abstract class Lifecycle<V extends object> {
     const now = environment.clock()
     const place = { advertised: address, bound }
     const node = createNode(config, place, environment.random, now)
-    this.#channels = new NodeChannels({
-      gossip: this.gossip,
-      node,
-      config,
-      environment,
-      bound,
-      keyring: this.keys.keyring,
-      trafficCounter: this.trafficCounter,
-      report: driver.report,
-      reportProblem: (problem) => driver.feed(problemInput(problem)),
-    })
+    this.#channels = this.createChannels(node, bound)
     this.#started ??= Promise.resolve() // `start` has nothing left to do
     // As one task, so that the calls of subscribers follow all of this.
     this.#queue.runNow(() => {

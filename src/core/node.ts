@@ -121,6 +121,11 @@ export class GossipNode implements WatchedNode {
     return this.#state.roundTrips.timeoutMs
   }
 
+  /** The median time that the recent exchanges took. */
+  get roundTripMs(): number {
+    return this.#state.roundTrips.medianMs
+  }
+
   get stats(): Stats {
     return statsOf(this.#state)
   }

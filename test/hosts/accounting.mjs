@@ -1,11 +1,25 @@
 // Sends numbered messages from one host's process, and keeps the numbers that it has sent to and received from each peer.
+import { Decipheriv } from 'node:crypto'
 import { clearInterval, setInterval } from 'node:timers'
 import { createMessages } from 'grapevine-rx/messages'
+
+/** Counts the bytes that this process decrypts, and how often they contain a secret. */
+const watchDecryption = () => {
+  const decrypted = { bytes: 0, secrets: 0 }
+  const { update } = Decipheriv.prototype
+  Decipheriv.prototype.update = function (...parameters) {
+    const bytes = update.apply(this, parameters)
+    decrypted.bytes += bytes.length
+    if (bytes.includes('top secret')) decrypted.secrets += 1
+    return bytes
+  }
+  return decrypted
+}
 
 /** Resolves to the commands that the test can give. */
 export const startAccounting = async (gossip, print) => {
   const messages = createMessages(gossip)
-  const accounts = { sent: {}, received: {}, losses: [] }
+  const accounts = { sent: {}, received: {}, losses: [], replies: 0, decrypted: watchDecryption() }
   const { sent, received, losses } = accounts
   let number = 0
   let timer
@@ -14,6 +28,7 @@ export const startAccounting = async (gossip, print) => {
     print({ state: { receivers: peers.size } })
   })
   messages.of$('numbers').subscribe(({ peer, value }) => (received[peer] ??= []).push(value.number))
+  messages.answer('echo', (value) => value)
   messages.lost$.subscribe((lost) => losses.push(lost))
   messages.gaps$.subscribe((gap) => losses.push(gap))
 
@@ -33,6 +48,12 @@ export const startAccounting = async (gossip, print) => {
     broadcast,
     start: () => (timer = setInterval(() => (Math.random() < 0.5 ? broadcast() : send()), 50)),
     stop: () => clearInterval(timer),
-    report: () => print({ state: { accounts } }),
+    /** Sends a request of a megabyte to the second host. */
+    ask: () =>
+      messages.request('h2', 'echo', 'top secret'.repeat(100_000)).subscribe({
+        next: () => (accounts.replies += 1),
+        error: ({ message }) => losses.push(message),
+      }),
+    report: () => print({ state: { accounts: { ...accounts, relayedPeers: gossip.traffic.relayedPeers } } }),
   }
 }

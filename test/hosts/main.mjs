@@ -5,11 +5,17 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { seededRandom } from 'grapevine-rx/testing'
 import { HostProcess } from './host-process.mjs'
-import { messageScenarios, sidecarScenarios } from './message-scenarios.mjs'
+import { messageScenarios, relayScenarios, sidecarScenarios } from './message-scenarios.mjs'
 import { checkRequirements, Network } from './network.mjs'
 import { scenarios, srvScenarios } from './scenarios.mjs'
 
-const suites = { gossip: scenarios, messages: messageScenarios, srv: srvScenarios, sidecars: sidecarScenarios }
+const suites = {
+  gossip: scenarios,
+  messages: messageScenarios,
+  relay: relayScenarios,
+  srv: srvScenarios,
+  sidecars: sidecarScenarios,
+}
 
 const { values } = parseArgs({
   options: {

@@ -14,14 +14,21 @@ const start = async ({ network, hosts, nodes, spawn, until }, options) => {
   await until('all nodes take messages', () => nodes.every(({ receivers }) => receivers === nodes.length - 1))
 }
 
+/** Fetches the accounts of all nodes. Throws if one has a loss. */
+const fetchAccounts = async ({ nodes, waitFor }, when) => {
+  for (const node of nodes) node.accounts = undefined
+  tellAll(nodes, 'report')
+  await waitFor('all report their accounts', () => nodes.every(({ accounts }) => accounts !== undefined))
+  const [loss] = nodes.flatMap(({ accounts }) => accounts.losses)
+  if (loss !== undefined) throw new Error(`a message was lost ${when}: ${JSON.stringify(loss)}`)
+  return nodes.map(({ accounts }) => accounts)
+}
+
 /** Waits until each node has received exactly the numbers that each other node has sent to it, in their order. */
-const allArrive = ({ nodes, until, waitFor }, when, withinMs) => {
+const allArrive = (cluster, when, withinMs) => {
+  const { nodes, until } = cluster
   const isBalanced = async () => {
-    for (const node of nodes) node.accounts = undefined
-    tellAll(nodes, 'report')
-    await waitFor('all report their accounts', () => nodes.every(({ accounts }) => accounts !== undefined))
-    const [loss] = nodes.flatMap(({ accounts }) => accounts.losses)
-    if (loss !== undefined) throw new Error(`a message was lost ${when}: ${JSON.stringify(loss)}`)
+    await fetchAccounts(cluster, when)
     return nodes.every((from) =>
       nodes.every((to) => isDeepStrictEqual(from.accounts.sent[to.name], to.accounts.received[from.name])),
     )
@@ -113,6 +120,49 @@ const randomFaults = (cluster) =>
   })
 
 export const messageScenarios = [natTimeout, resetPort, newAddresses(1, 50), newAddresses(5, 60), randomFaults]
+
+/** The first node must reach the second one within 10 s of the fault, and no other node may read what it sends. */
+const relayedThrough = (what, fault, isRelayed) => async (cluster) => {
+  const { network, hosts, nodes, until } = cluster
+  const holds = (condition) => async () => condition(await fetchAccounts(cluster, `through ${what}`))
+  tellAll(nodes, 'start')
+  await delay(1000)
+  fault(network, hosts)
+  await delay(5000)
+  tellAll(nodes, 'stop')
+  await allArrive(cluster, `10 s after ${what}`, 5000)
+
+  const before = await fetchAccounts(cluster, `through ${what}`)
+  tellAll([nodes[0]], 'ask')
+  await until(
+    'a request gets its reply',
+    holds(([first]) => first.replies > before[0].replies),
+  )
+  const [, second, ...others] = (await fetchAccounts(cluster, `through ${what}`)).map(({ decrypted }, i) => ({
+    bytes: decrypted.bytes - before[i].decrypted.bytes,
+    secrets: decrypted.secrets - before[i].decrypted.secrets,
+  }))
+  if (second.secrets === 0) throw new Error('the test does not see what a process decrypts')
+  if (others.some(({ secrets }) => secrets > 0)) throw new Error(`a relay has read a request after ${what}`)
+  if (isRelayed && others.every(({ bytes }) => bytes < 1_000_000)) throw new Error(`no node relays after ${what}`)
+
+  await until(
+    'the metric shows the relay',
+    holds(([first]) => first.relayedPeers === 1),
+  )
+  network.heal()
+  await until(
+    'all take the direct links back',
+    holds((all) => all.every(({ relayedPeers }) => relayedPeers === 0)),
+  )
+}
+
+export const relayScenarios = [
+  (cluster) => start(cluster),
+  relayedThrough('a one-way cut', (network, [first, second]) => network.cut(second, [first]), true),
+  relayedThrough('a blocked port', (network, [, second]) => network.blockPort(second, 7000), false),
+  relayedThrough('a port that refuses', (network, [, second]) => network.reset(second, 7000), false),
+]
 
 /** Each node listens on loopback and on another port than it advertises, so all its peers seem to have one address. */
 const behindSidecars = async (cluster) => {

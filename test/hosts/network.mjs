@@ -85,6 +85,11 @@ export class Network {
     this.#rule(host, `ip saddr { ${others.map(({ ip }) => ip).join(', ')} } drop`)
   }
 
+  /** Nobody reaches this port of `host`, which can still open connections itself. */
+  blockPort(host, port) {
+    this.#rule(host, `iif eth0 tcp dport ${port} drop`)
+  }
+
   /** `host` loses this share of what it receives. */
   lose(host, percent) {
     this.#rule(host, `iif eth0 numgen random mod 100 < ${percent} drop`)

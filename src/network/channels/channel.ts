@@ -46,7 +46,7 @@ export interface ChannelOptions {
 export interface Channels {
   /** Rejects with a `BindError` if a custom transport has no TCP port, and the one of its number is in use. */
   readonly listening: Promise<void>
-  /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s. */
+  /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s, or more on slow links. */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
   /** Stops accepting, and ends the channels of this service without further events. */
   readonly close: () => Promise<void>

@@ -27,6 +27,8 @@ export interface ChannelContext {
   readonly name: PeerName
   readonly keyring: Keyring | undefined
   readonly scheduler: SchedulerLike
+  /** The usual round-trip time to the peers. */
+  readonly roundTripMs: () => number
   /** The channels that have not closed yet. Each adds and removes itself. */
   readonly channels: Set<PeerChannel>
   readonly services: Map<string, Service>
@@ -46,8 +48,11 @@ const Hello = t.type({
 })
 type Hello = t.TypeOf<typeof Hello>
 
-/** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. */
-export const handshakeTimeoutMs = 5000
+export const maxHandshakeMs = 30_000
+
+/** A proxy, or the kernel of a paused process, accepts a connection on which nobody answers. A relay and TLS need 15 round trips. */
+export const handshakeTimeoutMs = ({ roundTripMs }: ChannelContext): number =>
+  Math.min(maxHandshakeMs, Math.max(5000, Math.round(20 * roundTripMs())))
 
 /**
  * One end of a channel. The handshake takes two round trips:
@@ -71,7 +76,7 @@ export class PeerChannel implements Channel, Link {
   /** @param dialled Left out at the end that accepts. */
   constructor(
     private readonly context: ChannelContext,
-    private readonly dialled?: {
+    readonly dialled?: {
       readonly peer: PeerName
       readonly service: Service
       readonly events: DialledChannelEvents
@@ -87,17 +92,22 @@ export class PeerChannel implements Channel, Link {
     return this.#connection?.remote ?? this.peer
   }
 
-  /** Whether this node has opened the channel, and through a tunnel. */
-  get isOwnTunnel(): boolean {
-    return this.dialled !== undefined && this.#connection?.via !== undefined
+  /** Only in a tunnel: the relay, or the peer itself. */
+  get via(): PeerName | undefined {
+    return this.#connection?.via
   }
 
-  /** @param connect Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
-  open(connect: (salt: Buffer) => Observable<Answered>): this {
+  /** `undefined` until the other end has answered. */
+  get way(): 'direct' | 'tunnelled' | undefined {
+    return this.#connection && (this.via === undefined ? 'direct' : 'tunnelled')
+  }
+
+  /** @param connect$ Finds a connection on which the other end has sent its first record. A dialler sends its salt on it first. */
+  open(connect$: (salt: Buffer) => Observable<Answered>): this {
     const { channels, scheduler } = this.context
     channels.add(this)
-    const timeOut = (): void => this.#fail(`no handshake in ${handshakeTimeoutMs} ms`)
-    this.#opening.add(scheduler.schedule(timeOut, handshakeTimeoutMs))
+    const timeoutMs = handshakeTimeoutMs(this.context)
+    this.#opening.add(scheduler.schedule(() => this.#fail(`no handshake in ${timeoutMs} ms`), timeoutMs))
     const next = ([connection, first]: Answered): void => {
       this.#connection = connection
       connection.events = {
@@ -107,7 +117,7 @@ export class PeerChannel implements Channel, Link {
       }
       connection.events.received(first)
     }
-    const answered$ = connect(Buffer.concat(this.#records.saltRecord))
+    const answered$ = connect$(Buffer.concat(this.#records.saltRecord))
     this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(messageOf(cause)) }))
     return this
   }
@@ -210,7 +220,7 @@ export class PeerChannel implements Channel, Link {
 
   /** The bytes of a tunnel count in the channel that carries it. */
   #count(direction: 'sent' | 'received', bytes: number): void {
-    if (this.#connection?.via === undefined) this.context.count(direction, bytes)
+    if (this.via === undefined) this.context.count(direction, bytes)
   }
 
   #admit(peer: PeerName, connection: FrameConnection): void {

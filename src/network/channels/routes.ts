@@ -5,7 +5,6 @@ import {
   endWith,
   filter,
   finalize,
-  first,
   merge,
   mergeMap,
   type Observable,
@@ -23,8 +22,9 @@ import {
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { messageOf } from '../../lib/show.js'
-import { answer$, type Answered, type Connections, type FrameConnection } from './connections.js'
-import { type ChannelContext, handshakeTimeoutMs } from './peer-channel.js'
+import { Records } from '../security/records.js'
+import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
+import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What channels need to know of the cluster. */
 export interface Membership {
@@ -47,8 +47,8 @@ export interface Tunnels {
   readonly relayed$: (peer: PeerName, relay: PeerName) => Observable<FrameConnection>
 }
 
-/** The direct link has this time for itself. Its answer takes two round trips, or three with TLS. */
-const headStartMs = 1000
+/** The direct link has this time for itself, or five round trips. Its answer takes two, or three with TLS. */
+const minHeadStartMs = 1000
 /** The next relay is tried after this time, while the earlier attempts go on. */
 const relayIntervalMs = 500
 const maxRelaysPerAttempt = 4
@@ -64,16 +64,18 @@ interface Route {
   stage: 'dialling' | 'searching' | 'reported'
   /** False while only the relay of this node has dialled. Otherwise one search would start further ones all over the cluster. */
   usesRelays: boolean
+  /** The tunnel that the search has found, until a channel takes it. */
+  found?: FrameConnection | undefined
 }
 
 /**
  * Chooses the way to each peer: directly, over a connection that the peer opens, or through a relay.
  *
- * The ways race as addresses do in Happy Eyeballs (RFC 8305). Each carries a greeting, which is the first record of a handshake, and the
- * first answer wins. A refusal is an answer, too.
+ * The ways race as addresses do in Happy Eyeballs (RFC 8305). Each carries the first record of the handshake, and the first answer wins.
+ * A refusal is an answer, too.
  *
- * Channels use tunnels only after one search has shown that the peer answers through them. So a peer that has crashed costs one search,
- * however often the services dial it, and their attempts fail as early as the direct link does.
+ * Channels use tunnels only after a search has found one. So a peer that has crashed costs one search, however often the services dial
+ * it, and their attempts fail as early as the direct link does.
  */
 export class Routes {
   readonly #routes = new Map<PeerName, Route>()
@@ -89,23 +91,28 @@ export class Routes {
     return [...this.#routes.values()].filter(({ stage }) => stage === 'reported').length
   }
 
-  /** Sends the greeting to the address, and waits for the answer. */
-  direct$(at: Address, greeting: Buffer): Observable<Answered> {
-    return this.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, greeting)))
+  /** Sends the salt to the address, and waits for the answer. */
+  direct$(at: Address, salt: Buffer): Observable<Answered> {
+    return this.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
   }
 
-  /** Like `direct$`, by any way. The two parts of a relayed tunnel use no relays themselves, and are part of a search. */
-  any$(peer: PeerName, at: Address, greeting: Buffer, usesRelays: boolean): Observable<Answered> {
-    if (this.membership.addressOf(peer) === undefined) return this.direct$(at, greeting)
-    const route = this.#routes.get(peer) ?? this.#begin(peer, greeting)
+  /** Like `direct$`, by any way. The channels to and from a relay use no further relay, and are part of a search already. */
+  any$(peer: PeerName, at: Address, salt: Buffer, usesRelays: boolean): Observable<Answered> {
+    if (this.membership.addressOf(peer) === undefined) return this.direct$(at, salt)
+    const route = this.#routes.get(peer) ?? this.#begin(peer)
     route.usesRelays ||= usesRelays
     const waitsForTunnel = (): boolean => (usesRelays ? route.via.value !== undefined : route.stage !== 'dialling')
-    const direct$ = this.direct$(at, greeting).pipe(
-      catchError((cause: unknown) => (waitsForTunnel() ? EMPTY : throwError(() => cause))),
+    const direct$ = this.direct$(at, salt).pipe(
+      catchError((cause: unknown) => {
+        if (waitsForTunnel()) return EMPTY
+        throw cause
+      }),
     )
     const tunnelled$ = route.via.pipe(
-      first((via) => via !== undefined || !usesRelays),
-      mergeMap(() => this.#tunnelled$(route, greeting, usesRelays)),
+      filter((via) => via !== undefined || !usesRelays),
+      take(1),
+      mergeMap(() => this.#tunnels$(route, usesRelays)),
+      mergeMap((tunnel) => answer$(tunnel, salt).pipe(catchError(() => EMPTY))),
       takeUntil(route.ended),
     )
     return merge(direct$, tunnelled$).pipe(
@@ -115,34 +122,41 @@ export class Routes {
     )
   }
 
-  /** Emits the answer of each tunnel that works. The relay that has worked last goes first. */
-  #tunnelled$({ peer, via }: Route, greeting: Buffer, usesRelays: boolean): Observable<Answered> {
+  /** A peer has opened a channel. If it needed a relay, the replies would stall on the direct link, and then search for one in turn. */
+  accepted({ peer, via }: PeerChannel): void {
+    if (via === undefined || via === peer || this.membership.addressOf(peer) === undefined) return
+    const route = this.#routes.get(peer) ?? this.#begin(peer)
+    if (route.via.value !== undefined) return
+    route.via.next(via)
+    this.#redial(peer, 'direct')
+  }
+
+  /** Emits each tunnel that opens. The relay that has worked last goes first. */
+  #tunnels$(route: Route, usesRelays: boolean): Observable<FrameConnection> {
     const { tunnels, membership, context } = this
+    const { peer, via, found } = route
+    const ready = usesRelays && found !== undefined ? [found] : []
+    if (usesRelays) route.found = undefined
     const ranked = new Set(usesRelays ? [via.value ?? peer, ...membership.relays()] : [])
     const relays = [...ranked].filter((relay) => relay !== peer).slice(0, maxRelaysPerAttempt)
-    const firstMs = tunnels.hasCalledBack(peer) ? relayIntervalMs : 0
+    const firstMs = ready.length > 0 || tunnels.hasCalledBack(peer) ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
       timer(firstMs + i * relayIntervalMs, context.scheduler).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
     )
-    const ask$ = (tunnel$: Observable<FrameConnection>): Observable<Answered> =>
-      tunnel$.pipe(
-        mergeMap((tunnel) => answer$(tunnel, greeting)),
-        catchError(() => EMPTY),
-      )
-    return merge(...[tunnels.calledBack$(peer), ...relayed].map(ask$))
+    return merge(ready, ...[tunnels.calledBack$(peer), ...relayed].map((way$) => way$.pipe(catchError(() => EMPTY))))
   }
 
-  #begin(peer: PeerName, greeting: Buffer): Route {
-    const { scheduler } = this.context
+  #begin(peer: PeerName): Route {
+    const { scheduler, roundTripMs } = this.context
     const via = new BehaviorSubject<PeerName | undefined>(undefined)
     const route: Route = { peer, via, ended: new ReplaySubject(1), stage: 'dialling', usesRelays: false }
     this.#routes.set(peer, route)
-    const search$ = timer(headStartMs, scheduler).pipe(
-      mergeMap(() => this.#search$(route, greeting)),
+    const search$ = timer(Math.max(minHeadStartMs, Math.round(5 * roundTripMs())), scheduler).pipe(
+      mergeMap(() => this.#search$(route)),
       retry(),
     )
     const retests$ = timer(retestMs, scheduler).pipe(
-      mergeMap(() => this.#retest$(route, greeting)),
+      mergeMap(() => this.#retest$(route)),
       repeat(),
     )
     const gone$ = this.membership.gone$.pipe(
@@ -158,31 +172,42 @@ export class Routes {
     return route
   }
 
-  #search$(route: Route, greeting: Buffer): Observable<unknown> {
+  #search$(route: Route): Observable<unknown> {
     if (route.stage === 'dialling') {
       route.stage = 'searching'
       this.#askForCalls()
     }
-    return this.#test$(this.#tunnelled$(route, greeting, route.usesRelays)).pipe(
-      tap(([{ via }]) => route.via.next(via)),
+    if (route.via.value !== undefined) return EMPTY
+    return this.#inTime$(this.#tunnels$(route, route.usesRelays)).pipe(
+      tap((tunnel) => {
+        tunnel.events = { ...ignored, closed: () => (route.found = undefined) }
+        route.found = tunnel
+        route.via.next(tunnel.via)
+      }),
     )
   }
 
-  #retest$(route: Route, greeting: Buffer): Observable<unknown> {
+  #retest$(route: Route): Observable<unknown> {
     const at = this.membership.addressOf(route.peer)
     if (at === undefined) return EMPTY
-    return this.#test$(this.direct$(at, greeting)).pipe(
-      tap({ next: () => route.ended.next(), error: (cause: unknown) => this.#report(route, at, cause) }),
+    const salt = Buffer.concat(new Records(undefined, 'channel', true).saltRecord)
+    return this.#inTime$(this.direct$(at, salt)).pipe(
+      tap(([connection]) => {
+        connection.end()
+        route.ended.next()
+      }),
+      tap({ error: (cause: unknown) => this.#report(route, at, cause) }),
       catchError(() => EMPTY),
     )
   }
 
-  /** Waits for one answer, and closes its connection. */
-  #test$(answers$: Observable<Answered>): Observable<Answered> {
-    return answers$.pipe(
-      timeout({ first: handshakeTimeoutMs, scheduler: this.context.scheduler }),
-      first(),
-      tap(([connection]) => connection.end()),
+  #inTime$<T>(attempts$: Observable<T>): Observable<T> {
+    const { context } = this
+    const late$ = throwError(() => new Error('no answer'))
+    return attempts$.pipe(
+      timeout({ first: handshakeTimeoutMs(context), with: () => late$, scheduler: context.scheduler }),
+      take(1),
+      throwIfEmpty(),
     )
   }
 
@@ -203,14 +228,17 @@ export class Routes {
     this.membership.askForCalls(unreachable.map(({ peer }) => peer))
   }
 
-  /** The services then dial again, and so take the direct link back. */
-  #remove(route: Route): void {
-    const { peer, stage } = route
+  #remove({ peer, via, ended, stage, found }: Route): void {
     this.#routes.delete(peer)
-    route.ended.next()
-    if (stage === 'dialling') return
-    this.#askForCalls()
+    ended.next()
+    found?.end()
+    if (stage !== 'dialling') this.#askForCalls()
+    if (via.value !== undefined) this.#redial(peer, 'tunnelled')
+  }
+
+  /** Closes the channels that this node has dialled in one way. Their services dial again, and so take the better way. */
+  #redial(peer: PeerName, way: 'direct' | 'tunnelled'): void {
     for (const channel of [...this.context.channels])
-      if (channel.peer === peer && channel.isOwnTunnel) channel.interrupt('the tunnel is no longer needed')
+      if (channel.dialled?.peer === peer && channel.way === way) channel.interrupt('the way to the peer has changed')
   }
 }

@@ -11,7 +11,7 @@ import { boundPorts, TcpPort } from '../transport/tcp/tcp-port.js'
 import type { Secured, Tls } from '../transport/tcp/tls/tls.js'
 import type { TransportProblem } from '../transport/transport.js'
 import { attempt$, type Connections, type FrameConnection, ignored, type Link } from './connections.js'
-import { handshakeTimeoutMs } from './peer-channel.js'
+import { maxHandshakeMs } from './peer-channel.js'
 import { writeChunks } from './tunnel.js'
 
 /** A writer that waits for `drained` stays far below this. It stops a peer that asks for replies and never reads them. */
@@ -148,7 +148,7 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
         .on('close', () => inner.events.closed(detail))
       succeed(inner)
     }
-    const handshake = isDialler ? tls.connect(raw, handshakeTimeoutMs) : tls.acceptTunnel(raw)
+    const handshake = isDialler ? tls.connect(raw, maxHandshakeMs) : tls.acceptTunnel(raw)
     handshake.then(secured, (cause: unknown) => fail(messageOf(cause)))
     return destroy
   })

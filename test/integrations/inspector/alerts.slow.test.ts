@@ -1,7 +1,9 @@
 // Each cause in the runbooks of docs/guides/operations.md happens to a simulated cluster. No other alert may fire.
-import { BehaviorSubject, throwError } from 'rxjs'
+import { BehaviorSubject, interval, throwError } from 'rxjs'
 import type { GossipOptions } from '../../../src/index.js'
+import { createMessages } from '../../../src/messages/index.js'
 import { generateKey } from '../../../src/network/security/key.js'
+import type { SimulatedNetwork } from '../../../src/testing/index.js'
 import { MonitoredCluster } from './monitored-cluster.js'
 
 const minutes = 60
@@ -274,6 +276,45 @@ describe('GrapevineWritesWaiting', () => {
     shop.expectAlerts('WritesWaiting')
     shop.run(2 * minutes)
     shop.expectAlerts()
+    shop.verify()
+  })
+})
+
+describe('GrapevineRelayInUse', () => {
+  /** Starts a node that broadcasts twice a minute, so that its connections are closed most of the time. */
+  const startSender = (name: string): void => {
+    const messages = createMessages(shop.start(name))
+    interval(30_000, shop.cluster.time(name)).subscribe(() => messages.broadcast('news', 1))
+  }
+  beforeEach(() => {
+    for (const name of 'abc') startSender(name)
+    shop.run(29)
+  })
+
+  test.each<[string, (network: SimulatedNetwork) => void, RegExp]>([
+    ['a link is cut', (network) => network.cut('a', 'b'), /^a: relayed: b:7000 is alive, .* through c/],
+    ['the port of a pod is blocked', (network) => network.blockInbound('b'), /^c: relayed: b:7000 is alive/],
+  ])('fires while %s', (_, fault, reason) => {
+    fault(shop.cluster.network)
+    shop.run(4 * minutes)
+    shop.expectAlerts('RelayInUse')
+    expectInLog(reason)
+    shop.cluster.network.heal()
+    shop.run(45)
+    shop.expectAlerts()
+    shop.verify()
+  })
+
+  test('does not fire, and no node reports a relay, in a deploy or after a crash', () => {
+    shop.cluster.crash('c')
+    shop.run(2)
+    startSender('c')
+    shop.run(28)
+    startSender('d')
+    shop.cluster.leave('b')
+    shop.removeTarget('b')
+    shop.run(4 * minutes)
+    expect(shop.log.filter((line) => line.includes('relayed'))).toEqual([])
     shop.verify()
   })
 })

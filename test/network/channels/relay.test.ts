@@ -5,17 +5,20 @@ import type { GossipInstance } from '../../../src/api/gossip.js'
 import type { Channel, ChannelEvents } from '../../../src/network/channels/channel.js'
 import { ignored } from '../../../src/network/channels/connections.js'
 import { maxForwarded } from '../../../src/network/channels/relay.js'
-import { generateKey } from '../../../src/network/security/key.js'
 
 const echo = (channel: Channel): ChannelEvents => ({ ...ignored, received: (frame) => void channel.write(frame) })
 
 /** Only `a` and `b` have a service. `b` echoes each frame. */
 const startCluster = (names: readonly string[], options: SimulatedClusterOptions = {}, accept = echo) => {
-  const cluster = new SimulatedCluster({ options: { encryptionKeys: [generateKey()] }, ...options })
+  const cluster = new SimulatedCluster(options)
   const diagnostics: Diagnostic[] = []
   for (const gossip of cluster.startMany(names)) gossip.diagnostics$.subscribe((one) => diagnostics.push(one))
   const open = (name: string) =>
-    openChannels(cluster.gossip(name) as GossipInstance<object>, { service: 'echo', maxFrameBytes: 1e6, accept })
+    openChannels(cluster.gossip(name) as unknown as GossipInstance<object>, {
+      service: 'echo',
+      maxFrameBytes: 1e6,
+      accept,
+    })
   const [channels] = [open('a'), open('b')]
   cluster.advanceBy(10_000)
   const { name, address } = cluster.gossip('b')
@@ -53,6 +56,10 @@ const startCluster = (names: readonly string[], options: SimulatedClusterOptions
 
 type Fault = (network: SimulatedCluster['network']) => void
 const cut: Fault = (network) => network.cut('a', 'b')
+const cutAndBlock: Fault = (network) => {
+  cut(network)
+  network.blockInbound('b')
+}
 
 describe.each([1, 80])('with links of %i ms', (latencyMs) => {
   test.each<[string, string[], Fault, string]>([
@@ -72,12 +79,12 @@ describe.each([1, 80])('with links of %i ms', (latencyMs) => {
     ['a blocked port', ['a', 'b', 'c'], (net) => net.blockInbound('b'), 'messages travel'],
     ['a blocked port in a cluster of two', ['a', 'b'], (net) => net.blockInbound('b'), 'that the peer opens'],
     ['a port that refuses', ['a', 'b'], (net) => net.blockInbound('b', 'reject'), 'that the peer opens'],
-    ['a blocked port and a cut link', ['a', 'b', 'c'], (net) => (cut(net), net.blockInbound('b')), 'through c'],
+    ['a blocked port and a cut link', ['a', 'b', 'c'], cutAndBlock, 'through c'],
   ])('a channel gets around %s, reports it, and takes the direct link back', (_, names, fault, way) => {
     const { cluster, network, a, reach, reported } = startCluster(names, { link: { latencyMs } })
     fault(network)
     const { events } = reach(9000)
-    cluster.advanceBy(60_000)
+    cluster.advanceBy(25_000)
     expect(events).toEqual([])
     expect(reported('relayed')).toContainEqual(expect.stringContaining(way))
     expect(a.traffic.relayedPeers).toBe(1)
@@ -113,7 +120,7 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
   ['is paused', (cluster) => cluster.pause('b'), 5000],
 ])('a peer that %s closes each channel as early as without relays, and costs one search', (_, fault, closedMs) => {
   const others = ['c', 'd', 'e', 'f', 'g', 'h', 'i']
-  const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others], { options: {} })
+  const { cluster, network, a, dial, reported } = startCluster(['a', 'b', ...others])
   const dials = ['a', ...others].map((name) =>
     jest.spyOn(network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
   )
@@ -121,7 +128,7 @@ test.each<[string, (cluster: SimulatedCluster) => void, number]>([
   const attempts = Array.from({ length: 20 }, dial)
   cluster.advanceBy(closedMs)
   for (const { events } of attempts) expect(events).toEqual([expect.stringMatching(/^closed/)])
-  cluster.advanceBy(60_000)
+  cluster.advanceBy(20_000)
   // A search asks four relays, and each of them dials once. The rest are tests of the direct link.
   expect(dials.flatMap(({ mock }) => mock.calls).length - attempts.length).toBeLessThanOrEqual(12)
   expect([reported('relayed'), a.namespace('relay').get('unreachable')]).toEqual([[], undefined])
@@ -135,7 +142,7 @@ test.each<[string, (applicant: { name: string; address: string }, at: string) =>
   const start = (name: string) => cluster.start(name, { options: { admit: (applicant) => admits(applicant, name) } })
   const [, a, b] = [start('c'), start('a'), start('b')]
   const options = { service: 'echo', maxFrameBytes: 100, accept: echo }
-  const [channels] = [a, b].map((node) => openChannels(node as GossipInstance<object>, options))
+  const [channels] = [a, b].map((node) => openChannels(node as unknown as GossipInstance<object>, options))
   cluster.advanceBy(10_000)
   cut(cluster.network)
   const closed = jest.fn()
@@ -150,7 +157,7 @@ test('a relay makes the writer wait while the receiver does not read, and then d
   const received: number[] = []
   const accept = (channel: Channel): ChannelEvents => ({
     ...ignored,
-    received: (frame) => void (frame.length < 10 ? channel.write(frame) : received.push(frame[0]!)),
+    received: (frame) => (frame.length < 10 ? channel.write(frame) : received.push(frame[0]!)),
   })
   const { cluster, network, reach } = startCluster(['a', 'b', 'c'], {}, accept)
   cut(network)
@@ -175,7 +182,7 @@ test('a relay makes the writer wait while the receiver does not read, and then d
 })
 
 test('a relay limits its tunnels, and has room again when one closes', () => {
-  const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'], { options: {} })
+  const { cluster, network, dial, attempt, reach } = startCluster(['a', 'b', 'c'])
   cut(network)
   const first = reach(5000)
   const others = Array.from({ length: maxForwarded - 1 }, dial)

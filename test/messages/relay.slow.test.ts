@@ -1,0 +1,79 @@
+// Ten seconds after a link is cut, no request, stream or broadcast fails because of it.
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { interval } from 'rxjs'
+import { attach, numbers, outcomeOf } from './simulated.js'
+
+type Fault = (cluster: SimulatedCluster) => void
+const cut: Fault = ({ network }) => network.cut('a', 'b')
+const nothing: Fault = () => undefined
+
+/** The relay that `a` has reported. */
+let relay = ''
+
+describe.each([1, 80])('over links of %i ms, all requests, values of a stream and broadcasts arrive', (latencyMs) => {
+  test.each<[string, Fault, Fault]>([
+    [
+      'a one-way cut that heals',
+      ({ network }) => network.setLink('b', 'a', { loss: 1 }),
+      ({ network }) => network.heal(),
+    ],
+    ['a blocked port, and a deploy', ({ network }) => network.blockInbound('b'), (cluster) => cluster.leave('c')],
+    ['two blocked ports', ({ network }) => ['a', 'b'].forEach((host) => network.blockInbound(host)), nothing],
+    ['a cut, and a crash of the relay', cut, (cluster) => cluster.crash(relay)],
+    ['a cut, and a relay that vanishes', cut, ({ network }) => network.partition([relay])],
+  ])('through %s', (_, first, second) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs } })
+    cluster.startMany(['c', 'd', 'a', 'b'])
+    const [a, b] = [attach(cluster, 'a'), attach(cluster, 'b')]
+    cluster.gossip('a').diagnostics$.subscribe(({ message }) => (relay = /through (\w)/.exec(message)?.[1] ?? relay))
+    b.answer('echo', (value) => value)
+    b.answerStream('ticks', () => interval(1000, cluster.scheduler))
+    cluster.advanceBy(8000)
+    const ticks = outcomeOf(a.stream(b.name, 'ticks'))
+    cluster.advanceBy(1000)
+
+    const replies: unknown[][] = []
+    first(cluster)
+    for (const i of numbers(35)) {
+      if (i === 20) second(cluster)
+      a.broadcast('x', i)
+      if (i >= 10) replies.push(outcomeOf(a.request(b.name, 'echo', i)))
+      cluster.advanceBy(1000)
+    }
+    cluster.advanceBy(900)
+    expect(replies.flat()).toEqual(numbers(35).slice(10))
+    expect([ticks, b.received, a.lost]).toEqual([numbers(36), numbers(35), []])
+  })
+})
+
+/** Three nodes, of which `a` has called `b` a moment ago. */
+const startCalling = (latencyMs: number) => {
+  const cluster = new SimulatedCluster({ link: { latencyMs } })
+  const relayed: string[] = []
+  for (const gossip of cluster.startMany(['c', 'a', 'b']))
+    gossip.namespace('relay').updates$.subscribe(({ peer }) => relayed.push(peer))
+  const [a, b] = [attach(cluster, 'a'), attach(cluster, 'b')]
+  b.answer('echo', (value) => value)
+  cluster.advanceBy(20_000)
+  const ask = (timeoutMs = 10_000): unknown[] => outcomeOf(a.request(b.name, 'echo', 'hello', { timeoutMs }))
+  ask()
+  cluster.advanceBy(6000)
+  return { cluster, ask, relayed }
+}
+
+test('the response takes the relay of its request, so a request that follows the cut at once does not time out', () => {
+  const { cluster, ask } = startCalling(80)
+  cut(cluster)
+  const outcome = ask()
+  cluster.advanceBy(10_000)
+  expect(outcome).toEqual(['hello'])
+})
+
+test('over links of 300 ms, no node searches for a relay without need, and each finds one after a cut', () => {
+  const { cluster, ask, relayed } = startCalling(300)
+  expect(relayed).toEqual([])
+  cut(cluster)
+  const outcome = ask(25_000)
+  cluster.advanceBy(25_000)
+  expect(outcome).toEqual(['hello'])
+})
