@@ -1,5 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { clusterFeed, createGossip, type Gossip } from 'grapevine-rx'
+import { createJobs } from 'grapevine-rx/jobs'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
 import { filter, firstValueFrom, merge, type Observable, of, Subject, take, tap, timer } from 'rxjs'
 import { openChannels } from '../../src/api/channels.js'
 import type { GossipInstance } from '../../src/api/gossip.js'
@@ -91,6 +94,46 @@ test('a connection runs outside the request that opened it', async () => {
     ),
   )
   expect(store).toBeUndefined()
+})
+
+test('no subscriber of a shared map sees the store of a request that creates it or writes to it', async () => {
+  const ada = await startNode('ada')
+  const bob = await startNode('bob', ada)
+  const maps = request.run('creation', () => [ada, bob].map((node) => createSharedMap(node, 'flags')))
+  const stores = storesOf(...maps.flatMap((map) => [map.changes$, map.value$('beta')]))
+  await Promise.all(maps.map((map) => map.ready()))
+
+  for (const map of maps) {
+    await request.run('write', () => (map.set('beta', true), map.replicated()))
+    await request.run('deletion', () => (map.delete('beta'), map.replicated()))
+  }
+  expect(stores).toEqual(none)
+})
+
+test('no subscriber of presence sees the store of a request that tracks a user', async () => {
+  const ada = await startNode('ada')
+  const bob = await startNode('bob', ada)
+  const [own, other] = request.run('creation', () => [createPresence(ada), createPresence(bob)] as const)
+  const stores = storesOf(...[own, other].flatMap((presence) => [presence.changes$('lobby'), presence.list$('lobby')]))
+  const change = async (name: string, action: () => unknown): Promise<void> => {
+    const arrived = firstValueFrom(other.changes$('lobby'))
+    request.run(name, action)
+    await arrived
+  }
+
+  let entry: ReturnType<typeof own.track> | undefined
+  await change('track', () => (entry = own.track('lobby', 'ada', 1)))
+  await change('update', () => entry?.update(2))
+  await change('untrack', () => entry?.unsubscribe())
+  expect(stores).toEqual(none)
+})
+
+test('a job and its events run outside the request that has added it', async () => {
+  const ada = await startNode('ada')
+  const jobs = request.run('creation', () => createJobs(ada))
+  const stores = storesOf(jobs.runs$, jobs.statuses$)
+  await request.run('once', () => jobs.once('import', () => void stores.add(request.getStore())))
+  expect(stores).toEqual(none)
 })
 
 test('the functions and the subscriber of a feed run in the context of the subscription, not of a writer', async () => {
