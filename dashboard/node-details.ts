@@ -43,12 +43,15 @@ export class NodeDetails {
   readonly facts = computed((): readonly (readonly [string, string])[] => {
     const node = this.node()
     if (node === undefined) return []
-    const { name, address, roles, status, since, isDraining, phi, lagMs } = node
+    const { name, address, roles, status, since, isReady, isDraining, phi, lagMs } = node
     const lost = this.#history
       .events()
       .reduce((sum, { peer, lostMessages = 0 }) => sum + (peer === name ? lostMessages : 0), 0)
     const facts: (readonly [string, string])[] = [
-      ['Status', `${status} since ${this.timeOf(since)}${isDraining ? ', draining' : ''}`],
+      [
+        'Status',
+        `${status} since ${this.timeOf(since)}${status !== 'alive' || isReady ? '' : isDraining ? ', draining' : ', starting'}`,
+      ],
       ['Address', address],
       ['Roles', roles.join(', ') || 'none'],
     ]

@@ -6,7 +6,16 @@ import { labelsOf } from './labels.js'
 import { View } from './view.js'
 
 /** What an operator needs to know about a member, the most urgent first. */
-export const conditions = ['failed', 'silent', 'behind', 'draining', 'recovered', 'healthy', 'left'] as const
+export const conditions = [
+  'failed',
+  'silent',
+  'behind',
+  'starting',
+  'draining',
+  'recovered',
+  'healthy',
+  'left',
+] as const
 export type Condition = (typeof conditions)[number]
 
 /** A shorter lag is normal while a peer writes. */
@@ -35,13 +44,14 @@ export class Nodes {
     const [phis, lags] = [new Map(measured.phi), new Map(measured.lagMs)]
     const { from } = this.#view.period()
     return this.#sorted().map((member): Node => {
-      const { name, status, since, isDraining, lastFailure } = member
+      const { name, status, since, isReady, isDraining, lastFailure } = member
       const [phi, lagMs] = [status === 'alive' ? phis.get(name) : undefined, lags.get(name) ?? 0]
       const describe = (): [Condition, string] => {
         if (status !== 'alive') return [status, `${status} ${formatDistance(since, now)}`]
         if (phi !== undefined && phi >= suspectPhi) return ['silent', `silent, phi ${phi.toFixed(1)}`]
         if (lagMs >= notableLagMs) return ['behind', `${formatDuration(lagMs)} behind`]
         if (isDraining) return ['draining', 'draining']
+        if (!isReady) return ['starting', 'starting']
         if (lastFailure && lastFailure.at >= from) return ['recovered', `recovered ${formatDistance(since, now)}`]
         return ['healthy', name === measured.name ? 'this node' : 'healthy']
       }

@@ -43,8 +43,9 @@ const roomEvents =
 const startServer = async (...seeds: readonly string[]) => {
   const gossip = createGossip({ cluster: 'rooms', seeds })
   const server = createServer(roomEvents(createPresence(gossip, { schema, graceMs: 2000 })))
+  gossip.delayReady('HTTP server', once(server.listen(0, '127.0.0.1'), 'listening'))
   await gossip.start()
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  await gossip.ready()
   const { port } = server.address() as AddressInfo
   return {
     seed: `127.0.0.1:${gossip.address.port}`,

@@ -3,21 +3,21 @@
 groups:
   - name: grapevine
     rules:
-      - alert: GrapevineNodeNotJoined
-        expr: grapevine_joined + grapevine_draining == 0
+      - alert: GrapevineNodeNotReady
+        expr: grapevine_ready + grapevine_draining == 0
         for: 2m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has not joined its cluster'
-          description: The diagnostic not-joined in its log gives the reason.
+          summary: '{{ $labels.instance }} is not ready'
+          description: The diagnostic not-joined or not-ready in its log gives the reason.
 
       # A node that has joined knows fewer live members than there are such nodes. Equal counts prove nothing: both sides may have the
       # same size. The highest count of a minute hides that Prometheus scrapes the nodes at different moments of a deploy.
       - alert: GrapevineClusterSplit
         expr: |
-          min by (job) (max_over_time(grapevine_members{status="alive"}[1m]) and ignoring (status) grapevine_joined == 1)
-          < count by (job) (grapevine_joined == 1)
+          min by (job) (max_over_time(grapevine_members{status="alive"}[1m]) and ignoring (status) grapevine_ready == 1)
+          < count by (job) (grapevine_ready == 1)
         for: 2m
         labels:
           severity: critical

@@ -21,7 +21,13 @@ export const withIdentityFilters = (command: Command): Command =>
 export const withFilters = (command: Command): Command =>
   withIdentityFilters(command)
     .addOption(
-      new Option('--status <status>', 'only members with this status').choices(['alive', 'draining', 'failed', 'left']),
+      new Option('--status <status>', 'only members with this status').choices([
+        'alive',
+        'starting',
+        'draining',
+        'failed',
+        'left',
+      ]),
     )
     .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
 
@@ -32,17 +38,23 @@ export const matching = (pattern: string): ((text: string) => boolean) => {
   return (text) => expression.test(text)
 }
 
+/** The status of a member, or the reason why it takes no work although it is alive. */
+export const stateOf = ({ status, isReady, isDraining }: Pick<Peer, 'status' | 'isReady' | 'isDraining'>): string => {
+  if (status !== 'alive' || isReady) return status
+  return isDraining ? 'draining' : 'starting'
+}
+
 /** Whether the flags select a member of this node. */
 export type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
 
-/** Throws a `UsageError` for an invalid flag, so call it before the command connects. A draining member is alive, too. */
+/** Throws a `UsageError` for an invalid flag, so call it before the command connects. A starting or draining member is alive, too. */
 export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
   const hasName = matching(name)
   const wanted = where.map(parseAssignment)
   return (member, gossip) =>
     hasName(member.name) &&
     (role === undefined || member.roles.includes(role)) &&
-    (status === undefined || (status === 'draining' ? member.isDraining : status === member.status)) &&
+    (status === undefined || status === member.status || status === stateOf(member)) &&
     wanted.every(([key, value]) => {
       const actual = gossip.value(member.name, key)
       return actual !== undefined && jsonEqual(actual, value)

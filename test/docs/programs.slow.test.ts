@@ -1,16 +1,20 @@
 // Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
-import { spawn } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { stripVTControlCharacters } from 'node:util'
+import { setTimeout as delay } from 'node:timers/promises'
+import { promisify, stripVTControlCharacters } from 'node:util'
 import { BehaviorSubject, filter, firstValueFrom, timeout } from 'rxjs'
+import { createGossip, type Peer } from '../../src/index.js'
 import { generateKey } from '../../src/network/security/key.js'
 import { cleanUp, closeAll } from '../network/transport/sockets.js'
+import { startLoad } from '../support/http-load.js'
 import { reservePorts } from '../support/ports.js'
 import { sourceFlags } from '../support/node-flags.js'
-import { blockWith, root } from './support.js'
+import { record } from '../support/virtual-cluster.js'
+import { blockWith, read, root } from './support.js'
 
 afterEach(closeAll)
 
@@ -77,22 +81,71 @@ test('the first cluster prints joined and values, left after Ctrl-C, restarted, 
   await ada.prints('bob failed')
 })
 
-test('the server of the Docker guide becomes ready, names no member in its metrics, and leaves at SIGTERM', async () => {
+test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {
   const port = await reservePorts()
   const env = { GOSSIP_KEY: generateKey(), INSPECTOR_TOKEN: generateKey(), GOSSIP_SEEDS: `127.0.0.1:${port}` }
-  const startServer = (name: string, gossipPort: number) => {
+  const startServer = (name: string, gossipPort: number, httpPort: number) => {
     const code = blockWith('docs/guides/docker.md', '// server.mjs')
       .replaceAll('0.0.0.0', '127.0.0.1')
       .replace(/\b9([01])00\b/g, (_, offset: string) => `${gossipPort + Number(offset)}`)
-    return start(`${code}console.log('started')`, [], { ...env, GOSSIP_NAME: name })
+    return start(`${code}await gossip.ready()\nconsole.log('started')`, [], {
+      ...env,
+      GOSSIP_NAME: name,
+      PORT: `${httpPort}`,
+    })
   }
-  const [ada, bob] = [startServer('pod-ada', port), startServer('pod-bob', port + 2)]
-  await Promise.all([ada.prints('pod-bob joined'), bob.prints('pod-ada joined'), bob.prints('started')])
+  const [ada, bob] = [startServer('pod-ada', port, port + 4), startServer('pod-bob', port + 2, port + 5)]
+  await Promise.all([
+    ada.prints('pod-bob joined'),
+    bob.prints('pod-ada joined'),
+    ada.prints('started'),
+    bob.prints('started'),
+  ])
   expect((await fetch(`http://127.0.0.1:${port + 1}/health/ready`)).status).toBe(200)
   const headers = { authorization: `Bearer ${env.INSPECTOR_TOKEN}` }
   const metrics = await (await fetch(`http://127.0.0.1:${port + 1}/metrics`, { headers })).text()
   expect(metrics).toContain('grapevine_members{status="alive"} 2')
   expect(metrics).not.toContain('pod-')
-  expect(await bob.end('SIGTERM')).toEqual([0, null])
+  // Like Kubernetes, this load balancer sends requests to a pod for another second after its readiness check has failed.
+  const load = startLoad(port + 5)
+  const ended = bob.end('SIGTERM')
+  while ((await fetch(`http://127.0.0.1:${port + 3}/health/ready`)).ok);
+  await delay(1000)
+  expect(await load.stop()).toEqual({
+    bodies: expect.arrayContaining(['pod-ada owns the orders']) as unknown,
+    errors: [],
+  })
+  expect(await ended).toEqual([0, null])
   await ada.prints('pod-bob left')
 })
+
+test('the server of the PM2 recipe loses no request in a reload, and its old processes leave', async () => {
+  const port = await reservePorts()
+  const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
+  const code = blockWith('docs/guides/messages.md', '// app.mjs')
+    .replaceAll('9000-9015', `${port + 1}-${port + 6}`)
+    .replace('3000', `${port}`)
+    .replace('${gossip.name}', '${process.pid}')
+  writeFileSync(join(folder, 'program.mts'), code)
+  writeFileSync(join(folder, 'app.mjs'), "import './program.mts'")
+  const env = { ...process.env, PM2_HOME: folder, PM2_DISCRETE_MODE: 'true' }
+  const pm2 = (...args: string[]) => promisify(execFile)(join(root, 'node_modules/.bin/pm2'), args, { cwd: root, env })
+  const peer = createGossip({ cluster: 'shop', port: port + 1, roles: ['tool'] })
+  const events = record(peer.membership$, ({ kind }) => kind)
+  const areReady = (peers: ReadonlyMap<string, Peer>) =>
+    [...peers.values()].filter(({ isReady }) => isReady).length === 2
+  try {
+    await peer.start()
+    const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/messages.md')) ?? []
+    await pm2('start', join(folder, 'app.mjs'), '-i', '2', ...flags.split(' '), `--node-args=${sourceFlags.join(' ')}`)
+    await firstValueFrom(peer.peers$.pipe(filter(areReady)))
+    const load = startLoad(port)
+    await pm2('reload', 'app')
+    const { bodies, errors } = await load.stop()
+    expect([errors, bodies.length]).toEqual([[], 4])
+    expect(events.filter((kind) => kind === 'left' || kind === 'failed')).toEqual(['left', 'left'])
+  } finally {
+    await Promise.all([pm2('kill'), peer.stop()])
+    rmSync(folder, { recursive: true })
+  }
+}, 120_000)

@@ -37,7 +37,7 @@ async function openDashboard(gossip) {
   const get = async (path) => (await globalThis.fetch(url + path)).text()
   assert.match(await get(''), /<grapevine-dashboard>/)
   assert.match(await get('main.js'), /grapevine-dashboard/)
-  assert.match(await get('metrics'), /^grapevine_joined 1$/m)
+  assert.match(await get('metrics'), /^grapevine_ready 1$/m)
 }
 
 async function use(network) {

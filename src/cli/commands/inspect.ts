@@ -10,6 +10,7 @@ import {
   matching,
   type MemberFilter,
   memberFilter,
+  stateOf,
   withFilters,
   withIdentityFilters,
 } from '../filters.js'
@@ -129,10 +130,11 @@ export type Member = ReturnType<typeof membersOf>[number]
 export const membersOf = (gossip: Gossip, isSelected: MemberFilter, nowMs: number) =>
   [...gossip.members.values()]
     .filter((member) => isSelected(member, gossip))
-    .map(({ name, address, status, isDraining, roles, since, generation }) => ({
+    .map(({ name, address, status, isReady, isDraining, roles, since, generation }) => ({
       name,
       address: formatAddress(address),
       status,
+      isReady,
       isDraining,
       roles,
       /** Until now, or until the member failed or left. */
@@ -142,9 +144,9 @@ export const membersOf = (gossip: Gossip, isSelected: MemberFilter, nowMs: numbe
 
 /** A heading, then one line for each member. */
 export const memberTable = (list: readonly Member[], shown: { address: boolean; values: boolean }): string[] => {
-  const rows = list.map(({ name, address, status, isDraining, roles, uptimeMs, values }) => {
+  const rows = list.map(({ name, address, roles, uptimeMs, values, ...member }) => {
     const pairs = Object.entries(values).map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
-    const state = isDraining ? 'draining' : status
+    const state = stateOf(member)
     return [name, address, state, roles.map(keyText).join(','), formatDuration(uptimeMs), pairs.sort().join(' ')]
   })
   const isShown = [true, shown.address, true, list.some(({ roles }) => roles.length > 0), true, shown.values]

@@ -50,12 +50,13 @@ export const membersPart = <V extends object>(gossip: Source<V>, keys: readonly 
 /** `since` is left out: it is computed from two clocks, and varies by a millisecond. */
 const textOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
 
-const viewOf = ({ name, address, status, since, roles, isDraining, lastFailure }: Peer): MemberView => ({
+const viewOf = ({ name, address, status, since, roles, isReady, isDraining, lastFailure }: Peer): MemberView => ({
   name,
   address: formatAddress(address),
   status,
   since,
   roles,
+  isReady,
   isDraining,
   lastFailure,
 })

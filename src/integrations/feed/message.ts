@@ -11,6 +11,8 @@ export interface MemberView {
   /** Since when the member has this status, in Unix ms by the clock of the node that serves the feed. */
   readonly since: number
   readonly roles: readonly string[]
+  /** A live member that is neither ready nor draining is starting. */
+  readonly isReady: boolean
   readonly isDraining: boolean
   /** The last failure that the serving node saw, also from before the page was opened. */
   readonly lastFailure?: Failure | undefined

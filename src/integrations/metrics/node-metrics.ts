@@ -75,8 +75,8 @@ export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
       read: () => events.samples,
     },
     {
-      name: 'grapevine.joined',
-      description: '1 while this node has joined and does not drain, otherwise 0.',
+      name: 'grapevine.ready',
+      description: '1 while this node is ready, otherwise 0.',
       kind: 'gauge',
       read: one(() => Number(gossip.status.kind === 'ready')),
     },

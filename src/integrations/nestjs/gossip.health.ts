@@ -8,8 +8,7 @@ export type GossipHealth<K extends string> = Record<
 >
 
 /**
- * A health indicator for `@nestjs/terminus`: `up` while the node has joined and its shared maps are ready. Use it for
- * readiness. A node that is still looking for its cluster is `down`, and so is one that drains or has stopped.
+ * A health indicator for `@nestjs/terminus`: `up` while the status of the node is `ready`. Use it for readiness.
  *
  * @example
  * \@Get('ready')
@@ -18,20 +17,12 @@ export type GossipHealth<K extends string> = Record<
  */
 @Injectable()
 export class GossipHealthIndicator {
-  readonly #required: { readonly isReady: boolean }[] = []
-
   constructor(@Inject(GossipService) private readonly gossip: GossipService) {}
-
-  /** Keeps the indicator `down` until a shared map is ready. `SharedMapModule` calls this for its map. */
-  waitFor(map: { readonly isReady: boolean }): void {
-    this.#required.push(map)
-  }
 
   isHealthy<K extends string = 'gossip'>(key = 'gossip' as K): GossipHealth<K> {
     const { status, peers } = this.gossip
     const livePeers = [...peers.values()].filter((peer) => peer.status === 'alive').length
-    const isUp = status.kind === 'ready' && this.#required.every(({ isReady }) => isReady)
-    const health = { status: isUp ? 'up' : 'down', node: status.kind, livePeers } as const
+    const health = { status: status.kind === 'ready' ? 'up' : 'down', node: status.kind, livePeers } as const
     return { [key]: health } as GossipHealth<K>
   }
 }

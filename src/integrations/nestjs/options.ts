@@ -1,10 +1,10 @@
 import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
-import { ConfigError, type GossipEnvironment, type GossipOptions, type Schema } from '../../index.js'
+import type { GossipEnvironment, GossipOptions, Schema } from '../../index.js'
 import type { JobsOptions } from '../../jobs/index.js'
 import { checkOptionNames } from '../../lib/arguments.js'
-import { show } from '../../lib/show.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
+import { checkTimes } from '../http/shutdown.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions {
@@ -44,6 +44,12 @@ export interface GossipFeatureOptions {
   readonly presence?: PresenceOptions | undefined
   /** The options of `createJobs`, for `JobsService` and `@ScheduledJob`. */
   readonly jobs?: JobsOptions | undefined
+  /**
+   * Whether the node of an HTTP application becomes ready only when the server listens. Turn it off if you call `init()` without `listen()`.
+   *
+   * @defaultValue `true`, except in a module from `Test.createTestingModule`
+   */
+  readonly waitsForListen?: boolean | undefined
   readonly shutdown?: ShutdownOptions | undefined
 }
 
@@ -64,16 +70,11 @@ export interface GossipModuleAsyncOptions<S extends Schema = Schema> extends Pic
 /** The injection token of the module's options. */
 export const optionsToken = Symbol('GossipModuleOptions')
 
-const maxMs = 3_600_000
-
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
 export const readShutdownOptions = (options: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
   checkOptionNames('"shutdown" of GossipModule', options, ['delayMs', 'timeoutMs', 'eventStreamsMs'])
   const { delayMs = 0, timeoutMs = 8000, eventStreamsMs = 1000 } = options
   const times = { delayMs, timeoutMs, eventStreamsMs }
-  for (const [name, ms] of Object.entries(times)) {
-    if (typeof ms === 'number' && ms >= 0 && ms <= maxMs) continue
-    throw new ConfigError(`option "shutdown.${name}" must be a number from 0 to ${maxMs}, not ${show(ms)}`)
-  }
+  checkTimes(times, 'shutdown.')
   return times
 }

@@ -1,7 +1,8 @@
 import { type DynamicModule, Inject, Module } from '@nestjs/common'
+import { defer } from 'rxjs'
 import { createSharedMap, type SharedMapOptions } from '../../shared-map/index.js'
-import { GossipHealthIndicator } from './gossip.health.js'
 import { GossipService } from './services.js'
+import { delayStart } from './startup.js'
 
 /** The injection token of a shared map, for `app.get` and for `inject` of a factory. */
 export const sharedMapToken = (name: string): string => `SharedMap(${name})`
@@ -14,7 +15,7 @@ export const sharedMapToken = (name: string): string => `SharedMap(${name})`
 export const InjectSharedMap = (name: string): ReturnType<typeof Inject> => Inject(sharedMapToken(name))
 
 /**
- * Provides a shared map to the whole application. Import it once for each map. `GossipHealthIndicator` is down until the map is ready.
+ * Provides a shared map to the whole application. Import it once for each map. The node is not ready before the map is.
  *
  * @example imports: [GossipModule.forRoot(options), SharedMapModule.forRoot('flags', { schema })]
  */
@@ -23,12 +24,16 @@ export class SharedMapModule {
   /** The parameters are those of `createSharedMap`. */
   static forRoot(name: string, options?: SharedMapOptions): DynamicModule {
     const provide = sharedMapToken(name)
-    const useFactory = (gossip: GossipService, health: GossipHealthIndicator) => {
+    const useFactory = (gossip: GossipService) => {
       const map = createSharedMap(gossip, name, options)
-      health.waitFor(map)
+      delayStart(
+        gossip,
+        `the shared map ${name}`,
+        defer(() => map.ready()),
+      )
       return map
     }
-    const providers = [{ provide, inject: [GossipService, GossipHealthIndicator], useFactory }]
+    const providers = [{ provide, inject: [GossipService], useFactory }]
     return { module: SharedMapModule, global: true, providers, exports: [provide] }
   }
 }

@@ -1,6 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common'
 import { concat, defer, EMPTY, filter, map, merge, Observable, type Subscription, take, tap, timer } from 'rxjs'
-import type { AnyValues, Gossip, MembershipEvent, Update } from '../../index.js'
+import type { AnyValues, Gossip, MembershipEvent, Update, Work } from '../../index.js'
 
 /** An event of `updates$` or `membership$`. */
 export type ClusterEvent =
@@ -13,6 +13,12 @@ const logger = new Logger('Gossip')
 const initTimeoutMs = 3000
 
 const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
+
+/** `delayReady`, unless it is too late: a test may have provided a node that runs already. */
+export const delayStart = (gossip: Gossip, name: string, work: Work): void => {
+  const { kind, waitsFor } = gossip.status
+  if (kind === 'idle' || waitsFor !== undefined) gossip.delayReady(name, work)
+}
 
 /**
  * Makes the order of providers and hooks irrelevant.
@@ -33,13 +39,14 @@ export class Startup {
   /** True from the first `onModuleInit` on. */
   isInitializing = false
   /** Resolves when the application has started. */
-  readonly ended = new Promise<void>((resolve) => (this.#resolve = resolve))
+  readonly #ended = new Promise<void>((resolve) => (this.#resolve = resolve))
   /** Updates and membership events in their common order, beginning with the earlier ones. */
   readonly events$ = defer(() => concat([...this.#earlier.values()], this.#live$))
 
-  /** Records the events of the node, and logs its diagnostics. Call it before the node starts. Idempotent. */
+  /** Keeps the node from becoming ready, records its events, and logs its diagnostics. Call it before the node starts. Idempotent. */
   watch(gossip: Gossip): Gossip {
     if (this.#recording !== undefined) return gossip
+    delayStart(gossip, 'the hooks of NestJS', this.#ended)
     gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
     const { updates$, membership$, failures$ } = gossip
     this.#live$ = merge(

@@ -30,7 +30,7 @@ export function observe<V extends object>(gossip: Gossip<V>, meter: Meter): () =
         )
       }
     }
-    // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.joined`
+    // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.ready`
     // is 0 by then. The SDK iterates over its callbacks now, so this one is removed later.
     if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
   }

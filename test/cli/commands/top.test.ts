@@ -7,6 +7,7 @@ const members = ['ada', 'bob', 'cem', 'dan'].map((name): Member => {
     name,
     address: '10.0.0.1:9000',
     status,
+    isReady: true,
     isDraining: false,
     roles: [],
     uptimeMs: 5000,

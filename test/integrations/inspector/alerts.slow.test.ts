@@ -63,7 +63,7 @@ describe('no alert fires', () => {
   })
 })
 
-describe('GrapevineNodeNotJoined', () => {
+describe('GrapevineNodeNotReady', () => {
   const failing$ = throwError(() => new Error('no registry'))
   test.each<[string, Partial<GossipOptions>, RegExp, string[]]>([
     ['its seed does not run', { seeds: 'gone:7000' }, /reached no member at gone/, []],
@@ -74,7 +74,7 @@ describe('GrapevineNodeNotJoined', () => {
     startHealthy('ab')
     shop.start('c', { options })
     shop.run(4 * minutes)
-    shop.expectAlerts('NodeNotJoined', ...others)
+    shop.expectAlerts('NodeNotReady', ...others)
     expectInLog(new RegExp(`^c: not-joined: .*${reason.source}`))
     shop.cluster.leave('c')
     shop.removeTarget('c')
@@ -89,7 +89,7 @@ describe('GrapevineNodeNotJoined', () => {
     shop.cluster.network.partition(['a', 'b'], ['c'])
     shop.start('c')
     shop.run(4 * minutes)
-    shop.expectAlerts('NodeNotJoined')
+    shop.expectAlerts('NodeNotReady')
     shop.cluster.network.heal()
     shop.run(1 * minutes)
     shop.expectAlerts()

@@ -115,8 +115,18 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
-  it('injects a shared map whose values a hook can wait for, and is healthy only if all maps are ready', async () => {
-    expect(await observe('sharedMap')).toEqual({ beta: true, withUnreadyMap: 'down' })
+  it('injects a shared map whose values a hook can wait for, and becomes healthy', async () => {
+    expect(await observe('sharedMap')).toEqual({ beta: true })
+  })
+
+  it('becomes ready and owns keys only when it listens, and without listen as a worker or in a test', async () => {
+    const [starting, ready] = ['starting,down,false', 'ready,up,true']
+    expect(await observe('readiness')).toEqual({
+      created: starting,
+      initialized: starting,
+      listening: ready,
+      withoutListen: [ready, ready, ready],
+    })
   })
 
   it('runs a scheduled method once each second on one of the workers, also while that one shuts down', async () => {
@@ -188,9 +198,9 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
   })
 
-  it('a simulated application is healthy only while its node has joined, and survives a handler that throws', () => {
+  it('a simulated application is healthy only while its node is ready, and survives a handler that throws', () => {
     const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
-    const lines = ['joining is down', 'other:7000 joined', 'joined is up', 'other:7000 failed', 'stopped is down']
+    const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']
     expect(output.trim().split('\n')).toEqual([...lines, ...lines])
   })
 

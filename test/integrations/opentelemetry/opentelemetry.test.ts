@@ -37,7 +37,7 @@ it('observe reports the same metrics as the inspector until the node stops', asy
 
   await gossip.stop()
   await collect()
-  const joined = (await collect()).find(({ descriptor }) => descriptor.name === 'grapevine.joined')
+  const joined = (await collect()).find(({ descriptor }) => descriptor.name === 'grapevine.ready')
   expect(joined?.dataPoints).toMatchObject([{ value: 0 }])
 })
 

@@ -1,6 +1,7 @@
 import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
-import { Inject, Injectable, Scope } from '@nestjs/common'
+import { type INestApplicationContext, Inject, Injectable, Scope } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
+import { Test } from '@nestjs/testing'
 import type { AnyValues, MembershipEvent, Update } from 'grapevine-rx'
 import type { JobRun } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -144,10 +145,41 @@ export const sharedMap = async () => {
   const app = await NestFactory.createApplicationContext(moduleOf({ imports, providers: [Flags] }), quiet)
   const indicator = app.get(GossipHealthIndicator)
   await until(() => indicator.isHealthy().gossip.status === 'up')
-  indicator.waitFor({ isReady: false })
-  const result = { beta: app.get(Flags).beta, withUnreadyMap: indicator.isHealthy().gossip.status }
+  const result = { beta: app.get(Flags).beta }
   await Promise.all([app.close(), seed.leave()])
   return result
+}
+
+/** The status of the node, and whether its peer takes it for ready, after each step of the start. */
+export const readiness = async () => {
+  const seed = await startSeed()
+  const stateOf = async (app: INestApplicationContext) => {
+    const { name, status } = app.get<GossipService>(GossipService)
+    const { isReady } = app.get<GossipService>(GossipService).members.get(name)!
+    await until(() => seed.peers.get(name)?.isReady === isReady)
+    return [
+      status.kind,
+      app.get(GossipHealthIndicator).isHealthy().gossip.status,
+      seed.owners('key').includes(name),
+    ].join()
+  }
+  const metadata = (name: string, options = {}) => ({ imports: [nodeBeside(seed, name, options)] })
+  const web = await NestFactory.create(moduleOf(metadata('web')), quiet)
+  const states = {
+    created: await stateOf(web),
+    initialized: await stateOf(await web.init()),
+    listening: await web.listen(0, '127.0.0.1').then(() => stateOf(web)),
+  }
+  const test = await Test.createTestingModule(metadata('test')).compile()
+  const others = [
+    await NestFactory.createApplicationContext(moduleOf(metadata('worker')), quiet),
+    await (await NestFactory.create(moduleOf(metadata('lambda', { waitsForListen: false })), quiet)).init(),
+    await test.createNestApplication().init(),
+  ]
+  const withoutListen = await Promise.all(others.map(stateOf))
+  await Promise.all([web, ...others].map((app) => app.close()))
+  await seed.leave()
+  return { ...states, withoutListen }
 }
 
 export const scheduledJob = async () => {

@@ -1,6 +1,6 @@
-import { type IncomingMessage, Server as HttpServer, type ServerResponse } from 'node:http'
-import { Server as HttpsServer } from 'node:https'
+import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { Server as TlsServer } from 'node:tls'
 import { interval, type Subscription } from 'rxjs'
 
 const sweepIntervalMs = 100
@@ -16,13 +16,14 @@ export class HttpConnections {
   readonly #open = new Map<Socket, ServerResponse | undefined>()
   #keepsAlive = true
 
-  /** Returns `undefined` for an application without a server for HTTP/1. */
+  /** Returns `undefined` for anything but a server for HTTP/1. `instanceof` would load `node:http` into every process. */
   static of(server: unknown): HttpConnections | undefined {
-    return server instanceof HttpServer || server instanceof HttpsServer ? new HttpConnections(server) : undefined
+    const isServer = typeof (server as Partial<HttpServer> | undefined)?.closeAllConnections === 'function'
+    return isServer ? new HttpConnections(server as HttpServer) : undefined
   }
 
   private constructor(private readonly server: HttpServer) {
-    server.on(server instanceof HttpsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
+    server.on(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
       this.#open.set(socket, undefined)
       socket.once('close', () => this.#open.delete(socket))
     })
@@ -53,6 +54,12 @@ export class HttpConnections {
         if (isSpare || (passedMs >= eventStreamGraceMs && isEventStream(response))) socket.destroy()
       }
     })
+  }
+
+  /** Closes all connections, also WebSockets, which the server no longer knows. */
+  destroy(): void {
+    for (const socket of this.#open.keys()) socket.destroy()
+    this.server.closeAllConnections()
   }
 }
 

@@ -1,0 +1,74 @@
+import { once } from 'node:events'
+import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { text } from 'node:stream/consumers'
+import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../../src/index.js'
+import { record } from '../../support/virtual-cluster.js'
+
+const prepare = async (options?: ShutdownOptions) => {
+  const gossip = createGossip({ cluster: 'test' })
+  const server = createServer()
+  const ended = shutDownOnSignal(gossip, server, { signals: ['SIGUSR2'], ...options })
+  await gossip.start()
+  /** Listens, and resolves when the server has got a request. */
+  const request = async () => {
+    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
+    const body = once(sent, 'response').then(([response]) => text(response as IncomingMessage), String)
+    const [, response] = (await once(server, 'request')) as [IncomingMessage, ServerResponse]
+    return { response, body }
+  }
+  return { gossip, server, ended, request }
+}
+
+test('a repeated signal changes nothing, and the listeners are removed at the end', async () => {
+  const close = jest.fn(() => Promise.resolve())
+  const { gossip, ended } = await prepare({ close })
+  process.emit('SIGUSR2')
+  expect(process.emit('SIGUSR2')).toBe(true)
+  await ended
+  expect([gossip.status.kind, close.mock.calls.length, process.listenerCount('SIGUSR2')]).toEqual(['stopped', 1, 0])
+})
+
+test('a request that outlasts the timeout is reported and cut off', async () => {
+  const { gossip, ended, request } = await prepare({ timeoutMs: 50 })
+  const messages = record(gossip.diagnostics$, ({ message }) => message)
+  const { body } = await request()
+  process.emit('SIGUSR2')
+  await ended
+  expect([await body, messages]).toEqual(['Error: socket hang up', [expect.stringContaining('runs: HTTP requests;')]])
+})
+
+test('a running request finishes although the node has stopped before', async () => {
+  const { gossip, server, ended, request } = await prepare({
+    close: async () => {
+      const closed = once(server.close(), 'close')
+      await new Promise(setImmediate)
+      response.end('done')
+      await closed
+    },
+  })
+  const { response, body } = await request()
+  await gossip.stop()
+  process.emit('SIGUSR2')
+  await ended
+  expect(await body).toBe('done')
+})
+
+test('a server that begins to listen after the signal is closed', async () => {
+  const { server, ended } = await prepare()
+  process.emit('SIGUSR2')
+  await ended
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  expect(server.listening).toBe(false)
+})
+
+test.each<[string, unknown, object]>([
+  ['must be a server of node:http', () => undefined, {}],
+  ['"delayMs" must be a number', createServer(), { delayMs: -1 }],
+  ['no option "timeout"', createServer(), { timeout: 1 }],
+])('an invalid argument is refused: %s', (message, server, options) => {
+  const call = () => shutDownOnSignal(createGossip({ cluster: 'test' }), server as never, options)
+  expect(call).toThrow(ConfigError)
+  expect(call).toThrow(message)
+})
