@@ -126,6 +126,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
       keys: (member, prefix) => this.#views.keys(member, prefix),
       isCurrent$: (peer) => this.#isCurrent$(peer),
+      membership$: this.streams.events$('membership'),
       membersKnown$: this.membersKnown$,
       exchange$: (peer) => this.#exchange$(peer),
       report: this.driver.report,

@@ -9,6 +9,7 @@ import type { AnyValues, Gossip, Namespace, Update } from './types.js'
 interface AllKeys extends Omit<Namespace, keyof Gossip | 'keys'> {
   readonly gossip: Pick<Gossip, 'set' | 'delete' | 'get' | 'value' | 'values$'>
   readonly updates$: Observable<Update<AnyValues>>
+  readonly membership$: Gossip['membership$']
   readonly keys: (member: PeerName, prefix: string) => IterableIterator<string>
   readonly entries: (member: PeerName, isWanted: (key: string) => boolean) => ReadonlyMap<string, Json>
 }

@@ -235,6 +235,8 @@ export interface Namespace extends Pick<
   Gossip,
   'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 > {
+  /** Like that of the node, and always without replay. NestJS lets the node's own stream replay while the application starts. */
+  readonly membership$: Observable<MembershipEvent>
   /** The keys of `entries`, read on demand. A caller may spread the iteration over time, and follow `updates$` meanwhile. */
   keys(member: PeerName): IterableIterator<string>
   /**

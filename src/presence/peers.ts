@@ -23,10 +23,7 @@ import { messageOf } from '../lib/show.js'
 import type { Members } from './members.js'
 
 /** A node with any schema. */
-export type AnyGossip = Pick<
-  Gossip,
-  'name' | 'namespace' | 'peers' | 'members$' | 'status$' | 'membership$' | 'diagnostics$'
->
+export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'status$' | 'diagnostics$'>
 
 /**
  * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
@@ -60,7 +57,7 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
     const lagging$ = gossip.diagnostics$.pipe(
       filter((found) => found.kind === 'replication-lag' && found.peer === peer),
     )
-    const nextEvent$ = gossip.membership$.pipe(filter((event) => event.peer === peer))
+    const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
     const gone$ = defer(() => {
       session.isCurrent = false
       if (graceMs > 0 && session.entries.size > 0) raiseFlag()
@@ -76,7 +73,7 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
       written.next(peer)
     }),
   )
-  const newcomers$ = gossip.membership$.pipe(
+  const newcomers$ = keys.membership$.pipe(
     filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
     mergeMap(({ peer }) => follow$(peer)),
   )

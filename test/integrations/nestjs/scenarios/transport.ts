@@ -154,7 +154,7 @@ export const hybridStart = async () => {
     .unwrap()
     .answer('ping', () => 'pong')
   await outcomeOf(caller.messages.request('hybrid', 'ping'))
-  await app.init()
+  await app.listen(0, '127.0.0.1')
   app.get(GossipClient).emit('ordered', 'from itself')
   await until(() => events.length === 4)
   const result = { who: await who, events: events.splice(0).sort() }
