@@ -6,7 +6,7 @@ import {
   endWith,
   filter,
   ignoreElements,
-  isObservable,
+  map,
   merge,
   mergeMap,
   type Observable,
@@ -24,7 +24,7 @@ import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
-import { endOf$ } from './work.js'
+import { endOf$, isPromise } from './work.js'
 
 /** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
 const workShare = 0.75
@@ -67,8 +67,8 @@ export class Draining {
         this.#delays.delete(delay)
         return EMPTY
       }),
-      takeUntil(withdrawn),
       tap({ subscribe: () => this.#awaited.add(delay), finalize: () => this.#awaited.delete(delay) }),
+      takeUntil(withdrawn),
       share(),
     )
     const delay: Delay = { name, isHandover, end$: defer(() => (this.#delays.has(delay) ? end$ : EMPTY)) }
@@ -77,7 +77,7 @@ export class Draining {
       withdrawn.next()
     })
     this.#delays.add(delay)
-    if (!isObservable(work)) end$.subscribe({ complete: () => registration.unsubscribe() })
+    if (isPromise(work)) void end$.forEach(() => undefined).then(() => registration.unsubscribe())
     this.#added.next(delay)
     return registration
   }
@@ -96,12 +96,12 @@ export class Draining {
     const limitMs = Math.min(timeoutMs, maxTimeoutMs)
     const work$ = this.#untilEnded$(({ isHandover }) => !isHandover)
     const handovers$ = this.#untilEnded$(({ isHandover }, isNew) => isHandover || isNew)
-    const withHandovers = (shared$: Observable<never>): Observable<never> => {
+    const withHandovers$ = (shared$: Observable<never>): Observable<never> => {
       const due$ = merge(shared$.pipe(endWith(0)), timer(workShare * limitMs, scheduler)).pipe(take(1))
       return merge(shared$, due$.pipe(mergeMap(() => handovers$)))
     }
     const timeout$ = timer(limitMs, scheduler).pipe(tap(() => this.#reportTimeout(timeoutMs)))
-    return (isLeaving ? work$.pipe(connect(withHandovers)) : work$).pipe(takeUntil(merge(this.stopped$, timeout$)))
+    return (isLeaving ? work$.pipe(connect(withHandovers$)) : work$).pipe(takeUntil(merge(this.stopped$, timeout$)))
   }
 
   /** Completes when the chosen work has ended, including the pieces that are added meanwhile. */
@@ -116,7 +116,8 @@ export class Draining {
       )
       return merge(added$, present).pipe(
         mergeMap(({ end$ }) => end$.pipe(endWith(0))),
-        takeWhile(() => --running > 0),
+        map(() => (running -= 1)),
+        takeWhile((left) => left > 0),
         ignoreElements(),
       )
     })

@@ -1,4 +1,4 @@
-import type { Observable, Unsubscribable } from 'rxjs'
+import type { Observable, Subscribable, Unsubscribable } from 'rxjs'
 
 /** The lifecycle state of a node. */
 export interface NodeStatus {
@@ -20,7 +20,7 @@ export interface NodeStatus {
 }
 
 /** Work that a node waits for. A promise ends when it settles, and an Observable when it completes or errors. */
-export type Work = PromiseLike<unknown> | Observable<unknown>
+export type Work = PromiseLike<unknown> | Subscribable<unknown>
 
 /** When `leave` waits for a piece of work. */
 export interface DelayLeaveOptions {

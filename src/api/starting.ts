@@ -48,9 +48,10 @@ export class Starting {
   /** The reports of a long wait. Subscribe when the node begins to run. */
   reports$(scheduler: SchedulerLike): Observable<Diagnostic> {
     return timer(firstReportMs, reportIntervalMs, scheduler).pipe(
-      takeWhile(() => this.isPending),
-      map((count) => {
-        const reason = this.#failure?.message ?? `it waits for ${this.#names().map(show).join(', ')} (delayReady)`
+      map((count) => ({ count, names: this.#names() })),
+      takeWhile(({ names }) => names.length > 0),
+      map(({ count, names }) => {
+        const reason = this.#failure?.message ?? `it waits for ${names.map(show).join(', ')} (delayReady)`
         const waited = formatDuration(firstReportMs + count * reportIntervalMs)
         return { kind: 'not-ready', message: `this node is not ready after ${waited}: ${reason}` }
       }),

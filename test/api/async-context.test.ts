@@ -1,7 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { clusterFeed, createGossip, type Gossip } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
-import { createPresence } from 'grapevine-rx/presence'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { filter, firstValueFrom, merge, type Observable, of, Subject, take, tap, timer } from 'rxjs'
 import { openChannels } from '../../src/api/channels.js'

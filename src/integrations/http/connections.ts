@@ -1,7 +1,7 @@
 import type { IncomingMessage, Server as HttpServer, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
-import { interval, type Subscription } from 'rxjs'
+import { ignoreElements, interval, type Observable, tap } from 'rxjs'
 
 const sweepIntervalMs = 100
 /** A client that has just connected gets this long to begin its request. */
@@ -41,10 +41,10 @@ export class HttpConnections {
     }
   }
 
-  /** Closes the connections that would stay, until it is unsubscribed. Running requests go on. */
-  finish(eventStreamGraceMs: number): Subscription {
+  /** Closes the connections that would stay, while it has a subscriber. Running requests go on. */
+  finish$(eventStreamGraceMs: number): Observable<never> {
     const startMs = performance.now()
-    return interval(sweepIntervalMs).subscribe(() => {
+    const sweep = (): void => {
       const passedMs = performance.now() - startMs
       // While the server still listens, a silent connection may be a new one.
       if (this.server.listening) return
@@ -53,7 +53,8 @@ export class HttpConnections {
         const isSpare = socket.bytesRead === 0 && passedMs >= firstRequestMs
         if (isSpare || (passedMs >= eventStreamGraceMs && isEventStream(response))) socket.destroy()
       }
-    })
+    }
+    return interval(sweepIntervalMs).pipe(tap(sweep), ignoreElements())
   }
 
   /** Closes all connections, also WebSockets, which the server no longer knows. */

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
-import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, timeout } from 'rxjs'
+import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, raceWith, timer } from 'rxjs'
 import type { Gossip } from '../../api/types.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
@@ -82,19 +82,16 @@ export const shutDownOnSignal = (
   const shutDown = async (signal: NodeJS.Signals): Promise<void> => {
     connections.endKeepAlive()
     await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? 3000 : 0))])
-    const finishing = connections.finish(eventStreamsMs)
     const closed = Promise.resolve().then(close)
     gossip.delayLeave('HTTP requests', closed)
-    try {
-      // A node that has stopped on its own waits for nothing, but the requests still get their time.
-      const served = from(closed)
-        .pipe(timeout(timeoutMs), onErrorResumeNextWith())
-        .forEach(() => undefined)
-      await Promise.all([served, gossip.leave({ timeoutMs })])
-    } finally {
-      finishing.unsubscribe()
-      connections.destroy()
-    }
+    // A node that has stopped on its own waits for nothing, but the requests still get their time.
+    const served$ = from(closed).pipe(
+      raceWith(timer(timeoutMs), connections.finish$(eventStreamsMs)),
+      onErrorResumeNextWith(),
+    )
+    await Promise.all([served$.forEach(() => undefined), gossip.leave({ timeoutMs })]).finally(() =>
+      connections.destroy(),
+    )
   }
   // The listeners stay until the end, because npm passes on a Ctrl-C that the process has got already.
   const signals$ = merge(...signals.map((signal) => fromEvent(process, signal, () => signal)))
