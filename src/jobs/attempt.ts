@@ -4,6 +4,7 @@
 import {
   concat,
   defer,
+  EMPTY,
   filter,
   ignoreElements,
   map,
@@ -27,7 +28,7 @@ import { type Outcome, outcome$ } from './work.js'
 const lateAfterMs = 5000
 const dayMs = 86_400_000
 
-/** Writes the claim, and does the work if the claim stands. Completes when the peers know how the attempt has ended. */
+/** Writes the claim, and does the work if the claim stands. Completes when the claim has lost, or its end is recorded. */
 export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
   const { replica, records, clock } = job.context
   return of(claim).pipe(
@@ -35,11 +36,12 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
     switchMap(() => replica.confirm$(job.key)),
     filter(() => records.isOwn(job.key) && records.last(job.key)?.state === 'claimed'),
     switchMap(() => {
-      // Meanwhile the node may have begun to drain, and the answers may have corrected its time.
+      // Meanwhile the node may have begun to drain, and the answers may have corrected its time. It must not release its claim any
+      // earlier, because that record would replace the claim of a rival that has won.
       if (job.mayRunHere && claim.atMs <= clock.nowMs() + clockToleranceMs) return run$(job, claim, controller)
-      return of(job.write({ ...claim, state: 'released', attempt: claim.attempt - 1 }))
+      job.write({ ...claim, state: 'released', attempt: claim.attempt - 1 })
+      return EMPTY
     }),
-    switchMap(() => replica.confirm$(job.key)),
   )
 }
 

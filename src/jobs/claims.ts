@@ -21,7 +21,7 @@ import {
   tap,
 } from 'rxjs'
 import { isoOf, type Job } from './job.js'
-import { hasEnded, runnersAfter, type RunRecord } from './records.js'
+import { hasEnded, lineageOf, type RunRecord } from './records.js'
 
 /** Timers use the monotonic clock, so a waiting job looks this often whether the wall clock has jumped. */
 const maxSleepMs = 10_000
@@ -133,15 +133,14 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number, loss: Loss
   }
   const atMs = open?.atMs ?? job.timetable?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
   reportSkipped(job, dueMs, atMs, 'they are more than "catchUpMs" late: its runs take too long, or no node was there')
-  const { epoch, ...record } = newRecord(job, atMs)
   const counts = { round: (open?.round ?? 0) + 1, attempt: (open?.attempt ?? 0) + 1, interruptions }
-  return of({ ...record, ...counts, epoch: last?.epoch ?? epoch, runners: runnersAfter(last, record.processId, atMs) })
+  return of({ ...newRecord(job, atMs), ...counts, ...(last && { epoch: last.epoch, predecessors: lineageOf(last) }) })
 }
 
 /** A record that begins a new epoch. */
 const newRecord = ({ context: { gossip, replica, records }, key, timetable }: Job, atMs: number): RunRecord => {
   const nextMs = timetable?.after(atMs) ?? Infinity
-  const runner = { node: gossip.name, address: { ...gossip.address }, processId: replica.id, runners: [] }
+  const runner = { node: gossip.name, address: { ...gossip.address }, processId: replica.id, predecessors: [] }
   const counts = { epoch: (records.last(key)?.epoch ?? 0) + 1, round: 0, attempt: 0, interruptions: 0 }
   return { ...counts, ...runner, atMs, state: 'claimed', ...(nextMs < Infinity && { nextMs }) }
 }

@@ -17,18 +17,22 @@ export class ClusterClock {
 
   constructor(
     private readonly node: Pick<Namespace, 'clock' | 'report'>,
-    private readonly replica: Pick<Replica, 'clockOffsetsMs'>,
+    private readonly replica: Pick<Replica, 'clockOffsetsMs' | 'isCurrent'>,
   ) {}
 
-  /** In Unix ms. An even number of clocks has two medians, and any time between them stays valid: so one of two nodes cannot move it. */
+  /** In Unix ms. */
   nowMs(): number {
     const { monotonicMs, wallMs } = this.node.clock()
-    const { lowMs, highMs } = this.#medians()
-    const agreedMs = Math.min(Math.max(monotonicMs + (this.#offsetMs ?? wallMs - monotonicMs), lowMs), highMs)
+    const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
+    // After a pause, the times of the peers are as old as the answers that have waited.
+    if (!this.replica.isCurrent) return expectedMs ?? Math.floor(wallMs)
+    const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
+    // An even number of clocks has two medians. The time that was valid before then decides, and a new node follows its peers.
+    const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
     const errorMs = Math.abs(wallMs - agreedMs)
     const wasWrong = this.isOwnWrong
     this.isOwnWrong = errorMs > clockToleranceMs
-    const nowMs = Math.floor(this.isOwnWrong ? agreedMs : wallMs)
+    const nowMs = this.isOwnWrong ? Math.round(agreedMs) : Math.floor(wallMs)
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
       const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
@@ -39,11 +43,11 @@ export class ClusterClock {
 
   /** Whether this time is more than a minute ahead of most clocks. */
   isInFuture(unixMs: number): boolean {
-    return unixMs > this.#medians().highMs + 60_000
+    const { monotonicMs, wallMs } = this.node.clock()
+    return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
   }
 
-  #medians(): { readonly lowMs: number; readonly highMs: number } {
-    const { monotonicMs, wallMs } = this.node.clock()
+  #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {
     const ofPeers = Array.from(this.replica.clockOffsetsMs.values(), (offsetMs) => monotonicMs + offsetMs)
     const times = [wallMs, ...ofPeers].sort((a, b) => a - b)
     return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }

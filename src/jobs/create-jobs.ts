@@ -1,14 +1,16 @@
 import {
   catchError,
+  concat,
   EMPTY,
   filter,
-  first,
   firstValueFrom,
   merge,
   retry,
   startWith,
   Subject,
   switchMap,
+  take,
+  takeWhile,
   timer,
 } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
@@ -45,7 +47,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
   const replica = new Replica(gossip, 'grapevine-rx:jobs', { file: options.file, order: byProgress })
   const node = gossip.namespace('jobs')
   const clock = new ClusterClock(node, replica)
-  const records = new Records(replica, clock, node.report)
+  const records = new Records(replica, clock, node)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
   const context: JobContext = { gossip, node, replica, records, clock, emit }
@@ -56,7 +58,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
   const attemptEnds = new Subject<void>()
   const idle$ = attemptEnds.pipe(
     startWith(0),
-    first(() => attempts.size === 0),
+    takeWhile(() => attempts.size > 0),
   )
   let closed: Promise<void> | undefined
 
@@ -70,48 +72,43 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     if (jobs.has(job.key)) throw new ConfigError(`this node has a job ${show(name)} already`)
     jobs.set(job.key, job)
     job.add(() => jobs.delete(job.key))
-    const turns$ = records.changesOf$(job.key).pipe(
-      startWith(0),
-      switchMap(() => (attempts.has(job.key) ? EMPTY : claims$(job))),
-      retry({ delay: (cause) => pauseAfter$(job, cause) }),
-    )
+    const search$ = () => claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))
+    const turns$ = records.changesOf$(job.key).pipe(switchMap(() => (attempts.has(job.key) ? EMPTY : search$())))
     job.add(turns$.subscribe((claim) => begin(job, claim)))
+    records.touch(job.key)
     return job
   }
 
   const begin = (job: Job, claim: RunRecord): void => {
     const controller = new AbortController()
     attempts.set(job.key, controller)
-    records.touch(job.key)
+    records.touch(job.key) // ends the search for a claim
     const complete = (): void => {
       attempts.delete(job.key)
       records.touch(job.key)
       attemptEnds.next()
     }
-    const guarded$ = attempt$(job, claim, controller).pipe(catchError((cause) => pauseAfter$(job, cause)))
+    const guarded$ = attempt$(job, claim, controller).pipe(catchError((cause: unknown) => pauseAfter$(job, cause)))
     guarded$.subscribe({ complete })
   }
 
   const close = (): Promise<void> => {
-    closed ??= idle$
-      .forEach(() => undefined)
-      .then(() => replica.close())
-      .then(() => events.complete())
+    closed ??= idle$.forEach(() => undefined).then(() => replica.close())
     for (const job of jobs.values()) job.unsubscribe()
     for (const controller of attempts.values()) controller.abort()
     return closed
   }
   gossip.delayLeave('jobs', idle$)
   gossip.status$.subscribe({ complete: () => void close() })
+  concat(replica.closed$.pipe(take(1)), idle$).subscribe({ complete: () => events.complete() })
 
   return {
     runs$: events.asObservable(),
     statuses$: records.statuses$,
-    ready: () =>
-      firstValueFrom(replica.isCurrent$.pipe(filter(Boolean))).then(
-        () => undefined,
-        () => Promise.reject(closedError()),
-      ),
+    ready: async () => {
+      if (!(await firstValueFrom(replica.isCurrent$.pipe(filter(Boolean)), { defaultValue: false })))
+        throw closedError()
+    },
     close,
     [Symbol.asyncDispose]: close,
 
@@ -129,11 +126,9 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
 
     once: async (name, work, options = {}) => {
       checkOptions('once', options, [...commonOptions, 'keepMs', 'whileStarting'])
-      const pending =
-        pendingOnce.get(name) ??
-        endOf(register(name, work, { ...options, keepMs: options.keepMs ?? Infinity })).finally(() =>
-          pendingOnce.delete(name),
-        )
+      const { keepMs = Infinity } = options
+      const run = () => endOf(register(name, work, { ...options, keepMs })).finally(() => pendingOnce.delete(name))
+      const pending = pendingOnce.get(name) ?? run()
       pendingOnce.set(name, pending)
       return pending
     },

@@ -9,7 +9,7 @@ import type { JobStatus } from './types.js'
 
 /** A record expires when its job has been due for this long, because then no node has the job any more. */
 const abandonedAfterMs = 7 * 86_400_000
-const maxRunners = 5
+const maxPredecessors = 5
 
 const unixMs = t.refinement(t.number, (ms) => !Number.isNaN(new Date(ms).getTime()), 'Unix ms')
 
@@ -31,8 +31,8 @@ const runRecord = t.intersection([
     node: t.string,
     address: t.type({ host: t.string, port: t.number }),
     processId: t.number,
-    /** The latest processes whose claims have led to this record, each with its latest `atMs`. The newest comes first. */
-    runners: t.array(t.tuple([t.number, unixMs])),
+    /** The latest processes whose claims have preceded this one, each with its latest `atMs`. The newest comes first. */
+    predecessors: t.array(t.tuple([t.number, unixMs])),
   }),
   t.partial({ nextMs: unixMs, error: t.string }),
 ])
@@ -42,11 +42,11 @@ export type RunRecord = t.TypeOf<typeof runRecord>
 
 export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= states.failed
 
-/** The `runners` of a claim that follows a record. */
-export const runnersAfter = (last: RunRecord | undefined, processId: number, atMs: number): RunRecord['runners'] => [
-  [processId, atMs],
-  ...(last?.runners ?? []).filter(([id]) => id !== processId).slice(0, maxRunners - 1),
-]
+/** The `predecessors` of a claim that follows this record. */
+export const lineageOf = ({ round, processId, atMs, predecessors }: RunRecord): RunRecord['predecessors'] =>
+  round === 0
+    ? []
+    : [[processId, atMs], ...predecessors.filter(([id]) => id !== processId).slice(0, maxPredecessors - 1)]
 
 /** What decides between two records, in this order. A failure does not end a later attempt, but a success does. */
 const criteria: readonly ((record: RunRecord) => number | string | boolean)[] = [
@@ -78,14 +78,14 @@ export class Records {
   constructor(
     private readonly replica: Replica,
     private readonly clock: ClusterClock,
-    private readonly report: Namespace['report'],
+    private readonly node: Pick<Namespace, 'report'>,
   ) {
     replica.changes$.subscribe(({ entry, previous }) => {
       this.#checkSuccession(entry, previous)
       this.touch(entry.key)
     })
     const changed$ = replica.changes$.pipe(
-      map(({ entry, previous }) => [this.#statusOf(entry), this.#statusOf(previous)]),
+      map(({ entry, previous }) => [this.#statusOf(replica.get(entry.key)), this.#statusOf(previous)]),
       map(([status, previous]) => (isDeepStrictEqual(status, previous) ? undefined : status)),
     )
     this.statuses$ = defer(() => concat(Array.from(replica.entries(), this.#statusOf), changed$)).pipe(filter(Boolean))
@@ -126,20 +126,23 @@ export class Records {
   #checkSuccession(entry: Entry, previous: Entry | undefined): void {
     const { key } = entry
     const [next, last] = [recordOf(entry), this.#unlessExpired(previous)]
-    if (next === undefined || last === undefined || last.attempt === 0 || last.state === 'claimed') return
-    if (next.epoch > last.epoch && (last.atMs === 0 || this.clock.isInFuture(last.atMs))) return
-    // A node that was alone with a slow clock has set aside a valid record.
-    if (next.atMs < last.atMs && next.epoch > last.epoch) this.write(key, { ...last, epoch: next.epoch + 1 })
-    const isKnown = next.runners.some(
-      ([id, atMs], i) => (id === last.processId || i === maxRunners - 1) && atMs >= last.atMs,
-    )
-    if (isKnown || next.attempt === 0) return
-    const message = `${next.node} has run the job "${nameOf(key)}" without knowing that ${last.node} ran it, too: runs were probably repeated while the cluster was split; a "lock" prevents that`
-    this.report({ kind: 'job-repeated', key: nameOf(key), message })
+    if (next === undefined || last === undefined) return
+    if (next.epoch > last.epoch) {
+      // A node that was alone with a slow clock may have set aside a valid record.
+      const isValid = next.atMs < last.atMs && !this.clock.isInFuture(last.atMs)
+      return isValid ? this.write(key, { ...last, epoch: next.epoch + 1 }) : undefined
+    }
+    const [runner, runMs] =
+      (last.state === 'claimed' || last.attempt === 0 ? last.predecessors : lineageOf(last))[0] ?? []
+    if (runMs === undefined) return
+    // A run before the oldest predecessor may be known or not.
+    if (lineageOf(next).some(([id, atMs], i) => (id === runner || i === maxPredecessors - 1) && atMs >= runMs)) return
+    const message = `${next.node} and ${last.node} have run the job "${nameOf(key)}" without knowing of each other, so runs were probably repeated while the cluster was split; a "lock" prevents that`
+    this.node.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 
   #unlessExpired(entry: Entry | undefined): RunRecord | undefined {
-    return (entry?.expiresAt ?? Infinity) > this.clock.nowMs() ? recordOf(entry) : undefined
+    return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs() ? undefined : recordOf(entry)
   }
 
   readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined => {

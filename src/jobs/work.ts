@@ -64,14 +64,11 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
 
 /** A result that does nothing until somebody starts it would otherwise count as completed work. */
 const refuseLazy = (result: unknown): void => {
-  const object = Object(result) as object
+  const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
+  const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
+  const isEffect = Symbol.for('effect/Effect') in object || '~effect/Effect' in object
   const isLazy =
-    typeof result === 'function' ||
-    isObservable(result) ||
-    /^(Observable|(Async)?Generator)$/.test(
-      String(Reflect.get(object, Symbol.toStringTag) ?? object.constructor?.name),
-    ) ||
-    [Symbol.for('effect/Effect'), '~effect/Effect'].some((brand) => brand in object)
+    typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
   if (!isLazy) return
   throw new TypeError(
     'the work has returned something that nobody starts, such as a function, a generator, an Effect, or an Observable that is not ' +

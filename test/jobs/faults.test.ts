@@ -43,7 +43,7 @@ describe('a claim', () => {
   test('waits for running members after the restart of the only seed', () => {
     const fleet = new Fleet(({ jobs, work }) => void jobs.once('import', work()).catch(() => undefined))
     for (const name of ['a', 'b', 'c']) fleet.start(name, { seeds: ['a'] })
-    fleet.untilNextCall()
+    fleet.cluster.advanceBy(5000)
     fleet.cluster.leave('a')
     fleet.cluster.advanceBy(7000)
     fleet.start('a', { seeds: ['a'] })
@@ -87,6 +87,15 @@ describe('one node cannot stop a job', () => {
     expect(fleet.seconds).toEqual([10, 20])
   })
 
+  test.each([dayMs, -dayMs])('that joins a single node with a clock that is off by %i ms', (clockOffsetMs) => {
+    const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work()))
+    fleet.start('a')
+    fleet.untilNextCall()
+    fleet.start('b', { clockOffsetMs })
+    fleet.cluster.advanceBy(25_000)
+    expect([fleet.seconds, kindsOf(fleet.diagnostics)]).toEqual([[10, 20, 30], ['job-clock']])
+  })
+
   test('with runs of tomorrow, which it has made while it was cut off', () => {
     const fleet = scheduling(every10s, 0, { catchUpMs: 0 })
     fleet.untilNextCall()
@@ -127,7 +136,10 @@ describe('a job that blocks its process', () => {
     const fleet: Fleet = new Fleet(({ name, jobs, work }) => {
       const block$ = new Observable((subscriber) => {
         fleet.cluster.pause(name)
-        return fleet.cluster.scheduler.schedule(() => (fleet.cluster.resume(name), subscriber.complete()), durationMs)
+        return fleet.cluster.scheduler.schedule(() => {
+          fleet.cluster.resume(name)
+          subscriber.complete()
+        }, durationMs)
       })
       jobs.schedule('export', '10 0 0 * * *', (run) => (work()(run), block$), options)
     })
@@ -183,6 +195,20 @@ test('each side of a partition runs the job; afterwards one node does, and the r
   fleet.cluster.advanceBy(20_000)
   expect(fleet.seconds).toEqual([10, 20, 20, 30, 30, 40, 50])
   expect(new Set(kindsOf(fleet.diagnostics))).toEqual(new Set(['job-repeated']))
+})
+
+test('a node that reads the answers of its peers after a pause does not take its clock for wrong', () => {
+  const fleet = new Fleet(({ jobs, work }) => jobs.schedule('report', every10s, work(1000)), {
+    link: { latencyMs: 40 },
+  })
+  const { node } = fleet.startThree().untilNextCall()
+  fleet.cluster.advanceBy(20)
+  fleet.cluster.pause(node)
+  fleet.cluster.advanceBy(8000)
+  fleet.cluster.resume(node)
+  fleet.cluster.advanceBy(5000)
+  expect(fleet.seconds).toEqual([10, 20])
+  expect(kindsOf(fleet.diagnostics)).not.toContain('job-clock')
 })
 
 test('an attempt that a leave interrupts does not count towards maxAttempts', () => {
