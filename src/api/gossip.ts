@@ -34,7 +34,6 @@ import { createNamespace, isReserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
 import { candidates, checkedRole } from './ownership.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
-import { portClosed$ } from './port-watch.js'
 import { changes } from './states.js'
 import type { KeyChange } from './streams.js'
 import type { Traffic } from './traffic.js'
@@ -133,7 +132,6 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       scheduler: this.environment.scheduler,
       clock: this.environment.clock,
       random: this.environment.random,
-      portClosed$: (address) => portClosed$(this.environment, address),
     })
   }
 

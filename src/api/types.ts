@@ -265,9 +265,4 @@ export interface Namespace extends Pick<
   readonly clock: Clock
   /** Like `Math.random`, but reproducible in a simulated cluster. */
   readonly random: () => number
-  /**
-   * Keeps a connection to the port of a failed peer, and emits once when the port accepts none. Until then the process of the peer exists,
-   * although it may be blocked or paused: its kernel accepts connections for it. Cold.
-   */
-  readonly portClosed$: (address: Address) => Observable<void>
 }

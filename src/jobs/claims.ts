@@ -3,22 +3,21 @@
 // The order only spares needless claims: a node that does nothing delays the next one by half a second, and rival claims are safe.
 import {
   combineLatest,
-  concat,
+  debounceTime,
   defer,
-  EMPTY,
-  merge,
-  type Observable,
-  of,
-  timer,
   distinctUntilChanged,
+  EMPTY,
   filter,
   ignoreElements,
   map,
+  type Observable,
+  of,
   repeat,
   subscribeOn,
   switchMap,
   take,
   tap,
+  timer,
 } from 'rxjs'
 import { isoOf, type Job } from './job.js'
 import { hasEnded, lineageOf, type RunRecord } from './records.js'
@@ -30,9 +29,6 @@ const turnMs = 500
 /** How long the first attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
 const firstPatienceMs = 60_000
 export const retryDelayMs = 5000
-
-/** How a process has lost the run that it held. */
-type Loss = 'orderly' | 'interrupted' | 'timed-out'
 
 /** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe anew after each change. */
 export const claims$ = (job: Job): Observable<RunRecord> =>
@@ -49,13 +45,15 @@ const step$ = (job: Job): Observable<RunRecord> => {
   const dueMs = dueMsOf(job, record)
   const waitMs = dueMs - clock.nowMs()
   if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs), node.scheduler).pipe(ignoreElements())
-  const isHeld = record?.state === 'claimed' || record?.state === 'started'
-  return (isHeld ? losses$(job, record) : of<Loss>('orderly')).pipe(
-    switchMap((loss) => (loss === undefined ? EMPTY : turn$(job, record, dueMs).pipe(map(() => loss)))),
-    take(1),
-    filter(() => replica.isCurrent), // the process may have been paused
-    switchMap((loss) => claim$(job, record, dueMs, loss)),
-  )
+  // The process may have been paused while it waited.
+  const thenAwake$ = <T>(wait$: Observable<T>) =>
+    wait$.pipe(
+      take(1),
+      filter(() => replica.isCurrent),
+    )
+  return record?.state === 'claimed' || record?.state === 'started'
+    ? thenAwake$(loss$(job, record)).pipe(switchMap((loss) => release$(job, record, loss)))
+    : thenAwake$(turn$(job, record, dueMs)).pipe(switchMap(() => claim$(job, record, dueMs)))
 }
 
 /** The scheduled time of the first run that has not ended, or `Infinity`. */
@@ -79,27 +77,39 @@ const begin$ = (job: Job, future?: RunRecord): Observable<never> => {
   return EMPTY
 }
 
-/** Emits when the runner has lost its run, and `undefined` whenever it is, or may be, at work. */
-const losses$ = (job: Job, record: RunRecord): Observable<Loss | undefined> => {
+/** What has become of the process that held a run. */
+type Loss = 'left' | 'ended' | 'silent'
+
+/** Emits when the runner has lost its run. A failed node whose port has accepted all connections may only be blocked by the job. */
+const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
   const { gossip, node, replica } = job.context
-  const { timeoutMs } = job.options
-  const patienceMs = timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
-  const message = `${record.node} is silent, but its process exists: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
-  const silence$ = merge(
-    node.portClosed$(record.address).pipe(map((): Loss => 'interrupted')),
-    timer(patienceMs, node.scheduler).pipe(map((): Loss => (timeoutMs === undefined ? 'interrupted' : 'timed-out'))),
-    reportAfter$(job, 5000, message),
-  ).pipe(take(1))
-  // A node that is alive and no holder runs another process by now, or has closed its jobs.
-  const byStatus = { running: EMPTY, failed: silence$, left: of<Loss>('orderly'), alive: of<Loss>('interrupted') }
+  const patienceMs = job.options.timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
+  const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
   return combineLatest([replica.holders$, gossip.peers$]).pipe(
-    map(([holders, peers]) => {
-      if (holders.get(record.node)?.id === record.processId) return 'running'
-      return record.node === gossip.name ? 'alive' : (peers.get(record.node)?.status ?? 'failed')
+    map(([holders, peers]): Loss | undefined => {
+      if (!job.hasRole || holders.get(record.node)?.id === record.processId) return undefined
+      const { status, lastFailure } = peers.get(record.node) ?? {}
+      if (status === 'left') return 'left'
+      const { refused = 0, unreachableFrom = [] } = lastFailure?.evidence ?? {}
+      const hasRestarted = status === 'alive' || record.node === gossip.name
+      return hasRestarted || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
     }),
+    debounceTime(0, node.scheduler), // the two streams may disagree within a step of the node
     distinctUntilChanged(),
-    switchMap((status) => concat(of(undefined), byStatus[status])),
+    switchMap((loss) => {
+      if (loss !== 'silent') return loss === undefined ? EMPTY : of(loss)
+      job.report('job-late', message)
+      return timer(patienceMs, node.scheduler).pipe(map(() => loss))
+    }),
   )
+}
+
+/** Opens the run for the next claim. A node that takes no work does so, too, because a newer node may never have known the runner. */
+const release$ = (job: Job, record: RunRecord, loss: Loss): Observable<never> => {
+  const hasTimedOut = loss === 'silent' && job.options.timeoutMs !== undefined
+  if (hasTimedOut) job.fail(record, `${record.node} was silent for longer than "timeoutMs"`)
+  else job.write({ ...record, state: 'released', interruptions: record.interruptions + Number(loss !== 'left') })
+  return EMPTY
 }
 
 /** Emits when this node may run the job, and the nodes before it have had their chance. */
@@ -118,29 +128,31 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
   }
   const needs = `is ready${role === undefined ? '' : `, has the role "${role}"`} and has registered it`
   const advice = job.timetable === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
-  const waiting$ = reportAfter$(job, 10_000, `"${job.idOf(dueMs)}" waits for a node that ${needs}${advice}`)
+  const waiting$ = timer(10_000, node.scheduler).pipe(
+    tap(() => job.report('job-late', `"${job.idOf(dueMs)}" waits for a node that ${needs}${advice}`)),
+    ignoreElements(),
+  )
   return gossip.status$.pipe(switchMap(() => (job.mayRunHere ? timer(delayMs(), node.scheduler) : waiting$)))
 }
 
 /** The claim that follows a record. Empty if this node ends the run as failed instead. */
-const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number, loss: Loss): Observable<RunRecord> => {
-  const open = last === undefined || hasEnded(last) ? undefined : last
-  const interruptions = (open?.interruptions ?? 0) + Number(loss === 'interrupted')
-  if (open !== undefined && (loss === 'timed-out' || interruptions >= (job.options.maxAttempts ?? 5))) {
-    const interrupted = `${interruptions} attempts were interrupted, the last one on ${open.node}`
-    job.fail(open, loss === 'timed-out' ? `${open.node} was silent for longer than "timeoutMs"` : interrupted)
+const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observable<RunRecord> => {
+  const open = last?.state === 'released' ? last : undefined
+  const { round = 0, attempt = 0, interruptions = 0 } = open ?? {}
+  if (open !== undefined && interruptions >= (job.options.maxAttempts ?? 5)) {
+    job.fail(open, `${interruptions} attempts were interrupted, the last one on ${open.node}`)
     return EMPTY
   }
   const atMs = open?.atMs ?? job.timetable?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
   reportSkipped(job, dueMs, atMs, 'they are more than "catchUpMs" late: its runs take too long, or no node was there')
-  const counts = { round: (open?.round ?? 0) + 1, attempt: (open?.attempt ?? 0) + 1, interruptions }
+  const counts = { round: round + 1, attempt: attempt + 1, interruptions }
   return of({ ...newRecord(job, atMs), ...counts, ...(last && { epoch: last.epoch, predecessors: lineageOf(last) }) })
 }
 
 /** A record that begins a new epoch. */
 const newRecord = ({ context: { gossip, replica, records }, key, timetable }: Job, atMs: number): RunRecord => {
   const nextMs = timetable?.after(atMs) ?? Infinity
-  const runner = { node: gossip.name, address: { ...gossip.address }, processId: replica.id, predecessors: [] }
+  const runner = { node: gossip.name, processId: replica.id, predecessors: [] }
   const counts = { epoch: (records.last(key)?.epoch ?? 0) + 1, round: 0, attempt: 0, interruptions: 0 }
   return { ...counts, ...runner, atMs, state: 'claimed', ...(nextMs < Infinity && { nextMs }) }
 }
@@ -150,9 +162,3 @@ const reportSkipped = (job: Job, fromMs: number, untilMs: number, reason: string
   const times = `from ${isoOf(fromMs)} until before ${isoOf(untilMs)}`
   job.report('job-skipped', `the job "${job.name}" skips its runs ${times}, because ${reason}`)
 }
-
-const reportAfter$ = (job: Job, delayMs: number, message: string): Observable<never> =>
-  timer(delayMs, job.context.node.scheduler).pipe(
-    tap(() => job.report('job-late', message)),
-    ignoreElements(),
-  )

@@ -10,7 +10,6 @@ import {
   Subject,
   switchMap,
   take,
-  takeWhile,
   timer,
 } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
@@ -58,7 +57,8 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
   const attemptEnds = new Subject<void>()
   const idle$ = attemptEnds.pipe(
     startWith(0),
-    takeWhile(() => attempts.size > 0),
+    filter(() => attempts.size === 0),
+    take(1),
   )
   let closed: Promise<void> | undefined
 

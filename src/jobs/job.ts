@@ -8,7 +8,7 @@ import type { JobEvent, JobWork, OnceOptions } from './types.js'
 
 /** What all jobs of a node share. */
 export interface JobContext {
-  readonly gossip: Pick<Gossip, 'name' | 'address' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
+  readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
   readonly node: Namespace
   readonly replica: Replica
   readonly records: Records
@@ -43,11 +43,16 @@ export class Job extends Subscription {
     return this.context.clock.nowMs() - Math.round(this.context.node.clock().monotonicMs - this.#registeredMs)
   }
 
+  get hasRole(): boolean {
+    const { members, name } = this.context.gossip
+    return this.options.role === undefined || members.get(name)?.roles.includes(this.options.role) === true
+  }
+
   get mayRunHere(): boolean {
-    const { status, members, name } = this.context.gossip
-    const { role, whileStarting } = this.options
-    const takesWork = status.kind === 'ready' || (status.kind === 'starting' && whileStarting === true)
-    return takesWork && !this.closed && (role === undefined || members.get(name)?.roles.includes(role) === true)
+    const { kind } = this.context.gossip.status
+    return (
+      (kind === 'ready' || (kind === 'starting' && this.options.whileStarting === true)) && this.hasRole && !this.closed
+    )
   }
 
   idOf(atMs: number): string {

@@ -29,7 +29,6 @@ const runRecord = t.intersection([
     interruptions: t.number,
     state: t.keyof(states),
     node: t.string,
-    address: t.type({ host: t.string, port: t.number }),
     processId: t.number,
     /** The latest processes whose claims have preceded this one, each with its latest `atMs`. The newest comes first. */
     predecessors: t.array(t.tuple([t.number, unixMs])),

@@ -2,10 +2,9 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createGossip } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
-import { filter, firstValueFrom } from 'rxjs'
 import { sourceFlags } from '../support/node-flags.js'
 
-test('a node waits for a real process that its job blocks, and repeats the run when that process is killed', async () => {
+test('a node tells a real process that its job blocks from a dead one, and does not repeat the run', async () => {
   const gossip = createGossip({ cluster: 'jobs' })
   const jobs = createJobs(gossip)
   await gossip.start()
@@ -14,15 +13,9 @@ test('a node waits for a real process that its job blocks, and repeats the run w
   try {
     await once(child.stdout, 'data')
     const work = jest.fn()
-    const ended = jobs.once('export', work)
-    const { message } = await firstValueFrom(gossip.diagnostics$.pipe(filter(({ kind }) => kind.startsWith('job-'))))
-    expect([message, work.mock.calls]).toEqual([
-      expect.stringMatching(/^blocked is silent, but its process exists/),
-      [],
-    ])
-    child.kill('SIGKILL')
-    await ended
-    expect(work.mock.calls).toMatchObject([[{ attempt: 2 }]])
+    const ended = jobs.once('export', work, { timeoutMs: 2000 })
+    await expect(ended).rejects.toThrow('blocked was silent for longer than "timeoutMs"')
+    expect(work).not.toHaveBeenCalled()
   } finally {
     child.kill('SIGKILL')
     await gossip.stop()

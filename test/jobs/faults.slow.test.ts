@@ -168,22 +168,23 @@ describe('a job that blocks its process', () => {
     expect(fleet.diagnostics.at(-1)?.message).toMatch(/failed: .* was silent for longer than "timeoutMs"/)
   })
 
-  test('starts again as soon as that process is killed', () => {
+  test('starts again as soon as that process is restarted', () => {
     const fleet = blocking(dayMs)
     const { node } = fleet.untilNextCall()
     fleet.cluster.advanceBy(10_000)
     fleet.cluster.crash(node)
-    expect(fleet.untilNextCall().startMs).toBeLessThan(21_000)
+    fleet.start(node)
+    expect(fleet.untilNextCall().startMs).toBeLessThan(22_000)
   })
 })
 
-test('a run whose machine has vanished starts again within seconds, and is reported as late and as repeated', () => {
+test('a run whose machine has vanished starts again within seconds, and is reported as repeated', () => {
   const fleet = scheduling('0 * * * * *', 30_000)
   const { node } = fleet.untilNextCall()
   fleet.cluster.network.partition([node])
   fleet.cluster.crash(node)
-  expect(fleet.untilNextCall().startMs).toBeLessThan(68_000)
-  expect(kindsOf(fleet.diagnostics)).toEqual(['job-late', 'job-repeated'])
+  expect(fleet.untilNextCall().startMs).toBeLessThan(65_000)
+  expect(kindsOf(fleet.diagnostics)).toEqual(['job-repeated'])
 })
 
 test('each side of a partition runs the job; afterwards one node does, and the repeats are reported', () => {
@@ -209,6 +210,14 @@ test('a node that reads the answers of its peers after a pause does not take its
   fleet.cluster.advanceBy(5000)
   expect(fleet.seconds).toEqual([10, 20])
   expect(kindsOf(fleet.diagnostics)).not.toContain('job-clock')
+})
+
+test('a node that is not first in line catches up without waiting before each run', () => {
+  const first = scheduling(every10s, 0).untilNextCall().node
+  const only = first === 'a' ? 'b' : 'a'
+  const fleet = new Fleet(({ name, jobs, work }) => name === only && jobs.schedule('report', '* * * * * *', work(900)))
+  fleet.startThree().cluster.advanceBy(20_990)
+  expect(fleet.seconds).toEqual(range(1, 20))
 })
 
 test('an attempt that a leave interrupts does not count towards maxAttempts', () => {
