@@ -39,9 +39,11 @@ export const describeSeeds = (
     (port === bound.port && (isWildcard(bound.host) ? isOfThisMachine(host) : host === canonicalIp(bound.host)))
   return seeds.flatMap((seed) => {
     const name = resolved.has(seed.host) && !isLoopback(seed.host) ? seed.host : undefined
-    return hostsOf(seed.host).map((host) => {
+    return hostsOf(seed.host).map((host, _, hosts) => {
+      // One machine may have an address of each IP version.
+      const isOneOfSeveral = name !== undefined && hosts.some((other) => other !== host && isIP(other) === isIP(host))
       const isLocal = isLoopback(host) || advertisedHosts.includes(host)
-      return { ...seed, host, name, isOwn: isOwn(host, seed.port), isLocal }
+      return { ...seed, host, name, isOneOfSeveral, isOwn: isOwn(host, seed.port), isLocal }
     })
   })
 }

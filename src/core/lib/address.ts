@@ -16,6 +16,8 @@ export interface SeedAddress extends Address {
   readonly isLocal?: boolean
   /** The DNS name that led to the address. */
   readonly name?: string | undefined
+  /** Whether that name stands for several machines. */
+  readonly isOneOfSeveral?: boolean
 }
 
 const longestHost = 253

@@ -171,6 +171,19 @@ describe('a sole seed', () => {
     expect(cluster.runUntil(() => known.length > 0, 5000, 10)).toBe(3000)
   })
 
+  test('that restarts waits longer if it still fetches the values of the members', () => {
+    const cluster = newCluster()
+    const [, b] = cluster.startMany(['a', 'b'], { seeds: ['a'] })
+    for (let i = 0; i < 200; i++) b.set(`key-${i}`, 'x'.repeat(2000))
+    cluster.advanceBy(1000)
+    cluster.crash('a')
+    cluster.network.setLink('b', 'a', { bytesPerSecond: 80_000 })
+    const a = cluster.restart('a')
+    const known = record(a.namespace('test').membersKnown$, () => a.entries(b.name).size)
+    cluster.advanceBy(15_000)
+    expect(known).toEqual([200, 'end'])
+  })
+
   test.each([
     ['leave', 1, 20_000],
     ['leave', 2, 6000],

@@ -101,7 +101,7 @@ export class Seeds {
   replace(addresses: readonly SeedAddress[], nowMs: number): void {
     this.hasList = true
     this.#hasNames = addresses.some(({ name }) => name !== undefined)
-    this.#groupNames = groupNamesOf(addresses)
+    this.#groupNames = new Set(addresses.filter(({ isOneOfSeveral }) => isOneOfSeveral).map(({ name }) => name))
     this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
     this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
       (seed) => this.#find(formatAddress(seed)) ?? untried(seed, new Backoff(this.firstBackoffMs, this.maxBackoffMs)),
@@ -218,18 +218,6 @@ const untried = (
   failingSinceMs: Infinity,
   failureReported: false,
 })
-
-/** One machine may have an address of each IP version. */
-const groupNamesOf = (addresses: readonly SeedAddress[]): Set<string | undefined> => {
-  const firstHosts = new Map<string, string>()
-  const names = new Set<string | undefined>()
-  for (const { name, host } of addresses) {
-    const key = `${name} ${host.includes(':')}`
-    if (!firstHosts.has(key)) firstHosts.set(key, host)
-    else if (name !== undefined && firstHosts.get(key) !== host) names.add(name)
-  }
-  return names
-}
 
 const recordFailure = (seed: SeedState, result: Failure): void => {
   if (seed.askedMs === -Infinity) return // the exchange was with the peer at that address
