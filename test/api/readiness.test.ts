@@ -1,4 +1,4 @@
-import { defer, NEVER, Subject, timer } from 'rxjs'
+import { defer, interval, NEVER, Subject, take, timer } from 'rxjs'
 import { LifecycleError, ValueError } from '../../src/lib/errors.js'
 import { SimulatedCluster } from '../../src/testing/simulated-cluster.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
@@ -39,15 +39,17 @@ describe('delayReady', () => {
     ])
   })
 
-  test('hides the node from all owners from its first appearance, also where a rumor introduces it', () => {
-    const simulation = new SimulatedCluster({ encode: true })
-    const nodes = Array.from({ length: 30 }, (_, i) => simulation.start(`n${i}`, { seeds: ['n0'] }))
-    simulation.advanceBy(5000)
+  test('hides the node from all owners from its first appearance, although a delta without entries introduces it', () => {
+    const simulation = new SimulatedCluster({ encode: true, link: { latencyMs: 5 } })
+    const nodes = Array.from({ length: 3 }, (_, i) => simulation.start(`n${i}`, { seeds: ['n0'] }))
+    for (const node of nodes) for (let i = 0; i < 20; i++) node.set(`key-${i}`, 'x'.repeat(7000))
+    simulation.advanceBy(2000)
     const seen = nodes.map((node) => record(node.peers$, (peers) => peers.get('new:7000')?.isReady))
     const started = new Subject<void>()
     const newcomer = simulation.prepare('new', { seeds: ['n0'] })
     newcomer.delayReady('server', started)
     simulation.run('new')
+    interval(5, simulation.scheduler).pipe(take(40)).subscribe(newcomer.sink('count'))
     simulation.advanceBy(3000)
     expect(new Set(seen.flat())).toEqual(new Set([undefined, false]))
     started.complete()

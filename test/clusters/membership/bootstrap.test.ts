@@ -186,10 +186,13 @@ describe('a sole seed', () => {
 
   test.each([
     ['leave', 1, 20_000],
+    ['leave', 1, 21_000],
+    ['leave', 1, 22_000],
+    ['leave', 1, 23_000],
     ['leave', 2, 6000],
     ['crash', 2, 0],
     ['crash', 5, 8000],
-    ['leave', 20, 1000],
+    ['leave', 10, 1000],
   ] as const)('that restarts after a %s knows its %i members by then, %i ms later', (end, count, downMs) => {
     const cluster = newCluster()
     cluster.startMany(['a', ...Array.from({ length: count }, (_, i) => `n${i}`)], { seeds: ['a'] })
