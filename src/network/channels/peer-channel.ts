@@ -3,7 +3,7 @@ import { type Observable, type SchedulerLike, Subscription } from 'rxjs'
 import type { Diagnostic } from '../../core/state/events.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
-import { messageOf } from '../../lib/show.js'
+import { messageOf, reasonOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
 import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
 import { type Answered, type FrameConnection, ignored, type Link } from './connections.js'
@@ -118,7 +118,7 @@ export class PeerChannel implements Channel, Link {
       connection.events.received(first)
     }
     const answered$ = connect$(Buffer.concat(this.#records.saltRecord))
-    this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(messageOf(cause)) }))
+    this.#opening.add(answered$.subscribe({ next, error: (cause: unknown) => this.#fail(reasonOf(cause)) }))
     return this
   }
 

@@ -21,7 +21,7 @@ import {
 } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
-import { messageOf } from '../../lib/show.js'
+import { reasonOf } from '../../lib/show.js'
 import { Records } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
@@ -218,7 +218,7 @@ export class Routes {
     route.stage = 'reported'
     const way = via === peer ? 'over connections that the peer opens' : `through ${via}`
     const message =
-      `${peer} is alive, but this node cannot connect to it at ${address} (${messageOf(cause)}), so messages travel ${way}: ` +
+      `${peer} is alive, but this node cannot connect to it at ${address} (${reasonOf(cause)}), so messages travel ${way}: ` +
       'check the firewalls and network policies between the two'
     this.context.report({ kind: 'relayed', message, peer, address })
   }

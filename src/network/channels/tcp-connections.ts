@@ -2,7 +2,7 @@ import { Duplex } from 'node:stream'
 import type { Observable } from 'rxjs'
 import type { Address } from '../../core/lib/address.js'
 import { BindError } from '../../lib/errors.js'
-import { messageOf } from '../../lib/show.js'
+import { reasonOf } from '../../lib/show.js'
 import { maxHandshakeBytes } from '../security/records.js'
 import type { Connection, Handler } from '../transport/tcp/connection.js'
 import { binaryFrame, binaryHeaderBytes, isBinary } from '../transport/tcp/frame.js'
@@ -149,6 +149,6 @@ const secure$ = (tls: Tls, link: Link, isDialler: boolean): Observable<Link> =>
       succeed(inner)
     }
     const handshake = isDialler ? tls.connect(raw, maxHandshakeMs) : tls.acceptTunnel(raw)
-    handshake.then(secured, (cause: unknown) => fail(messageOf(cause)))
+    handshake.then(secured, (cause: unknown) => fail(reasonOf(cause)))
     return destroy
   })
