@@ -5,6 +5,7 @@ import type { AnyValues } from '../api/types.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
 import { ConfigError, type Gossip, LifecycleError, ValueError } from '../index.js'
 import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { inEmptyContext } from '../lib/async-context.js'
 import { exactScheduler, processScheduler } from '../lib/process-scheduler.js'
 import { messageOf, show } from '../lib/show.js'
 import type { ChannelOptions, Channels } from '../network/channels/channel.js'
@@ -73,12 +74,11 @@ export function createMessages(gossip: AnyGossip, options: MessagesOptions = {})
     const what = options.namespace === undefined ? 'messages' : show(options.namespace)
     throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
   }
-  const messages = open(instance, settings, () => services.delete(settings.service))
-  inUse.set(gossip, services.add(settings.service))
-  return messages
+  inUse.set(gossip, services)
+  return open(instance, settings, services)
 }
 
-const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: () => void): Messages => {
+const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: Set<string>): Messages => {
   const keys = gossip.namespace(settings.service)
   // The timeouts of an application are exact. In a simulation, they follow the node.
   const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
@@ -92,6 +92,7 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
   const directory = new Directory(gossip, settings.service, keys, scheduler)
   const losses = new Losses(report, scheduler)
   const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
+  services.add(settings.service)
 
   const fail = (cause: unknown): void => {
     report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
@@ -106,15 +107,9 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
       fail(cause)
     }
   }
+  const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
   const steps = new Subscription()
-  steps.add(
-    gossip.members$
-      .pipe(
-        filter(({ size }) => size > 0),
-        take(1),
-      )
-      .subscribe(listen),
-  )
+  steps.add(started$.pipe(take(1)).subscribe(listen))
   const joined$ = gossip.status$.pipe(
     filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && channels !== undefined),
     take(1),
@@ -125,14 +120,14 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, released: (
   const closed = new Promise<void>((resolve) => {
     const complete = (): void => {
       steps.unsubscribe()
-      released()
+      services.delete(settings.service)
       // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
       resolve(channels?.close())
     }
     node.closed$.subscribe({ complete })
   })
   const close = (): Promise<void> => {
-    node.close()
+    inEmptyContext(() => node.close())
     return closed
   }
 

@@ -88,19 +88,10 @@ export class MessageNode {
         map(() => [...context.directory.livePeers]),
       ),
     )
-    this.#subscriptions.add(
-      context.gossip.delayLeave(
-        'requests',
-        defer(() => this.#lastRequests$()),
-      ),
-    )
-    this.#subscriptions.add(
-      context.gossip.delayLeave(
-        'unconfirmed messages',
-        defer(() => this.#outbox.whenConfirmed$()),
-        { isHandover: true },
-      ),
-    )
+    const lastRequests$ = defer(() => this.#lastRequests$())
+    const confirmed$ = defer(() => this.#outbox.whenConfirmed$())
+    this.#subscriptions.add(context.gossip.delayLeave('requests', lastRequests$))
+    this.#subscriptions.add(context.gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
   }
 
   /** The node has joined. It is ready when each live peer that broadcasts has told it how many broadcasts came before. */

@@ -40,25 +40,16 @@ export class Sending {
     return this.#state === 'waiting' ? this.#opened : undefined
   }
 
-  send(
-    target: Target,
-    topic: string,
-    value: unknown,
-    { headers, includeSelf = false }: BroadcastOptions,
-    isPaced = false,
-  ): void {
+  send(target: Target, topic: string, value: unknown, options: BroadcastOptions, isPaced = false): void {
+    const { headers, includeSelf = false } = options
     const { body, binaries } = this.context.topics.encode(topic, 'request', value, headers)
     const kind = target === allPeers ? 'broadcast' : 'message'
-    const post: Post = {
-      target,
-      parcel: this.outbox.pack([kind, topic, body], binaries, typeof target !== 'string'),
-      includeSelf,
-      isPaced,
-    }
+    const parcel = this.outbox.pack([kind, topic, body], binaries, typeof target !== 'string')
+    const post: Post = { target, parcel, includeSelf, isPaced }
     if (this.#state === 'open') return this.#queue(post)
     if (this.#state === 'closed') return this.#lose(post, closed)
     if (!isPaced && this.#earlyBytes >= this.context.maxUnconfirmedBytes) return this.#lose(post, full)
-    this.#earlyBytes += post.parcel.encoded.bytes
+    this.#earlyBytes += parcel.encoded.bytes
     this.#early.push(post)
   }
 

@@ -83,6 +83,34 @@ test('a sender that closes its messages tells the number of the broadcasts that 
   expect(b.received).toEqual([{ peer: a.name, count: 2 }])
 })
 
+test('a sender that had closed its messages before the receiver started causes no gap when it leaves', () => {
+  const { cluster, a } = startThree()
+  a.broadcast('x', 1)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.start('d')
+  const d = attach(cluster, 'd')
+  cluster.advanceBy(3000)
+  cluster.leave('a')
+  cluster.advanceBy(5000)
+  expect([d.received, d.diagnostics]).toEqual([[], []])
+})
+
+test('a sender that opens and closes its messages again keeps the gap of the first ones', () => {
+  const { cluster, a, b } = startThree()
+  cluster.network.partition(['b'])
+  cluster.advanceBy(8000)
+  a.broadcast('x', 1)
+  void a.close()
+  cluster.advanceBy(1000)
+  cluster.network.heal()
+  cluster.advanceBy(2500)
+  expect(b.received).toEqual([])
+  void attach(cluster, 'a').close()
+  cluster.advanceBy(10_000)
+  expect(b.received).toEqual([{ peer: a.name, count: 1 }])
+})
+
 test('a sender that restarts without a goodbye causes one gap, and no diagnostic', () => {
   const { cluster, a, b } = startThree()
   cluster.restart('a')

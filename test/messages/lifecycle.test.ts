@@ -258,6 +258,14 @@ describe('unusual input', () => {
     expect(outcomes).toEqual([['INVALID'], ['HANDLER_FAILED']])
   })
 
+  test('a request that is too long fails with INVALID in a later turn, so that retry cannot block the process', () => {
+    const { cluster, a, b } = startThree({ maxPayloadBytes: 4096 })
+    const outcome = outcomeOf(a.request(b.name, 'ping', 'x'.repeat(5000)))
+    expect(outcome).toEqual([])
+    cluster.advanceBy(10)
+    expect(outcome).toEqual(['INVALID'])
+  })
+
   test('a buffer may be changed after it was sent', async () => {
     const { cluster, a, b } = startThree()
     const buffer = Buffer.alloc(1)

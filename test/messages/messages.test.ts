@@ -1,4 +1,4 @@
-import { createGossip, type Gossip, ValueError } from 'grapevine-rx'
+import { createGossip, type Gossip, nssocketTransport, ValueError } from 'grapevine-rx'
 import { createMessages, type Messages, type MessagesOptions } from 'grapevine-rx/messages'
 import { filter, firstValueFrom, lastValueFrom, map, NEVER, of, take, toArray } from 'rxjs'
 
@@ -136,6 +136,17 @@ test('broadcast throws a ValueError for a value that would arrive changed, or is
     new URL('http://a'),
   ]) {
     expect(() => messages.broadcast('chat', value)).toThrow(ValueError)
+  }
+})
+
+test('messages that cannot open say why, also at a second attempt', async () => {
+  const gossip = createGossip({ cluster: 'messages' }, { transport: { ...nssocketTransport(), isProtected: true } })
+  await gossip.start()
+  try {
+    for (let attempt = 0; attempt < 2; attempt++)
+      await expect(createMessages(gossip).ready()).rejects.toThrow('option "encryptionKeys"')
+  } finally {
+    await gossip.stop()
   }
 })
 

@@ -231,6 +231,15 @@ test('handlers and subscribers run in an empty context, and the observer of a ca
   ])
 })
 
+test('the subscribers of peers$ do not run in the context that closes the messages', () => {
+  const { a } = startThree()
+  const tenant = new AsyncLocalStorage<string>()
+  const seen: unknown[] = []
+  a.peers$.subscribe(() => seen.push(tenant.getStore()))
+  void tenant.run('ann', a.close)
+  expect(seen).toEqual([undefined, undefined])
+})
+
 describe('requestAny', () => {
   const startService = () => {
     const three = startThree()

@@ -15,8 +15,8 @@ type Kind = Opening[0]
 
 export type Handler = (value: unknown, caller: Caller) => unknown
 
-/** Three texts of this length fit the smallest `maxPayloadBytes` in any encoding. */
-const maxTextLength = 200
+/** An error with this many characters fits the smallest `maxPayloadBytes` in any encoding. */
+const maxErrorLength = 600
 const closedDetail = 'the peer has closed its messages'
 
 /** The calls of one peer. */
@@ -95,9 +95,8 @@ export class Answers {
     if (kind === 'request') this.running += 1
     if (this.#handlers.has(topic) || this.startup.isOver) this.#callHandler(run, value)
     else {
-      const waiting = this.startup
-        .handlerOf$(topic)
-        .subscribe(() => inEmptyContext(() => this.#callHandler(run, value)))
+      const resume = (): void => inEmptyContext(() => this.#callHandler(run, value))
+      const waiting = this.startup.handlerOf$(topic).subscribe(resume)
       run.release = () => waiting.unsubscribe()
     }
     if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
@@ -115,11 +114,8 @@ export class Answers {
 
   /** Tells the caller of a stream whether the stream still runs. */
   check(peer: PeerName, id: number): void {
-    const isRunning = this.#callers.get(peer)?.runs.has(id) === true
-    this.outbox.send(
-      peer,
-      isRunning ? ['running', id] : ['error', id, 'GONE', 'the peer has ended the stream', true, {}],
-    )
+    if (this.#callers.get(peer)?.runs.has(id) === true) this.outbox.send(peer, ['running', id])
+    else this.outbox.send(peer, ['error', id, 'GONE', 'the peer has ended the stream', true, {}])
   }
 
   cancel(peer: PeerName, id: number): void {
@@ -239,17 +235,9 @@ export class Answers {
       this.#fail(run, 'HANDLER_FAILED', messageOf(thrown), cause)
     } catch (fault) {
       const { name, message, code } = cause
-      const short = {
-        name: cut(name),
-        message: cut(message),
-        code: typeof code === 'string' ? code.slice(0, 50) : code,
-      }
-      this.#fail(
-        run,
-        'HANDLER_FAILED',
-        `${short.message.slice(0, 60)} (the rest of the error cannot travel: ${reasonOf(fault)})`,
-        short,
-      )
+      const short = { name: cut(name), message: cut(message), code: typeof code === 'string' ? cut(code) : code }
+      const detail = `${message.slice(0, 40)} (the rest cannot travel: ${reasonOf(fault)})`
+      this.#fail(run, 'HANDLER_FAILED', cut(detail), short)
     }
   }
 
@@ -257,11 +245,7 @@ export class Answers {
   #fail(run: Run, code: RequestError['code'], detail: string, cause?: RemoteError): void {
     if (run.isOver) return
     const { body, binaries } = payloadOf(cause)
-    this.outbox.send(
-      run.peer,
-      ['error', run.id, code, cause ? cut(detail) : detail.slice(0, 3 * maxTextLength), run.hasStarted, body],
-      binaries,
-    )
+    this.outbox.send(run.peer, ['error', run.id, code, detail.slice(0, maxErrorLength), run.hasStarted, body], binaries)
     this.#abort(run)
   }
 
@@ -291,7 +275,8 @@ export class Answers {
   }
 }
 
-const cut = (text: string): string => text.slice(0, maxTextLength)
+/** An error has four texts: the detail, and the name, message and code of its cause. */
+const cut = (text: string): string => text.slice(0, maxErrorLength / 4)
 
 const isThenable = (value: unknown): value is PromiseLike<unknown> =>
   typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'

@@ -16,7 +16,7 @@ export class RequestError extends GossipError {
   /**
    * - `GONE`: the peer has left, failed or restarted, is unknown, or cannot be reached.
    * - `HANDLER_FAILED`: the handler has thrown `cause`.
-   * - `INVALID`: the request or the response fails validation, or the response cannot travel.
+   * - `INVALID`: the request or the response fails validation or is too large, or the response cannot travel.
    * - `NO_HANDLER`: the peer does not answer this topic, or `requestAny` has found no available node that does.
    * - `OVERFLOW`: a queue had no room for the request, the response or a value of the stream.
    * - `TIMEOUT`: there was no response in time.
@@ -29,21 +29,12 @@ export class RequestError extends GossipError {
   readonly hasRun: 'no' | 'perhaps' | 'yes'
   declare readonly cause?: RemoteError
 
-  constructor(
-    message: string,
-    {
-      code,
-      peer,
-      topic,
-      hasRun,
-      cause,
-    }: Pick<RequestError, 'code' | 'peer' | 'topic' | 'hasRun'> & { readonly cause?: RemoteError | undefined },
-  ) {
+  constructor(message: string, facts: Pick<RequestError, 'code' | 'peer' | 'topic' | 'hasRun'>, cause?: RemoteError) {
     super(message, cause && { cause })
-    this.code = code
-    this.peer = peer
-    this.topic = topic
-    this.hasRun = hasRun
+    this.code = facts.code
+    this.peer = facts.peer
+    this.topic = facts.topic
+    this.hasRun = facts.hasRun
   }
 }
 

@@ -95,7 +95,7 @@ export class Requests {
     const payload = topics.encode(topic, 'request', value, headers)
     return new Observable((subscriber) => {
       const call: Call = { kind, target, topic, payload, timeoutMs: Math.ceil(timeoutMs), attempt: undefined }
-      const asked$ = target === anyNode ? this.#askAny$(call) : this.#ask$(call, target)
+      const asked$ = target === anyNode ? this.#askAny$(call) : new Observable((one) => this.#ask(call, target, one))
       const replies$ = (this.whenOpen$()?.pipe(switchMap(() => asked$)) ?? asked$) as Observable<R>
       if (kind === 'stream') return replies$.subscribe(boundToContext(subscriber))
       // The `timeout` operator would unsubscribe before the error could say whether the request has left, and it costs more.
@@ -121,10 +121,8 @@ export class Requests {
     if (reply[0] === 'error') {
       const [, , code, detail, hasRun, { value }] = reply
       const known = remoteCodes.includes(code) ? (code as Code) : 'HANDLER_FAILED'
-      return this.#fail(
-        attempt,
-        errorOf(call, peer, known, hasRun ? 'yes' : 'no', detail, value as RemoteError | undefined),
-      )
+      const cause = value as RemoteError | undefined
+      return this.#fail(attempt, errorOf(call, peer, known, hasRun ? 'yes' : 'no', detail, cause))
     }
     const isLast = reply[0] === 'complete' || call.kind === 'request'
     if (isLast) this.#forget(attempt)
@@ -158,10 +156,6 @@ export class Requests {
     this.#checks?.unsubscribe()
   }
 
-  #ask$(call: Call, peer: PeerName | undefined): Observable<unknown> {
-    return new Observable((subscriber) => this.#ask(call, peer, subscriber))
-  }
-
   #ask(call: Call, peer: PeerName | undefined, subscriber: Subscriber<unknown>): TeardownLogic {
     const { directory, scheduler } = this.context
     const { kind, topic, payload, timeoutMs } = call
@@ -175,7 +169,12 @@ export class Requests {
     const id = ++this.#lastId
     const opening: Opening =
       kind === 'stream' ? [kind, id, topic, payload.body] : [kind, id, topic, payload.body, timeoutMs]
-    const entry = this.outbox.send(peer, opening, payload.binaries) as Entry // the peer is not gone
+    let entry: Entry
+    try {
+      entry = this.outbox.send(peer, opening, payload.binaries) as Entry // the peer is not gone
+    } catch (tooLarge) {
+      return refuse('INVALID', reasonOf(tooLarge))
+    }
     const attempt = (call.attempt = { call, peer, id, entry, subscriber, hasValues: false, quietMs: 0 })
     this.#attempts.set(peer, (this.#attempts.get(peer) ?? new Map<number, Attempt>()).set(id, attempt))
     if (kind === 'stream') this.#watchStreams()
@@ -203,8 +202,7 @@ export class Requests {
     })
     const pause$ = (error: RequestError): Observable<unknown> => {
       if (error.peer !== undefined) balancer.failed(error.peer)
-      const canMove =
-        error instanceof RequestError && error.hasRun === 'no' && error.code !== 'INVALID' && !this.#isClosed
+      const canMove = error.hasRun === 'no' && error.code !== 'INVALID' && !this.#isClosed
       if (!canMove || (call.kind === 'stream' && searchedMs >= call.timeoutMs)) return throwError(() => error)
       if (error.peer !== undefined) return of(error.peer)
       tried.length = 0
@@ -270,11 +268,7 @@ const errorOf = (
   hasRun: RequestError['hasRun'],
   detail: string,
   cause?: RemoteError,
-): RequestError =>
-  new RequestError(`the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`, {
-    code,
-    peer,
-    topic,
-    hasRun,
-    cause,
-  })
+): RequestError => {
+  const message = `the ${kind} ${show(topic)}${peer === undefined ? '' : ` to ${peer}`} failed: ${detail}`
+  return new RequestError(message, { code, peer, topic, hasRun }, cause)
+}

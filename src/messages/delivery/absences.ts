@@ -33,13 +33,16 @@ export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsence
   const { gossip, directory, scheduler } = context
   const lastFrames$ = timer(lastFramesMs, scheduler)
 
-  const afterGoodbye$ = ({ peer, now }: SightingChange): Observable<Gap> => {
+  const afterGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
     if (now === undefined || !hasSaidGoodbye(now)) return EMPTY
+    // Messages that were closed already are settled, or have ended before this node was ready.
+    if (now.listing?.isClosed === true && now.listing === before?.listing) return EMPTY
     return lastFrames$.pipe(
       filterMap(() => {
         // The final number may arrive after the goodbye, but it must be that of the same endpoint.
         const latest = directory.sight(peer)
-        const listing = hasSaidGoodbye(latest) && latest?.generation === now.generation ? latest.listing : now.listing
+        const final = hasSaidGoodbye(latest) ? latest?.listing : undefined
+        const listing = now.listing === undefined || now.listing.endpointId === final?.endpointId ? final : now.listing
         if (listing === undefined) return undefined
         const { endpointId, broadcasts } = listing
         const count = broadcasts === null ? undefined : inbox.settleBroadcasts(peer, endpointId, broadcasts)

@@ -88,12 +88,8 @@ export class Directory {
     const replica = this.gossip.node?.peers.get(peer)
     if (replica === undefined) return undefined
     const { status, generation, address, entries } = replica
-    return {
-      status,
-      generation,
-      address,
-      listing: readListing(entries.live(prefixOf(this.service) + listingKey, 0)?.value),
-    }
+    const listing = readListing(entries.live(prefixOf(this.service) + listingKey, 0)?.value)
+    return { status, generation, address, listing }
   }
 
   publish(broadcasts: number | null, isClosed = false): void {

@@ -70,17 +70,14 @@ export class Losses {
   /** A message of a peer fails validation. */
   invalid(peer: PeerName, topic: string, detail: string): void {
     this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
-    this.#lost.next({ peer, topic, reason: 'invalid', detail })
-    this.#gaps.next({ peer, count: 1 })
+    inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
+    inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
     this.#tallied.next()
   }
 
   delayed(peer: PeerName, detail: string): void {
-    this.report({
-      kind: 'messages-delayed',
-      peer,
-      message: `messages for ${peer} wait: ${detail}; ${advice.unreachable}`,
-    })
+    const message = `messages for ${peer} wait: ${detail}; ${advice.unreachable}`
+    this.report({ kind: 'messages-delayed', peer, message })
   }
 
   close(): void {

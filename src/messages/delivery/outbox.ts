@@ -34,10 +34,12 @@ export class Outbox {
   readonly #total = { bytes: 0 }
   readonly #shrunk = new Subject<void>()
   #queues = 0
-  #broadcasts = 0
   #sendsInTurn = 0
   #wasBurst = false
   #isClosed = false
+
+  /** How many broadcasts this node has made. */
+  broadcasts = 0
 
   constructor(
     private readonly context: MessagesContext,
@@ -46,19 +48,11 @@ export class Outbox {
     context.directory.changes$.subscribe((peer) => this.#follow(peer))
   }
 
-  /** How many broadcasts this node has made. */
-  get broadcasts(): number {
-    return this.#broadcasts
-  }
-
   /** Emits once, when the live peers have confirmed all that is queued now. In a steady flow, the queues never become empty. */
   whenConfirmed$(): Observable<unknown> {
-    const marks = [...this.#senders.values()].map((sender) => ({ sender, isConfirmed: sender.queue.mark() }))
-    return this.when$(() =>
-      marks.every(
-        ({ sender, isConfirmed }) => isConfirmed() || sender.isSuspended || sender.endpoint?.isAlive === false,
-      ),
-    )
+    const marks = [...this.#senders.values()].map((sender) => [sender, sender.queue.mark()] as const)
+    const isAway = ({ isSuspended, endpoint }: Outgoing): boolean => isSuspended || endpoint?.isAlive === false
+    return this.when$(() => marks.every(([sender, isConfirmed]) => isConfirmed() || isAway(sender)))
   }
 
   /** The total limit spares queues below an equal share of it, so that failed peers cannot block healthy ones. */
@@ -90,13 +84,8 @@ export class Outbox {
     const [encoded, maxBytes] = [encode(content, binaries), this.context.maxPayloadBytes]
     if (encoded.bytes > maxBytes)
       throw new ValueError(`cannot send ${encoded.bytes} bytes: "maxPayloadBytes" is ${maxBytes}`)
-    return {
-      encoded,
-      kind: content[0],
-      topic: content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined,
-      isToMany,
-      holders: 0,
-    }
+    const topic = content[0] === 'message' || content[0] === 'broadcast' ? content[1] : undefined
+    return { encoded, kind: content[0], topic, isToMany, holders: 0 }
   }
 
   /** Queues a message for each peer, or reports its loss. A paced message may exceed the limits, because its sender then waits. */
@@ -108,14 +97,14 @@ export class Outbox {
         losses.lost(peer, parcel, this.#isClosed ? closed : gone)
         continue
       }
-      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.#broadcasts)
+      if (parcel.kind === 'broadcast' && peer !== gossip.name) sender.queue.catchUp(this.broadcasts)
       if (sender.isSuspended || (!isPaced && this.isFull(peer))) {
         sender.queue.count(parcel)
         losses.lost(peer, parcel, sender.isSuspended ? failed : full)
       } else sender.queue.add(parcel)
       this.#unflushed.add(sender)
     }
-    if (parcel.kind === 'broadcast') this.#broadcasts += 1
+    if (parcel.kind === 'broadcast') this.broadcasts += 1
     this.#flushSoon()
   }
 
@@ -133,16 +122,8 @@ export class Outbox {
 
   /** The sender for a peer, unless the peer is gone. From now on, the outbox reports the events of this peer. */
   open(peer: PeerName): Outgoing | undefined {
-    return this.#senders.get(peer) ?? this.#create(peer)
-  }
-
-  close(): void {
-    this.#isClosed = true
-    for (const sender of this.#senders.values())
-      this.#end(sender, sender.endpoint?.isAlive === false ? abandoned : closed)
-  }
-
-  #create(peer: PeerName): Outgoing | undefined {
+    const known = this.#senders.get(peer)
+    if (known !== undefined) return known
     const { directory } = this.context
     const endpoint = directory.find(peer)
     if (this.#isClosed || (endpoint === undefined && directory.isDown(peer))) return undefined
@@ -156,6 +137,12 @@ export class Outbox {
     return sender
   }
 
+  close(): void {
+    this.#isClosed = true
+    for (const sender of this.#senders.values())
+      this.#end(sender, sender.endpoint?.isAlive === false ? abandoned : closed)
+  }
+
   #follow(peer: PeerName): void {
     const endpoint = this.context.directory.find(peer)
     const known = this.#senders.get(peer)
@@ -167,7 +154,7 @@ export class Outbox {
       this.#shrunk.next()
     } else if (known !== undefined && this.context.directory.isDown(peer)) this.#end(known, gone)
     // A peer learns at once of the broadcasts that it was not sent, because no further message may follow.
-    if (endpoint?.isAlive === true && this.#broadcasts > 0) this.open(peer)?.queue.catchUp(this.#broadcasts)
+    if (endpoint?.isAlive === true && this.broadcasts > 0) this.open(peer)?.queue.catchUp(this.broadcasts)
     this.#senders.get(peer)?.flush()
   }
 

@@ -206,8 +206,6 @@ const isSameRoute = (a: Endpoint | undefined, b: Endpoint | undefined): boolean 
 /** Counts one tick without a confirmation. */
 const hasStalled = (connection: Connection): boolean => {
   connection.silentMs += tickMs
-  return (
-    connection.silentMs >
-    Math.min(maxStallTimeoutMs, stallTimeoutMs + connection.longestFrameBytes / slowLinkBytesPerMs)
-  )
+  const transferMs = connection.longestFrameBytes / slowLinkBytesPerMs
+  return connection.silentMs > Math.min(maxStallTimeoutMs, stallTimeoutMs + transferMs)
 }
