@@ -59,7 +59,7 @@ export class History {
   fault: Fault | undefined
   /** When the applications stopped acting. */
   quietMs = Infinity
-  readonly violations: Timed<Violation>[] = []
+  readonly violations: Violation[] = []
   readonly counts = new Map<string, number>()
   readonly lines: Timed<{ readonly text: string; readonly isDetail: boolean }>[] = []
 
@@ -85,7 +85,7 @@ export class History {
 
   /** Reports a broken promise. */
   violate(rule: string, detail: string): void {
-    this.violations.push({ atMs: this.nowMs, rule, detail })
+    this.violations.push({ rule, detail })
   }
 
   /** Counts something for the summary of a campaign, which thereby shows that the checks had something to check. */

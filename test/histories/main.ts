@@ -1,6 +1,6 @@
 // npm run histories: see docs/internals/how-the-library-is-tested.md.
 import { parseFlags } from './flags.js'
-import { describeHistory } from './report.js'
+import { brokenRules, describeHistory, describePlan } from './report.js'
 import { runHistory } from './run.js'
 import { together, type Workload } from './workload.js'
 import { workloads } from './workloads/index.js'
@@ -12,28 +12,21 @@ const showProgress = (text: string): void => {
   if (process.stderr.isTTY) process.stderr.write(`\r\x1b[K${text}`)
 }
 
-/** Prints the first failing history in full, and for each broken rule its seeds. */
+/** Prints the first failing history in full, and one line for each further one. */
 const runCampaign = async (workload: Workload): Promise<void> => {
   const counts = new Map<string, number>()
-  const seedsByRule = new Map<string, string[]>()
   let failed = 0
   for (let seed = from; seed < from + seeds; seed++) {
     showProgress(`${workload.name}: seed ${seed}, ${seed - from} of ${seeds} done, ${failed} failed`)
     const history = await runHistory(workload, seed)
     showProgress('')
-    const rules = new Set(history.violations.map(({ rule }) => rule))
-    if (verbose || (rules.size > 0 && failed === 0)) console.log(`${describeHistory(workload, history, verbose)}\n`)
-    if (rules.size > 0) failed += 1
-    for (const rule of rules)
-      seedsByRule.set(rule, [
-        ...(seedsByRule.get(rule) ?? []),
-        `${seed} (${history.plan.fault.kind}, ${history.plan.latencyMs} ms)`,
-      ])
+    const rules = brokenRules(history)
+    if (verbose || (rules.length > 0 && failed === 0)) console.log(`${describeHistory(workload, history, verbose)}\n`)
+    else if (rules.length > 0) console.log(`${describePlan(workload, history.plan)}; broken: ${rules.join('; ')}`)
+    if (rules.length > 0) failed += 1
     for (const [what, count] of history.counts) counts.set(what, (counts.get(what) ?? 0) + count)
   }
   console.log(`${workload.name}: ${failed} of ${seeds} histories failed`)
-  for (const [rule, all] of seedsByRule)
-    console.log(`  broken in ${all.length}: ${rule}; seeds ${all.slice(0, 12).join(', ')}`)
   for (const what of [...counts.keys()].sort()) console.log(`${String(counts.get(what)).padStart(10)} ${what}`)
   if (failed > 0) process.exitCode = 1
 }

@@ -1,4 +1,5 @@
 import type { History } from './history.js'
+import type { Plan } from './plan.js'
 import type { Workload } from './workload.js'
 
 const shownForEachRule = 3
@@ -6,20 +7,31 @@ const shownForEachRule = 3
 /** Formats a time of the simulation. */
 export const seconds = (ms: number): string => `${(ms / 1000).toFixed(3)} s`
 
+export const brokenRules = ({ violations }: History): string[] => [...new Set(violations.map(({ rule }) => rule))]
+
+export const describePlan = ({ name }: Workload, plan: Plan): string =>
+  [
+    `${name}, seed ${plan.seed}: ${plan.size} processes`,
+    `deploy ${plan.deploy}`,
+    `links of ${plan.latencyMs} ms`,
+    ...(plan.isEncrypted ? ['encrypted'] : []),
+    ...(plan.delaysReady ? ['with delayReady'] : []),
+    `fault: ${plan.fault.kind}`,
+  ].join(', ')
+
 /** A history in words: its plan, what happened, the broken promises, and the command that repeats it. */
-export const describeHistory = ({ name }: Workload, history: History, isVerbose = false): string => {
+export const describeHistory = (workload: Workload, history: History, isVerbose = false): string => {
   const { plan, lines, violations } = history
-  const { seed, size, deploy, latencyMs, isEncrypted, delaysReady, fault } = plan
-  const brokenRules = [...new Set(violations.map(({ rule }) => rule))].flatMap((rule) => {
+  const describeRule = (rule: string): string[] => {
     const details = violations.filter((violation) => violation.rule === rule).map(({ detail }) => `    ${detail}`)
     return [`  broken: ${rule} (${details.length})`, ...details.slice(0, isVerbose ? Infinity : shownForEachRule)]
-  })
+  }
   return [
-    `${name}, seed ${seed}: ${size} processes, deploy ${deploy}, links of ${latencyMs} ms${isEncrypted ? ', encrypted' : ''}${delaysReady ? ', with delayReady' : ''}, fault: ${fault.kind}`,
+    describePlan(workload, plan),
     ...lines
       .filter(({ isDetail }) => isVerbose || !isDetail)
       .map(({ atMs, text }) => `${seconds(atMs).padStart(11)}  ${text}`),
-    ...brokenRules,
-    `  repeat: npm run histories -- --workload ${name} --from ${seed} --seeds 1 --verbose`,
+    ...brokenRules(history).flatMap(describeRule),
+    `  repeat: npm run histories -- --workload ${workload.name} --from ${plan.seed} --seeds 1 --verbose`,
   ].join('\n')
 }
