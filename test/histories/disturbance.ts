@@ -1,7 +1,7 @@
 import type { History, Process } from './history.js'
 
 /** The time in which the library must find another way after a link is cut. It promises 10 s for links of up to 80 ms. */
-const relayWithinMs = (latencyMs: number): number => (latencyMs <= 80 ? 10_000 : 25_000)
+export const relayWithinMs = (latencyMs: number): number => (latencyMs <= 80 ? 10_000 : 25_000)
 
 /** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
 const recoveryMs = 10_000

@@ -1,22 +1,22 @@
-import { faultKinds } from './plan.js'
+import { drawPlan, faultKinds } from './plan.js'
 import { describeHistory } from './report.js'
 import { runHistory } from './run.js'
+import { together } from './workload.js'
 import { workloads } from './workloads/index.js'
 
-/** Each fault twice. `npm run histories` runs more. */
-const seeds = Array.from({ length: 2 * faultKinds.length }, (_, i) => i + 1)
+const all = together(workloads)
 
-describe.each(workloads)('the workload $name', (workload) => {
-  it('keeps its promises through a deploy with each fault', async () => {
-    for (const seed of seeds) {
-      const history = await runHistory(workload, seed)
-      if (history.violations.length > 0) throw new Error(describeHistory(workload, history))
-      expect(history.counts.size).toBeGreaterThan(0)
-    }
-  })
+// `npm run histories` runs more seeds, and each workload alone.
+test.each(faultKinds.map((_, i) => drawPlan(i + 1)))(
+  'all entry points keep their promises through a deploy with the fault "$fault.kind"',
+  async ({ seed }) => {
+    const history = await runHistory(all, seed)
+    expect(history.violations.length === 0 ? '' : describeHistory(all, history)).toBe('')
+    expect([...history.counts.keys()]).toEqual(expect.arrayContaining(['broadcasts received', 'scheduled runs']))
+  },
+)
 
-  it('repeats a history exactly', async () => {
-    const describeRun = async () => describeHistory(workload, await runHistory(workload, 4), true)
-    expect(await describeRun()).toBe(await describeRun())
-  })
+test('a seed always gives the same history', async () => {
+  const describeRun = async () => describeHistory(all, await runHistory(all, 3), true)
+  expect(await describeRun()).toBe(await describeRun())
 })
