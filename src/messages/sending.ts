@@ -1,5 +1,6 @@
 import { AsyncSubject, firstValueFrom, type Observable, of, type Subscription, switchMap } from 'rxjs'
 import type { PeerName } from '../index.js'
+import { show } from '../lib/show.js'
 import type { MessagesContext } from './context.js'
 import { closed, full, type Outbox } from './delivery/outbox.js'
 import type { Cause } from './delivery/losses.js'
@@ -25,6 +26,7 @@ export class Sending {
   readonly #statuses: Subscription
   #earlyBytes = 0
   #state: 'waiting' | 'open' | 'closed' = 'waiting'
+  #hasDiscarded = false
   #published: number | null = 0
 
   constructor(
@@ -47,7 +49,7 @@ export class Sending {
     const parcel = this.outbox.pack([kind, topic, body], binaries, typeof target !== 'string')
     const post: Post = { target, parcel, includeSelf, isPaced }
     if (this.#state === 'open') return this.#queue(post)
-    if (this.#state === 'closed') return this.#lose(post, closed)
+    if (this.#state === 'closed') return this.#discard(topic)
     if (!isPaced && this.#earlyBytes >= this.context.maxUnconfirmedBytes) return this.#lose(post, full)
     this.#earlyBytes += parcel.encoded.bytes
     this.#early.push(post)
@@ -89,6 +91,14 @@ export class Sending {
   #lose(post: Post, cause: Cause): void {
     for (const peer of this.#peersOf(post.target)) this.context.losses.lost(peer, post.parcel, cause)
     this.outbox.sendMessage([], post.parcel, false)
+  }
+
+  /** As a write to a stopped node, this does not throw: timers of the application often outlive the messages. */
+  #discard(topic: string): void {
+    if (this.#hasDiscarded) return
+    this.#hasDiscarded = true
+    const message = `a message about ${show(topic)} was sent after the messages had closed: it and all later ones are discarded`
+    this.context.report({ kind: 'stopped', message })
   }
 
   /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */

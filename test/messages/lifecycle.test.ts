@@ -171,6 +171,14 @@ describe('closing', () => {
     expect([b.received, a.lost, outcomeOf(a.peers$)]).toEqual([[1], [], [new Set([c.name])]])
   })
 
+  test('the first message after close is reported', async () => {
+    const { cluster, a } = startThree()
+    const diagnostics = outcomeOf(cluster.gossip('a').diagnostics$)
+    await a.close()
+    for (const value of [1, 2]) a.broadcast('x', value)
+    expect(diagnostics).toMatchObject([{ kind: 'stopped' }])
+  })
+
   test('after close, streams are complete, requests fail, and new messages can be created', async () => {
     const { cluster, a, b } = startThree()
     expect(() => attach(cluster, 'a')).toThrow(LifecycleError)
