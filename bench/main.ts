@@ -47,6 +47,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     page: 'docs/guides/presence.md',
     load: () => import('./presence/main.js'),
   },
+  'shared-map': {
+    description: 'confirmed writes, the start of a node, and the end of the writer of a large map',
+    page: 'docs/guides/shared-map.md',
+    needsBuild: true,
+    load: () => import('./shared-map/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/guides/security.md',
@@ -121,7 +127,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale or --shared-map',
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes of --scale, such as 10,100', (list) =>
@@ -160,7 +166,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     console.error('building the package')
     execFileSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (baseline !== undefined && !names.includes('scale')) {
+  if (baseline !== undefined && !names.includes('scale') && !names.includes('shared-map')) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }

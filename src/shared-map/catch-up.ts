@@ -31,7 +31,7 @@ import type { AnyGossip } from './types.js'
 const tickMs = 1000
 /** A longer time between two ticks is a pause. Peers report a node as failed only after a longer one. */
 const pauseMs = 2500
-const parallelExchanges = 16
+const parallelExchanges = 4
 
 /**
  * Decides when this node compares its copy with other holders. It is current when every live holder has answered since the start, since
@@ -111,20 +111,20 @@ export class CatchUp {
     const compareAll$ = holders
       .askAll$((holder) => exchange.compare$(holder, true), answered)
       .pipe(tap((hasCopy) => (hasMetCopy ||= hasCopy)))
-    const syncAll$ = (synced: ReadonlySet<string>): Observable<unknown> =>
+    const meetAll$ = (met: ReadonlySet<string>): Observable<unknown> =>
       defer(() => {
         const others = [...gossip.peers.values()]
-          .filter(({ name, status }) => status === 'alive' && !synced.has(name))
+          .filter(({ name, status }) => status === 'alive' && !met.has(name))
           .map(({ name }) => name)
         if (others.length === 0) return EMPTY
-        const syncs$ = from(others).pipe(
+        const exchanges$ = from(others).pipe(
           mergeMap((peer) => (holders.live.has(peer) ? EMPTY : space.exchange$(peer)), parallelExchanges),
         )
-        return concat(syncs$, syncAll$(new Set([...synced, ...others])))
+        return concat(exchanges$, meetAll$(new Set([...met, ...others])))
       })
     const search$ = defer(() => {
       holders.publish()
-      return hasMetCopy ? EMPTY : concat(syncAll$(new Set()), compareAll$)
+      return hasMetCopy ? EMPTY : concat(meetAll$(new Set()), compareAll$)
     })
     return concat(compareAll$, search$).pipe(tap({ complete: () => (exchange.hasCopy = true) }), ignoreElements())
   }

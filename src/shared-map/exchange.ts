@@ -1,6 +1,7 @@
 import * as t from 'io-ts'
 import {
-  concatAll,
+  BehaviorSubject,
+  concat,
   defer,
   EMPTY,
   endWith,
@@ -9,11 +10,13 @@ import {
   ignoreElements,
   map,
   merge,
+  mergeAll,
   mergeMap,
   type MonoTypeOperatorFunction,
   Observable,
   Subject,
   subscribeOn,
+  takeWhile,
   tap,
 } from 'rxjs'
 import type { Namespace, PeerName } from '../index.js'
@@ -25,6 +28,8 @@ import type { AnyGossip } from './types.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
+/** A node pulls from this many holders at a time. An entry may come from each of them. */
+const parallelHolders = 8
 
 const hashes = t.refinement(
   t.unknown,
@@ -62,6 +67,7 @@ export class Exchange {
   /** The wall clock of a holder at its last response, minus the monotonic clock of this node. */
   readonly clockOffsetsMs = new WeakMap<Holder, number>()
   readonly messages: TypedMessages<Topics>
+  readonly #isCopying = new BehaviorSubject(false)
   readonly #turns = new Subject<Observable<never>>()
 
   /** @param merge Merges entries into the store. Returns those of the store that win over them. */
@@ -84,7 +90,7 @@ export class Exchange {
       return this.#signed(entries.length > 0 ? { entries } : {})
     })
     messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => this.#signed({}))))
-    this.#turns.pipe(concatAll()).subscribe()
+    this.#turns.pipe(mergeAll(parallelHolders)).subscribe()
   }
 
   /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
@@ -118,19 +124,26 @@ export class Exchange {
         mergeMap(({ hashes, holders: named = [], forgottenMs }) => {
           if (introduces) holders.publish()
           for (const other of named) holders.welcome(other, false)
-          const isCopy = (): boolean => forgottenMs !== undefined && !this.hasCopy
-          const differs = (bucket: number): boolean => hashes?.readInt32LE(4 * bucket) !== store.hash(bucket)
-          const complete = (): void => {
-            this.hasCopy = true
-            store.forgottenMs = Math.max(store.forgottenMs, forgottenMs ?? 0)
+          const pull = (): Observable<never> => {
+            if (forgottenMs !== undefined && !this.hasCopy) return this.#copy$(holder, forgottenMs)
+            const differing = buckets.filter(
+              (bucket) => hashes && hashes.readInt32LE(4 * bucket) !== store.hash(bucket),
+            )
+            return this.#pull$(holder, differing, (bucket) => store.hash(bucket))
           }
-          const pull = (): Observable<never> =>
-            isCopy()
-              ? this.#pull$(holder, buckets, () => null).pipe(tap({ complete }))
-              : this.#pull$(holder, hashes ? buckets.filter(differs) : [], (bucket) => store.hash(bucket))
-          return (hashes || isCopy() ? this.#inTurn$(pull) : EMPTY).pipe(endWith(forgottenMs !== undefined))
+          const isEqual = hashes === undefined && (forgottenMs === undefined || this.hasCopy)
+          return (isEqual ? EMPTY : this.#inTurn$(pull)).pipe(endWith(forgottenMs !== undefined))
         }),
       )
+  }
+
+  #copy$(holder: Holder, forgottenMs: number): Observable<never> {
+    const complete = (): void => {
+      this.hasCopy = true
+      this.store.forgottenMs = Math.max(this.store.forgottenMs, forgottenMs)
+    }
+    this.#isCopying.next(true)
+    return this.#pull$(holder, buckets, () => null).pipe(tap({ complete, finalize: () => this.#isCopying.next(false) }))
   }
 
   /** @param hashOf Spares a bucket that differed only by a write that has arrived meanwhile. */
@@ -150,13 +163,17 @@ export class Exchange {
     return merge(...starts.map((start) => pages$(all.slice(start, start + bucketsPerPull)))).pipe(ignoreElements())
   }
 
-  /** This node pulls from one holder at a time, so that no entry comes twice. */
+  /** Lets a pull wait for its turn, and for the end of a full copy, after which little is left to pull. */
   #inTurn$(pull: () => Observable<never>): Observable<never> {
+    const copied$ = this.#isCopying.pipe(
+      takeWhile(() => this.#isCopying.value),
+      ignoreElements(),
+    )
     return new Observable((subscriber) => {
       const turn$ = new Observable<never>((turn) => {
         if (subscriber.closed) turn.complete()
         else
-          defer(pull)
+          concat(copied$, defer(pull))
             .pipe(finalize(() => turn.complete()))
             .subscribe(subscriber)
       })

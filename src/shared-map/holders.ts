@@ -1,18 +1,5 @@
-import {
-  BehaviorSubject,
-  concat,
-  defer,
-  EMPTY,
-  filter,
-  merge,
-  mergeMap,
-  type Observable,
-  retry,
-  Subject,
-  takeUntil,
-  tap,
-  timer,
-} from 'rxjs'
+import { concat, defer, EMPTY, merge, mergeMap, type Observable, retry, Subject, takeUntil, tap, timer } from 'rxjs'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
 import type { AnyGossip } from './types.js'
@@ -33,32 +20,28 @@ const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
 
 /** The live peers that have the map: those whose id gossip shows, and newcomers, which count from their first request on. */
 export class Holders {
-  readonly #live = new BehaviorSubject<ReadonlyMap<PeerName, Holder>>(new Map())
-  readonly #arrivals = new Subject<Holder>()
-  readonly #newcomers = new Map<PeerName, { readonly id: number; readonly hasAsked: boolean }>()
-  #listed: ReadonlyMap<PeerName, unknown> = new Map()
-
   /** A holder that fails and recovers becomes a new object. */
+  readonly live = new Map<PeerName, Holder>()
+  /** Emits `live` now, and after each change. */
   readonly live$: Observable<ReadonlyMap<PeerName, Holder>>
+  readonly #changes = new Subject<ReadonlyMap<PeerName, Holder>>()
+  readonly #arrivals = new Subject<Holder>()
+  readonly #departures = new KeyedSubject<void>()
+  readonly #newcomers = new Map<PeerName, { readonly id: number; readonly hasAsked: boolean }>()
 
   constructor(
     readonly ownId: number,
-    gossip: AnyGossip,
+    private readonly gossip: AnyGossip,
     private readonly space: Namespace,
     private readonly closed$: Observable<unknown>,
   ) {
-    this.live$ = this.#live.pipe(takeUntil(closed$))
-    const failures$ = gossip.membership$.pipe(filter(({ kind }) => kind === 'failed' || kind === 'left'))
-    const closings$ = space.updates$.pipe(filter(({ kind }) => kind === 'deleted'))
-    const changes$ = merge(
-      merge(failures$, closings$).pipe(tap(({ peer }) => this.#newcomers.delete(peer))),
-      space.values$(idKey).pipe(tap((listed) => (this.#listed = listed))),
-    )
-    changes$.pipe(takeUntil(closed$)).subscribe(() => this.#update())
-  }
-
-  get live(): ReadonlyMap<PeerName, Holder> {
-    return this.#live.value
+    this.live$ = merge(this.#changes, [this.live]).pipe(takeUntil(closed$))
+    for (const peer of gossip.peers.keys()) this.#update(peer)
+    const events$ = merge(gossip.membership$, space.updates$).pipe(takeUntil(closed$))
+    events$.subscribe(({ kind, peer }) => {
+      if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#newcomers.delete(peer)
+      this.#update(peer)
+    })
   }
 
   /** The newcomers that have asked this node. Of two newcomers, the later one thus learns of the earlier one. */
@@ -93,9 +76,9 @@ export class Holders {
     if (id === this.ownId || (!hasAsked && this.live.has(name))) return
     const newcomer = { id, hasAsked }
     this.#newcomers.set(name, newcomer)
-    if (this.live.get(name)?.id !== id) this.#update()
+    this.#update(name)
     const end$ = timer(newcomerMs, this.space.scheduler).pipe(takeUntil(this.closed$))
-    end$.subscribe(() => this.#newcomers.get(name) === newcomer && this.#newcomers.delete(name) && this.#update())
+    end$.subscribe(() => this.#newcomers.get(name) === newcomer && this.#newcomers.delete(name) && this.#update(name))
   }
 
   /** Runs work for each present and future holder. */
@@ -123,19 +106,20 @@ export class Holders {
   /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
   #persist$<T>(holder: Holder, work: (holder: Holder) => Observable<T>): Observable<T> {
     return defer(() => work(holder)).pipe(
-      retry({ delay: (_, count) => timer(retryDelayMs(count), this.space.scheduler) }),
-      takeUntil(this.#live.pipe(filter(() => this.live.get(holder.name) !== holder))),
+      retry({ delay: (_, count) => timer(retryDelayMs(count), this.space.scheduler), resetOnSuccess: true }),
+      takeUntil(this.live.get(holder.name) === holder ? this.#departures.of$(holder.name) : [0]),
     )
   }
 
-  #update(): void {
-    const [before, live] = [this.live, new Map<PeerName, Holder>()]
-    for (const name of new Set([...this.#listed.keys(), ...this.#newcomers.keys()])) {
-      const [id, known] = [this.#newcomers.get(name)?.id ?? this.#listed.get(name), before.get(name)]
-      if (typeof id === 'number' && id !== this.ownId) live.set(name, known?.id === id ? known : { name, id })
-    }
-    const arrived = [...live.values()].filter((holder) => before.get(holder.name) !== holder)
-    if (arrived.length > 0 || live.size < before.size) this.#live.next(live)
-    for (const holder of arrived) this.#arrivals.next(holder)
+  #update(name: PeerName): void {
+    const listed = this.gossip.peers.get(name)?.status === 'alive' ? this.space.value(name, idKey) : undefined
+    const id = this.#newcomers.get(name)?.id ?? listed
+    if (id === this.live.get(name)?.id) return
+    const holder = typeof id === 'number' ? { name, id } : undefined
+    if (holder === undefined) this.live.delete(name)
+    else this.live.set(name, holder)
+    this.#departures.next(name)
+    if (holder !== undefined) this.#arrivals.next(holder)
+    this.#changes.next(this.live)
   }
 }

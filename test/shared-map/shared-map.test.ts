@@ -1,4 +1,5 @@
 import * as t from 'io-ts'
+import { interval } from 'rxjs'
 import { z } from 'zod'
 import { ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
@@ -283,6 +284,15 @@ describe('ready()', () => {
     expect([cluster.join('d', {}, options).get('x'), cluster.map('a').isReady]).toEqual([1, true])
   })
 
+  it('takes a few round trips among 12 holders whose writes keep the hashes apart', () => {
+    cluster = new MapCluster({ link: { latencyMs: 50 } })
+    const maps = Array.from({ length: 12 }, (_, i) => cluster.open(`pod-${i}`))
+    interval(20, cluster.scheduler).subscribe((i) => maps[i % 12]!.set(`key-${i}`, i))
+    cluster.advanceBy(3000)
+    const late = cluster.open('late')
+    expect(cluster.runUntil(() => late.isReady, 1800)).toBeDefined()
+  })
+
   it('waits for a silent holder, which may be the only one with a confirmed write', async () => {
     const [a] = cluster.joinAll('a', 'b', 'c')
     cluster.network.partition(['c'], ['a', 'b'])
@@ -417,7 +427,7 @@ describe('replicated()', () => {
     const [a] = cluster.joinAll('a', 'b', 'c')
     a.set('x', 1)
     cluster.advanceBy(100)
-    const { bytes } = cluster.network.traffic
-    expect([await a.replicated(), cluster.network.traffic.bytes]).toEqual([2, bytes])
+    const { sent } = cluster.gossip('a').traffic
+    expect([await a.replicated(), cluster.gossip('a').traffic.sent]).toEqual([2, sent])
   })
 })

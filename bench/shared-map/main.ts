@@ -1,0 +1,126 @@
+import { fork } from 'node:child_process'
+import { setTimeout as delay } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { inChildProcess } from '../lib/child.js'
+import {
+  kilobytes,
+  markdown,
+  median,
+  milliseconds,
+  paragraphs,
+  progress,
+  ratio,
+  type Run,
+  seconds,
+  sum,
+  whole,
+} from '../lib/report.js'
+import { cpuMs, liveHeapBytes } from '../lib/usage.js'
+import { callerOf, track } from '../messages/processes.js'
+import { encryptionKeys, fill, load, type Plan, startNode } from './library.js'
+import type { Commands } from './writer.js'
+
+const call = callerOf<Commands>()
+const nodes = 30
+const writes = 8
+
+const rows = {
+  steadyBytes: [`bytes for a confirmed write, ${nodes} nodes, a write every 2 s`, kilobytes],
+  rareBytes: ['the same with a write every 15 s, which opens new connections', kilobytes],
+  readyMs: ['time until `ready()` with the large map, round trips of 80 ms', seconds],
+  stallMs: ['longest stall of a node when the writer of the large map is killed', milliseconds],
+  heapBytes: ['heap for an entry of the large map', (bytes: number) => `${whole(bytes)} B`],
+} as const
+type Figures = Record<keyof typeof rows, number>
+
+/** The costs of a shared map. With `--baseline`, beside those of another checkout. */
+export const run: Run = async ({ quick, runs, baseline }) => {
+  const [entries, samples] = quick ? [2000, 1] : [100_000, 3 * runs]
+  const results = new Map(
+    (baseline === undefined ? ['.'] : ['.', baseline]).map((checkout) => [checkout, [] as Figures[]]),
+  )
+  for (let seed = 1; seed <= samples; seed++) {
+    for (const [checkout, figures] of results) {
+      const plan = { checkout, entries, seed }
+      const simulated = await inChildProcess(import.meta.url, measureSimulated, plan)
+      figures.push({ ...simulated, ...(await inChildProcess(import.meta.url, measureSurvivor, plan)) })
+      progress(`${checkout}: ${JSON.stringify(figures.at(-1))}`)
+    }
+  }
+  const table = Object.entries(rows).map(([name, [title, show]]) => {
+    const [ours = NaN, theirs] = [...results.values()].map((all) =>
+      median(all.map((figures) => figures[name as keyof Figures])),
+    )
+    return [title, show(ours), ...(theirs === undefined ? [] : [show(theirs), ratio(ours / theirs)])]
+  })
+  return paragraphs(
+    `The large map has ${entries.toLocaleString('en')} entries, each an object with three properties. The first three rows are simulated, and the others use two processes. All nodes encrypt.`,
+    markdown(['', `median of ${samples}`, ...(baseline === undefined ? [] : [baseline, 'ratio'])], table),
+  )
+}
+
+export const measureSimulated = async (plan: Plan) => {
+  const { SimulatedCluster, createSharedMap } = load(plan)
+  const { seed } = plan
+
+  /** What all nodes send in a time with these writes, less what they send in such a time without any. */
+  const bytesOfWrite = async (intervalMs: number): Promise<number> => {
+    const cluster = new SimulatedCluster({ seed, options: { encryptionKeys } })
+    const gossips = cluster.startMany(Array.from({ length: nodes }, (_, i) => `pod-${i}`))
+    const [map] = gossips.map((gossip) => createSharedMap(gossip, 'flags'))
+    const sentBytes = (): number => sum(gossips.map(({ traffic }) => traffic.sent.bytes))
+    const bytesOf = async (step: () => void): Promise<number> => {
+      const before = sentBytes()
+      for (let i = 0; i < writes; i++) {
+        step()
+        await cluster.advanceByAsync(intervalMs)
+      }
+      return sentBytes() - before
+    }
+    let confirmations = 0
+    await cluster.advanceByAsync(30_000)
+    const idle = await bytesOf(() => undefined)
+    const write = (): void => {
+      map!.set('beta', confirmations)
+      void map!.replicated().then((peers) => (confirmations += peers))
+    }
+    write()
+    await cluster.advanceByAsync(intervalMs)
+    const busy = await bytesOf(write)
+    if (confirmations !== (writes + 1) * (nodes - 1)) throw new Error(`only ${confirmations} confirmations`)
+    return (busy - idle) / writes
+  }
+
+  const cluster = new SimulatedCluster({ seed, link: { latencyMs: 40 }, options: { encryptionKeys } })
+  fill(createSharedMap(cluster.start('writer'), 'plans'), plan)
+  await cluster.advanceByAsync(5000)
+  const copy = createSharedMap(cluster.start('new'), 'plans')
+  const readyMs = (await cluster.runUntilAsync(() => copy.isReady, 120_000, 10)) ?? Infinity
+  if (copy.entries().size !== plan.entries) throw new Error('the map is ready without its entries')
+  return { readyMs, steadyBytes: await bytesOfWrite(2000), rareBytes: await bytesOfWrite(15_000) }
+}
+
+/** This process gets the entries of a writer, and outlives it. */
+export const measureSurvivor = async (plan: Plan) => {
+  const writer = track(fork(fileURLToPath(new URL('writer.js', import.meta.url))))
+  const name = await call(writer, 'start', plan)
+  const { gossip, open } = await startNode(plan, [name])
+  const [map, emptyBytes] = [open(), liveHeapBytes()]
+  await call(writer, 'write', plan)
+  while (map.entries().size < plan.entries) await delay(500)
+  await delay(2000)
+  const heapBytes = (liveHeapBytes() - emptyBytes) / plan.entries
+
+  writer.kill('SIGKILL')
+  let stallMs = 0
+  for (let calmTicks = 0; calmTicks < 300;) {
+    const [wallBefore, cpuBefore] = [performance.now(), cpuMs()]
+    await delay(5)
+    // The shorter of the two, so that other processes of the machine do not count.
+    const ms = Math.min(performance.now() - wallBefore, cpuMs() - cpuBefore)
+    stallMs = Math.max(stallMs, ms)
+    calmTicks = ms > 20 || gossip.peers.get(name)?.status === 'alive' ? 0 : calmTicks + 1
+  }
+  if (map.entries().size !== plan.entries) throw new Error('the survivor has lost entries')
+  return { stallMs, heapBytes }
+}

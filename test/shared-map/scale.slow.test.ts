@@ -1,0 +1,30 @@
+import { contentOf, MapCluster } from './support.js'
+
+/** Each node connects to all others at its start, so 300 nodes take minutes and gigabytes in one process. */
+const count = Number(process.env['NODES'] ?? 40)
+
+test(`${count} holders start together, keep few connections at rest, and spread a write that one of them got`, async () => {
+  const cluster = new MapCluster()
+  const names = Array.from({ length: count }, (_, i) => `pod-${i}`)
+  const maps = names.map((name) => cluster.open(name, {}, { seeds: ['pod-0'] }))
+  cluster.until(() => maps.every(({ isReady }) => isReady))
+  cluster.advanceBy(15_000)
+
+  const dials = names.map((name) =>
+    jest.spyOn(cluster.network.transportAt(cluster.gossip(name).address)!.connections!, 'dial$'),
+  )
+  cluster.advanceBy(15_000)
+  expect(dials.flatMap(({ mock }) => mock.calls)).toEqual([])
+  maps[1]!.set('confirmed', 1)
+  expect(await cluster.settle(maps[1]!.replicated())).toBe(count - 1)
+  // Only the connections to two partners, and to the two nodes whose partner the writer is, were still open.
+  expect(dials[1]!.mock.calls.length).toBeGreaterThanOrEqual(count - 1 - 4)
+
+  for (const name of names.slice(3)) cluster.network.cut('pod-1', name)
+  maps[1]!.set('missed', 1)
+  cluster.advanceBy(50)
+  cluster.crash('pod-1')
+  expect(maps.filter((map) => map.get('missed') === 1)).toHaveLength(3)
+  expect(cluster.runUntil(() => maps.every((map) => map.get('missed') === 1), 20_000)).toBeDefined()
+  expect(contentOf(cluster.join('new', {}, { seeds: ['pod-0'] }))).toEqual({ confirmed: 1, missed: 1 })
+})
