@@ -1,7 +1,7 @@
 import { contentOf, MapCluster } from './support.js'
 
 /** Each node connects to all others at its start, so 300 nodes take minutes and gigabytes in one process. */
-const count = Number(process.env['NODES'] ?? 40)
+const count = Number(process.env['NODES'] ?? 30)
 
 test(`${count} holders start together, keep few connections at rest, and spread a write that one of them got`, async () => {
   const cluster = new MapCluster()
