@@ -22,11 +22,11 @@ import type { Commands } from './writer.js'
 
 const call = callerOf<Commands>()
 const nodes = 30
-const writes = 8
+const writes = 4
 
 const rows = {
   steadyBytes: [`bytes for a confirmed write, ${nodes} nodes, a write every 2 s`, kilobytes],
-  rareBytes: ['the same with a write every 15 s, which opens new connections', kilobytes],
+  rareBytes: ['the same with a write every 12 s, which opens new connections', kilobytes],
   readyMs: ['time until `ready()` with the large map, round trips of 80 ms', seconds],
   stallMs: ['longest stall of a node when the writer of the large map is killed', milliseconds],
   heapBytes: ['heap for an entry of the large map', (bytes: number) => `${whole(bytes)} B`],
@@ -78,7 +78,7 @@ export const measureSimulated = async (plan: Plan) => {
       return sentBytes() - before
     }
     let confirmations = 0
-    await cluster.advanceByAsync(30_000)
+    await cluster.advanceByAsync(15_000)
     const idle = await bytesOf(() => undefined)
     const write = (): void => {
       map!.set('beta', confirmations)
@@ -97,7 +97,7 @@ export const measureSimulated = async (plan: Plan) => {
   const copy = createSharedMap(cluster.start('new'), 'plans')
   const readyMs = (await cluster.runUntilAsync(() => copy.isReady, 120_000, 10)) ?? Infinity
   if (copy.entries().size !== plan.entries) throw new Error('the map is ready without its entries')
-  return { readyMs, steadyBytes: await bytesOfWrite(2000), rareBytes: await bytesOfWrite(15_000) }
+  return { readyMs, steadyBytes: await bytesOfWrite(2000), rareBytes: await bytesOfWrite(12_000) }
 }
 
 /** This process gets the entries of a writer, and outlives it. */

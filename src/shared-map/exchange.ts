@@ -10,12 +10,9 @@ import {
   ignoreElements,
   map,
   merge,
-  mergeAll,
   mergeMap,
   type MonoTypeOperatorFunction,
-  Observable,
-  Subject,
-  subscribeOn,
+  type Observable,
   takeWhile,
   tap,
 } from 'rxjs'
@@ -28,8 +25,6 @@ import type { AnyGossip } from './types.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
-/** A node pulls from this many holders at a time. An entry may come from each of them. */
-const parallelHolders = 8
 
 const hashes = t.refinement(
   t.unknown,
@@ -67,8 +62,8 @@ export class Exchange {
   /** The wall clock of a holder at its last response, minus the monotonic clock of this node. */
   readonly clockOffsetsMs = new WeakMap<Holder, number>()
   readonly messages: TypedMessages<Topics>
-  readonly #isCopying = new BehaviorSubject(false)
-  readonly #turns = new Subject<Observable<never>>()
+  /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
+  readonly #hasLargePull = new BehaviorSubject(false)
 
   /** @param merge Merges entries into the store. Returns those of the store that win over them. */
   constructor(
@@ -90,7 +85,6 @@ export class Exchange {
       return this.#signed(entries.length > 0 ? { entries } : {})
     })
     messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => this.#signed({}))))
-    this.#turns.pipe(mergeAll(parallelHolders)).subscribe()
   }
 
   /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
@@ -117,37 +111,31 @@ export class Exchange {
   /** Emits when this node has all that the holder had at its response. After an introduction, `true` means a holder with a full copy. */
   compare$(holder: Holder, introduces = false): Observable<boolean> {
     const { messages, store, holders } = this
-    return messages
-      .request(holder.name, 'compare', { root: store.root, ...(introduces && { id: holders.ownId }) })
-      .pipe(
-        this.#from(holder),
-        mergeMap(({ hashes, holders: named = [], forgottenMs }) => {
-          if (introduces) holders.publish()
-          for (const other of named) holders.welcome(other, false)
-          const pull = (): Observable<never> => {
-            if (forgottenMs !== undefined && !this.hasCopy) return this.#copy$(holder, forgottenMs)
-            const differing = buckets.filter(
-              (bucket) => hashes && hashes.readInt32LE(4 * bucket) !== store.hash(bucket),
-            )
-            return this.#pull$(holder, differing, (bucket) => store.hash(bucket))
-          }
-          const isEqual = hashes === undefined && (forgottenMs === undefined || this.hasCopy)
-          return (isEqual ? EMPTY : this.#inTurn$(pull)).pipe(endWith(forgottenMs !== undefined))
-        }),
-      )
+    const request = { root: store.root, ...(introduces && { id: holders.ownId }) }
+    const turn$ = this.#hasLargePull.pipe(takeWhile(() => this.#hasLargePull.value))
+    return messages.request(holder.name, 'compare', request).pipe(
+      this.#from(holder),
+      mergeMap((response) => {
+        if (introduces) holders.publish()
+        for (const other of response.holders ?? []) holders.welcome(other, false)
+        const pull$ = defer(() => this.#pullMissing$(holder, response))
+        return concat(turn$, pull$).pipe(ignoreElements(), endWith(response.forgottenMs !== undefined))
+      }),
+    )
   }
 
-  #copy$(holder: Holder, forgottenMs: number): Observable<never> {
-    const complete = (): void => {
-      this.hasCopy = true
-      this.store.forgottenMs = Math.max(this.store.forgottenMs, forgottenMs)
+  #pullMissing$(holder: Holder, { hashes, forgottenMs }: Topics['compare']['response']): Observable<unknown> {
+    const { store } = this
+    if (forgottenMs === undefined || this.hasCopy) {
+      const differing = hashes && buckets.filter((bucket) => hashes.readInt32LE(4 * bucket) !== store.hash(bucket))
+      return this.#pull$(holder, differing ?? [], (bucket) => store.hash(bucket))
     }
-    this.#isCopying.next(true)
-    return this.#pull$(holder, buckets, () => null).pipe(tap({ complete, finalize: () => this.#isCopying.next(false) }))
+    store.forgottenMs = Math.max(store.forgottenMs, forgottenMs)
+    return this.#pull$(holder, buckets, () => null).pipe(tap({ complete: () => (this.hasCopy = true) }))
   }
 
   /** @param hashOf Spares a bucket that differed only by a write that has arrived meanwhile. */
-  #pull$(holder: Holder, all: readonly number[], hashOf: (bucket: number) => number | null): Observable<never> {
+  #pull$(holder: Holder, all: readonly number[], hashOf: (bucket: number) => number | null): Observable<unknown> {
     const page$ = (part: readonly number[], from: string) =>
       this.messages
         .request(holder.name, 'pull', {
@@ -160,25 +148,10 @@ export class Exchange {
         expand(({ next }) => (next === undefined ? EMPTY : page$(part.slice(part.indexOf(bucketOf(next))), next))),
       )
     const starts = [...all.keys()].filter((index) => index % bucketsPerPull === 0)
-    return merge(...starts.map((start) => pages$(all.slice(start, start + bucketsPerPull)))).pipe(ignoreElements())
-  }
-
-  /** Lets a pull wait for its turn, and for the end of a full copy, after which little is left to pull. */
-  #inTurn$(pull: () => Observable<never>): Observable<never> {
-    const copied$ = this.#isCopying.pipe(
-      takeWhile(() => this.#isCopying.value),
-      ignoreElements(),
-    )
-    return new Observable((subscriber) => {
-      const turn$ = new Observable<never>((turn) => {
-        if (subscriber.closed) turn.complete()
-        else
-          concat(copied$, defer(pull))
-            .pipe(finalize(() => turn.complete()))
-            .subscribe(subscriber)
-      })
-      this.#turns.next(turn$.pipe(subscribeOn(this.space.scheduler)))
-    })
+    const pulls$ = merge(...starts.map((start) => pages$(all.slice(start, start + bucketsPerPull))))
+    if (starts.length <= 1) return pulls$
+    this.#hasLargePull.next(true)
+    return pulls$.pipe(finalize(() => this.#hasLargePull.next(false)))
   }
 
   #signed<R>(content: R): R & t.TypeOf<typeof signature> {
