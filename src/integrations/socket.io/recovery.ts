@@ -7,7 +7,7 @@
  * 2. The old server syncs, so it has read at least as far. It sends the session with its events, and its own positions.
  * 3. The new server syncs, so it has read at least as far again. It drops the collected events up to the old server's positions.
  */
-import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, type Observable, timeout } from 'rxjs'
+import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, type Observable, Subject, timeout } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
@@ -42,6 +42,7 @@ export class Recovery {
   readonly #handOver$: (peer: PeerName, offers: readonly Offer[]) => Observable<boolean>
   /** The latest claim for each session that is being restored. */
   readonly #claims = new Map<string, Claim>()
+  readonly #given = new Subject<void>()
 
   constructor(
     private readonly servers: Servers,
@@ -87,7 +88,7 @@ export class Recovery {
     await Promise.all(sessions.all.flatMap(({ arrival }) => arrival ?? []))
     const isDraining = (peer: PeerName): number => Number(servers.gossip.peers.get(peer)?.isDraining === true)
     for (const peer of servers.live.toSorted((a, b) => isDraining(a) - isDraining(b))) await this.#handAllTo(peer)
-    await servers.sync() // delivers the sessions that other servers have taken meanwhile
+    await servers.sync() // delivers the last sessions
   }
 
   /** The session, if it is on this server. The client may return before this server has noticed that it was gone. */
@@ -120,6 +121,7 @@ export class Recovery {
     await Promise.all(offers.flatMap(({ pid }) => sessions.get(pid)?.arrival ?? []))
     if (servers.isLeaving) return false
     const wanted = offers.filter(({ pid }) => sessions.get(pid) === undefined)
+    if (wanted.length === 0) return true
     const arriving = wanted.map(({ pid, sid, namespace, rooms }) => sessions.add(pid, sid, namespace, rooms))
     const arrival = this.#receive(peer, wanted).then((received) => {
       for (const session of arriving) {
@@ -185,6 +187,7 @@ export class Recovery {
       }
       yield ['session', pid, { data: asJson(data), offset, lifetimeMs }, expiresMs - servers.nowMs, own]
     }
+    this.#given.next()
   }
 
   /** Goes on for as long as the other server takes sessions. */
@@ -193,7 +196,8 @@ export class Recovery {
     while (remaining.length > 0) {
       const batch = remaining.splice(0, sessionsPerHandover).filter((session) => this.sessions.has(session))
       if (batch.length === 0) continue
-      await firstValueFrom(this.#handOver$(peer, batch.map(offerOf))).catch(() => undefined)
+      const given$ = this.#given.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
+      await firstValueFrom(merge(given$, this.#handOver$(peer, batch.map(offerOf)))).catch(() => undefined)
       if (batch.every((session) => this.sessions.has(session))) return
     }
   }
