@@ -1,4 +1,3 @@
-import { firstValueFrom } from 'rxjs'
 import {
   Adapter,
   type BroadcastFlags,
@@ -154,11 +153,14 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   // Operations on the local sockets
 
   deliver(selection: Selection, data: Data, flags: BroadcastFlags, offset: string | undefined): void {
-    const options = this.#optionsOf(selection, flags)
     // The base class would encode the packet even if nobody gets it.
-    if (selection.rooms.length > 0 && ![...options.rooms].some((room) => this.rooms.has(room))) return
+    if (
+      selection.rooms.length > 0 &&
+      !selection.rooms.some((name) => this.rooms.has(name) || this.#longRooms.has(name))
+    )
+      return
     const hasOffset = offset !== undefined && this.#lifetimeMs !== undefined
-    super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, options)
+    super.broadcast({ type: eventType, data: hasOffset ? [...data, offset] : data }, this.#optionsOf(selection, flags))
   }
 
   ask(selection: Selection, data: Data, flags: BroadcastFlags, ack: (answer: unknown) => void): [number, () => void] {
@@ -204,7 +206,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
   /** Lets a client wait until the other servers send the packets for it here. */
   async #admit(socket: IoSocket, next: () => void): Promise<void> {
     const { servers, routes } = this.parts
-    await Promise.all([firstValueFrom(servers.started$), routes.isEnabled && socket.join(socket.id)])
+    await Promise.all([servers.started, routes.isEnabled && socket.join(socket.id)])
     // The client keeps its session id, and tries again at another server.
     if (servers.isLeaving && this.#lifetimeMs !== undefined) interrupt(socket)
     next()

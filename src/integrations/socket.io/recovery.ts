@@ -7,7 +7,19 @@
  * 2. The old server syncs, so it has read at least as far. It sends the session with its events, and its own positions.
  * 3. The new server syncs, so it has read at least as far again. It drops the collected events up to the old server's positions.
  */
-import { catchError, defer, EMPTY, filter, firstValueFrom, map, merge, type Observable, Subject, timeout } from 'rxjs'
+import {
+  catchError,
+  defer,
+  EMPTY,
+  filter,
+  firstValueFrom,
+  map,
+  merge,
+  type Observable,
+  of,
+  Subject,
+  timeout,
+} from 'rxjs'
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
@@ -65,7 +77,7 @@ export class Recovery {
   /** Brings the session of a returning client to this server. It then holds exactly the events that the client has missed. */
   async restore(claim: Claim): Promise<Session | undefined> {
     this.#claims.set(claim.pid, claim)
-    await firstValueFrom(this.servers.started$)
+    await this.servers.started
     const isComplete = await this.servers.sync()
     const isWanted = (): boolean => isComplete && this.#claims.get(claim.pid) === claim && !this.servers.isLeaving
     let session = await this.#claim(claim)
@@ -116,7 +128,7 @@ export class Recovery {
   /** Takes sessions from another server, unless they have gone elsewhere. Resolves to `false` if a server is unaccounted for. */
   async #move(peer: PeerName, offers: readonly Offer[]): Promise<boolean> {
     const { servers, sessions } = this
-    await firstValueFrom(servers.started$)
+    await servers.started
     // A server that leaves must also wait for the sessions that this one is taking already.
     await Promise.all(offers.flatMap(({ pid }) => sessions.get(pid)?.arrival ?? []))
     if (servers.isLeaving) return false
@@ -197,7 +209,8 @@ export class Recovery {
       const batch = remaining.splice(0, sessionsPerHandover).filter((session) => this.sessions.has(session))
       if (batch.length === 0) continue
       const given$ = this.#given.pipe(filter(() => !batch.some((session) => this.sessions.has(session))))
-      await firstValueFrom(merge(given$, this.#handOver$(peer, batch.map(offerOf)))).catch(() => undefined)
+      const done$ = this.#handOver$(peer, batch.map(offerOf)).pipe(catchError(() => of(false)))
+      await firstValueFrom(merge(given$, done$), { defaultValue: undefined })
       if (batch.every((session) => this.sessions.has(session))) return
     }
   }

@@ -30,8 +30,10 @@ export class Servers {
   /** Emits when the messages have closed. */
   readonly closed$: Observable<unknown>
 
-  /** Emits when the start is over, also to later subscribers. */
   readonly #started = new AsyncSubject<true>()
+  /** Emits once, as soon as this server has started. Usually that is at once. Subscribers run in their order. */
+  readonly started$ = this.#started.asObservable()
+  readonly started = firstValueFrom(this.#started, { defaultValue: true })
   readonly #sync$: (peer: PeerName, report: Report) => Observable<SyncResponse>
   #isStarting = true
   #nextSync: Promise<boolean> | undefined
@@ -63,11 +65,6 @@ export class Servers {
 
   get nowMs(): number {
     return this.keys.clock().monotonicMs
-  }
-
-  /** Emits once, as soon as this server has started. Usually that is at once. Subscribers run in their order. */
-  get started$(): Observable<unknown> {
-    return this.#started
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */
@@ -146,10 +143,13 @@ export class Servers {
     const ask = async (peer: PeerName): Promise<boolean> => {
       asked.add(peer)
       try {
-        const [theirs, live, absences] = await firstValueFrom(this.#sync$(peer, own))
-        this.#note(peer, theirs)
-        for (const absence of absences) this.roster.add(absence)
-        return await this.#syncWith(live, asked)
+        let others: readonly PeerName[] = []
+        await this.#sync$(peer, own).forEach(([theirs, live, absences]) => {
+          this.#note(peer, theirs)
+          for (const absence of absences) this.roster.add(absence)
+          others = live
+        })
+        return await this.#syncWith(others, asked)
       } catch (error) {
         // If a server has left or closed its adapter without a goodbye, the roster has it.
         const status = this.gossip.peers.get(peer)?.status

@@ -1,8 +1,6 @@
-import { exhaustMap, interval, noop, Subject, takeUntil, takeWhile } from 'rxjs'
+import { exhaustMap, interval, map, Subject, takeUntil, takeWhile } from 'rxjs'
 import type { Room } from 'socket.io-adapter'
-import { BoundedMap } from '../../core/lib/bounded-map.js'
-import type { PeerName } from '../../index.js'
-import type { Gap } from '../../messages/index.js'
+import { losses$ } from './losses.js'
 import type { Routes } from './routes.js'
 import type { Servers } from './servers.js'
 import { type Data, interrupt, type IoSocket, type Selection } from './socket-io.js'
@@ -52,23 +50,20 @@ export class Sessions {
   readonly #byPid = new Map<string, Session>()
   /** By the shortened names of the namespace and the room. */
   readonly #index = new Map<string, Map<Room | typeof everyRoom, Set<Session>>>()
-  /** The generations of the servers that have been failed for long. */
-  readonly #longFailed = new BoundedMap<PeerName, number>(1000)
   readonly #added = new Subject<void>()
 
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
   ) {
-    servers.messages.gaps$.subscribe((gap) => this.#endAffected(gap))
-    // Clients that have connected before the node has joined lack events, and `messages` reports no gap for that time.
-    servers.messages.ready().then(() => this.#endAll(), noop)
-    // `messages` reports only the missing broadcasts of a server that has left, and routed packets are none.
-    servers.gossip.membership$.subscribe(({ kind, peer }) => {
-      if (kind === 'left' && routes.isEnabled && servers.roster.absences.some(([, absent]) => absent === peer))
-        this.#endAll()
+    // If a loss is only possible, connected clients stay. Otherwise each crash would disconnect the clients of all other servers.
+    losses$(servers, routes.isEnabled).subscribe((isCertain) => {
+      for (const session of this.all) if (isCertain || session.socket === undefined) this.remove(session)
     })
-    const sweeps$ = interval(sweepIntervalMs, servers.keys.scheduler).pipe(takeWhile(() => this.#byPid.size > 0))
+    const sweeps$ = interval(sweepIntervalMs, servers.keys.scheduler).pipe(
+      map(() => this.#byPid.size),
+      takeWhile((size) => size > 0),
+    )
     this.#added
       .pipe(
         exhaustMap(() => sweeps$),
@@ -157,22 +152,6 @@ export class Sessions {
     const index = session.events.findLastIndex(({ id }) => id === offset)
     dropEvents(session, index + 1)
     return session.offset === offset
-  }
-
-  #endAll(): void {
-    for (const session of this.all) this.remove(session)
-  }
-
-  /**
-   * A sender that runs counts what it has lost, so a gap without a count may only mean that a server has crashed. Connected clients stay
-   * then. But a sender stops routing to a server that has been failed for long, and does not count those packets.
-   */
-  #endAffected({ peer, count }: Gap): void {
-    const sender = peer === undefined ? undefined : this.servers.gossip.peers.get(peer)
-    if (sender?.status === 'failed') this.#longFailed.set(sender.name, sender.generation)
-    const hasReturned = sender?.status === 'alive' && this.#longFailed.get(sender.name) === sender.generation
-    const isLoss = peer === undefined || count !== undefined || (hasReturned && this.routes.isEnabled)
-    for (const session of this.all) if (isLoss || session.socket === undefined) this.remove(session)
   }
 
   #removeExpired(): void {

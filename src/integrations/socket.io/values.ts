@@ -11,12 +11,14 @@ export const asJson = (value: unknown): unknown => {
   if (Array.isArray(value)) return [...(value as unknown[])].map((item) => asJson(item) ?? null)
   if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) return value
   if ('toJSON' in value && typeof value.toJSON === 'function') return asJson((value.toJSON as () => unknown)())
-  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, asJson(part)]))
+  const copy: Record<string, unknown> = { ...value }
+  for (const key of Object.keys(copy)) if (typeof copy[key] !== 'string') copy[key] = asJson(copy[key])
+  return copy
 }
 
 /** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name travels as its hash. */
 export const shorten = (name: string): string => {
-  if (typeof name === 'string' ? name.length <= 128 : typeof name !== 'object' || name === null) return name
+  if (typeof name === 'string' ? name.length <= 128 : Object(name) !== name) return name
   const text = typeof name === 'string' ? name : inspect(name)
   return createHash('sha256').update(text).digest('base64url')
 }

@@ -2,7 +2,7 @@ import { LifecycleError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import { Server } from 'socket.io'
-import { GossipAdapter } from '../../../src/integrations/socket.io/adapter.js'
+import type { GossipAdapter } from '../../../src/integrations/socket.io/adapter.js'
 import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 let site: Site
@@ -188,14 +188,14 @@ describe('routing by room', () => {
   /** The names of the servers that get packets for the main namespace from now on, once for each packet. */
   const watch = (servers: readonly Node[]): string[] => {
     const receivers: string[] = []
-    for (const { name, sockets } of servers)
-      jest.spyOn(sockets.adapter as GossipAdapter, 'deliver').mockImplementation(function (
-        this: GossipAdapter,
-        ...all
-      ) {
+    for (const { name, sockets } of servers) {
+      const adapter = sockets.adapter as GossipAdapter
+      const deliver = adapter.deliver.bind(adapter)
+      adapter.deliver = (...all) => {
         receivers.push(name)
-        GossipAdapter.prototype.deliver.apply(this, all)
-      })
+        deliver(...all)
+      }
+    }
     return receivers
   }
 
