@@ -40,7 +40,11 @@ const copyPart = (part: unknown, path: Path, rules: Rules): Json => {
     return converted
   }
   if ('toJSON' in part && typeof part.toJSON === 'function') throw faultAt(path, 'has a toJSON method')
-  if (Array.isArray(part)) return Array.from(part, (item, index) => copyChild(item, index, path, rules))
+  if (Array.isArray(part)) {
+    const items: Json[] = [] // `map` would skip holes, and `Array.from` is several times slower
+    for (let index = 0; index < part.length; index++) items.push(copyChild(part[index], index, path, rules))
+    return items
+  }
   const copy: Record<string, Json> = {}
   for (const key of Object.keys(part)) {
     const child: unknown = part[key as keyof object]

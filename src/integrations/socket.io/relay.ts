@@ -42,7 +42,7 @@ export class Relay {
     const id = this.servers.positions.nextId(isLocal)
     const isPlain = except.length === 0 && flags.volatile === undefined && flags.compress === undefined
     const event: Event = isPlain ? [id, namespace, data, rooms] : [id, namespace, data, rooms, except, flags]
-    this.servers.started$.subscribe(() => {
+    this.servers.whenStarted(() => {
       if (isLocal || this.#send(selection, 'event', event)) return
       if (flags.volatile === undefined) this.#send(selection, 'notice', ['lost', selection])
     })
@@ -51,7 +51,7 @@ export class Relay {
 
   command(selection: Selection, command: Command, flags: BroadcastFlags): void {
     if (flags.local !== true) {
-      this.servers.started$.subscribe(() => {
+      this.servers.whenStarted(() => {
         this.#send(selection, 'notice', ['command', selection, command])
         if (command[0] === 'join') this.routes.suspend()
       })
@@ -62,7 +62,7 @@ export class Relay {
 
   emitToServers(namespace: string, data: Data): void {
     const everybody = { namespace, rooms: [], except: [] }
-    this.servers.started$.subscribe(() => this.#send(everybody, 'notice', ['server-event', namespace, data]))
+    this.servers.whenStarted(() => this.#send(everybody, 'notice', ['server-event', namespace, data]))
   }
 
   #receiveEvent([id, namespace, data, rooms, except = [], flags = {}]: Event): void {

@@ -64,7 +64,13 @@ export class Servers {
   }
 
   get nowMs(): number {
-    return this.keys.clock().monotonicMs
+    return this.keys.scheduler.now()
+  }
+
+  /** Like a subscription to `started$`, which would cost too much for each event. */
+  whenStarted(work: () => void): void {
+    if (this.#isStarting) this.#started.subscribe(work)
+    else work()
   }
 
   /** Answers the requests about a topic, and returns the function that asks another server. */

@@ -1,6 +1,6 @@
 /** Prepares the values of the application and of its clients for the way to another server. */
 import { createHash } from 'node:crypto'
-import { inspect, types } from 'node:util'
+import { inspect } from 'node:util'
 import { isWithinDepth } from '../../core/lib/json.js'
 
 /** A value as Socket.IO writes it: like `JSON.stringify`, but with its binary parts. `messages` would refuse a `Date`, for example. */
@@ -8,8 +8,12 @@ export const asJson = (value: unknown): unknown => {
   if (typeof value === 'number') return Number.isFinite(value) ? value : null
   if (typeof value === 'function' || typeof value === 'symbol') return undefined
   if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return [...(value as unknown[])].map((item) => asJson(item) ?? null)
-  if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) return value
+  if (Array.isArray(value)) {
+    const items: unknown[] = []
+    for (const item of value) items.push(typeof item === 'string' ? item : (asJson(item) ?? null))
+    return items
+  }
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return value
   if ('toJSON' in value && typeof value.toJSON === 'function') return asJson((value.toJSON as () => unknown)())
   const copy: Record<string, unknown> = { ...value }
   for (const key of Object.keys(copy)) if (typeof copy[key] !== 'string') copy[key] = asJson(copy[key])
