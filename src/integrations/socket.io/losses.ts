@@ -10,7 +10,10 @@ import type { Servers } from './servers.js'
  * A sender that runs counts the broadcasts that a server has missed. It does not count the packets that it has routed past a server
  * which was failed for long, or those that are on their way when it leaves.
  */
-export const losses$ = ({ messages, gossip, roster, closed$ }: Servers, isRouted: boolean): Observable<boolean> => {
+export const losses$ = (
+  { messages, gossip, keys, roster, closed$ }: Servers,
+  isRouted: boolean,
+): Observable<boolean> => {
   const longFailed = new BoundedMap<PeerName, number>(1000)
   const isCertain = ({ peer, count }: Gap): boolean => {
     if (peer === undefined || count !== undefined) return true
@@ -18,7 +21,7 @@ export const losses$ = ({ messages, gossip, roster, closed$ }: Servers, isRouted
     if (status === 'failed') longFailed.set(peer, generation)
     return isRouted && status === 'alive' && longFailed.get(peer) === generation
   }
-  const withoutGoodbye$ = gossip.membership$.pipe(
+  const withoutGoodbye$ = keys.membership$.pipe(
     filter(({ kind, peer }) => isRouted && kind === 'left' && roster.absences.some(([, absent]) => absent === peer)),
   )
   // A client may have connected before the node has joined, and `messages` reports no gap for that time.

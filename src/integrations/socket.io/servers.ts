@@ -7,7 +7,7 @@ import { Positions, senderOf } from './positions.js'
 import { type Absence, Roster } from './roster.js'
 import { asJson } from './values.js'
 
-export type Node = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'membership$' | 'delayLeave'>
+export type Node = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'delayLeave'>
 
 /** What two servers tell each other in a sync. The digest stands for the live servers. */
 type Report = readonly [lastId: string, isLeaving: boolean, digest: number]
