@@ -89,10 +89,15 @@ test('nodes that cannot meet report each symptom that the troubleshooting guide 
     encrypted: { cluster: 'b', seeds: ['seed:7000'], encryptionKeys: [generateKey()] },
     unlisted: { cluster: 'b', seeds: of([]) },
     lost: { cluster: 'b', seeds: ['nowhere:7000'] },
+    blocked: { cluster: 'b', seeds: of(['blocked:7000', 'firewalled:7000']) },
+    proxied: { cluster: 'b', seeds: of(['proxied:7000', 'nowhere:7000']), advertise: 'sidecar:7000' },
   }
+  cluster.network.partition(['firewalled'])
   const messages = [await failedHandshake()]
   for (const [name, options] of Object.entries(nodes)) {
-    cluster.prepare(name, { options }).diagnostics$.subscribe(({ message }) => messages.push(message))
+    const gossip = cluster.prepare(name, { options })
+    gossip.diagnostics$.subscribe(({ message }) => messages.push(message))
+    if (name === 'seed') gossip.delayReady('cache', NEVER)
     cluster.run(name)
   }
   cluster.advanceBy(20_000)
