@@ -397,7 +397,7 @@ describe('a command explains a problem', () => {
   const admin = ['--admin', 'http://127.0.0.1:1']
   test.each([
     ['is not "host:port"', ['members', '-c', 'shop', '-s', 'http://x:1']],
-    ['Allowed choices are alive, draining', ['members', '-c', 'shop', '-s', 'x:1', '--status', 'dead']],
+    ['Allowed choices are alive, starting', ['members', '-c', 'shop', '-s', 'x:1', '--status', 'dead']],
     ['expected KEY=VALUE', ['members', '-c', 'shop', '-s', 'x:1', '--where', 'load']],
     ['65535', ['agent', '-c', 'shop', '--port', '99999']],
     ['must be a whole number from 1', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],
