@@ -1,8 +1,10 @@
 import * as t from 'io-ts'
 import {
+  catchError,
   defer,
   EMPTY,
   filter,
+  merge,
   mergeAll,
   mergeMap,
   type Observable,
@@ -19,9 +21,10 @@ import {
 } from 'rxjs'
 import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
+import { messageOf } from '../../lib/show.js'
 import type { ChannelEvents } from './channel.js'
-import { answer$, type Answered, attempt$, type Connections, type FrameConnection, ignored } from './connections.js'
-import { type ChannelContext, PeerChannel, type Service } from './peer-channel.js'
+import { answer$, attempt$, type Connections, type FrameConnection, ignored } from './connections.js'
+import { type ChannelContext, handshakeTimeoutMs, PeerChannel, type Service } from './peer-channel.js'
 import { type Membership, Routes, type Tunnels } from './routes.js'
 import { maxChunkBytes, tunnel$ } from './tunnel.js'
 
@@ -29,7 +32,7 @@ import { maxChunkBytes, tunnel$ } from './tunnel.js'
 const Signal = t.union([
   /** Asks a relay for a tunnel to a peer. */
   t.type({ kind: t.literal('forward'), to: t.string }),
-  /** The dialler calls back. The acceptor keeps the channel until it needs a tunnel to the dialler. */
+  /** The dialler calls back. The acceptor keeps the channel, and later uses it as if it had dialled it. */
   t.type({ kind: t.literal('offer') }),
   /** The tunnel begins. A relay says at which address it sees the other end. */
   t.intersection([t.type({ kind: t.literal('open') }), t.partial({ remote: t.string })]),
@@ -46,12 +49,15 @@ const readSignal = (frame: Buffer): Signal => {
 
 /** Each tunnel through this node takes two sockets, and a few chunks of memory. */
 export const maxForwarded = 512
+/** A port limits its inbound connections, and their incomplete frames. These two limits do the same for the tunnels that end at a node. */
+export const maxCarriers = 2048
+const maxIncompleteBytes = 256 * 1024 * 1024
 /** An unused offer is replaced after this time, because its connection may have died unnoticed. */
 const offerMs = 10_000
 const offerRetryMs = 1000
 
 /**
- * The service that every node has. Its channels carry tunnels to peers that cannot be dialled, in two ways:
+ * The service that every node has. Its channels, the carriers, carry tunnels to peers that cannot be dialled, in two ways:
  *
  * - A third member passes the bytes on. That helps if the link between two nodes is cut.
  * - The peer calls back. That helps if nobody can dial the peer. A relay can be called back, too.
@@ -64,6 +70,8 @@ export class Relay implements Service, Tunnels {
   readonly #offered = new Subject<void>()
   /** The channels over which peers have asked this node to forward. */
   readonly #forwarded = new Set<PeerChannel>()
+  /** The size of the incomplete frame in each carrier's tunnel. */
+  readonly #incomplete = new WeakMap<PeerChannel, number>()
   readonly #closed = new Subject<void>()
 
   constructor(
@@ -98,74 +106,100 @@ export class Relay implements Service, Tunnels {
     for (const channel of [...this.#forwarded, ...this.#offers.values()]) channel.interrupt('this node has stopped')
   }
 
-  hasCalledBack(peer: PeerName): boolean {
-    return this.#offers.has(peer)
-  }
-
   calledBack$(peer: PeerName): Observable<FrameConnection> {
-    return this.#offered.pipe(
-      startWith(undefined),
-      filterMap(() => this.#offers.get(peer)),
-      take(1),
-      mergeMap((channel) => {
-        this.#offers.delete(peer)
-        channel.write(frameOf({ kind: 'open' }))
-        return tunnel$(this.connections, channel, { isDialler: true, remote: channel.remote, via: peer })
-      }),
+    return this.#takeOffer$(peer).pipe(
+      tap((carrier) => carrier.write(frameOf({ kind: 'open' }))),
+      mergeMap((carrier) => this.#tunnel$(carrier, true)),
     )
   }
 
   relayed$(peer: PeerName, relay: PeerName): Observable<FrameConnection> {
-    return this.#dial$(relay).pipe(
-      mergeMap((channel) => answer$(channel, frameOf({ kind: 'forward', to: peer }))),
-      mergeMap((answered) => this.#tunnel$(answered, true)),
+    return this.#carrier$(relay).pipe(
+      mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'forward', to: peer }))),
+      mergeMap(([carrier, frame]) =>
+        defer(() => {
+          const signal = readSignal(frame)
+          if (signal.kind !== 'open') throw new Error(`an unexpected ${signal.kind}`)
+          return this.#tunnel$(carrier, true, signal.remote)
+        }).pipe(tap({ error: carrier.destroy })),
+      ),
     )
   }
 
-  readonly accept = (channel: PeerChannel): ChannelEvents => ({
-    ...ignored,
-    received: (frame) => {
-      const signal = readSignal(frame)
-      if (signal.kind === 'forward') this.#forward(channel, signal.to)
-      else if (signal.kind === 'offer') this.#keep(channel)
-      else this.#acceptTunnel([channel, frame])
-    },
-  })
+  /** In a tunnel, a client could claim any address for this node to pass on, and chain any number of relays behind one connection. */
+  readonly accept = (carrier: PeerChannel): ChannelEvents => {
+    if (carrier.via !== undefined) throw new Error('a tunnel may not carry a further tunnel')
+    return { ...ignored, received: (frame) => this.#serve(carrier, frame) }
+  }
 
-  /** A channel to the same service of a live peer, at the address that the peer advertises. */
-  #dial$(peer: PeerName, isDirect = false): Observable<PeerChannel> {
+  /** Follows the first signal of a peer. */
+  #serve(carrier: PeerChannel, frame: Buffer): void {
+    try {
+      const signal = readSignal(frame)
+      if (signal.kind === 'forward') this.#forward(carrier, signal.to)
+      else if (signal.kind === 'offer') this.#keep(carrier)
+      else this.#acceptTunnel(carrier, signal.remote)
+    } catch (cause) {
+      carrier.end(messageOf(cause))
+    }
+  }
+
+  /** A carrier to a live peer: its offer, or else a new one. */
+  #carrier$(peer: PeerName): Observable<PeerChannel> {
+    return merge(this.#takeOffer$(peer), this.#dial$(peer).pipe(catchError(() => EMPTY))).pipe(
+      take(1),
+      timeout({ first: handshakeTimeoutMs(this.context), scheduler: this.context.scheduler }),
+    )
+  }
+
+  #takeOffer$(peer: PeerName): Observable<PeerChannel> {
+    return this.#offered.pipe(
+      startWith(undefined),
+      filterMap(() => this.#offers.get(peer)),
+      take(1),
+      tap(() => this.#offers.delete(peer)),
+    )
+  }
+
+  /** Connects only to the address that a live peer advertises. */
+  #dial$(peer: PeerName): Observable<PeerChannel> {
     return attempt$((succeed, fail) => {
       const at = this.membership.addressOf(peer)
-      const events = { ...ignored, opened: () => succeed(channel), closed: fail }
-      const channel: PeerChannel = new PeerChannel(this.context, { peer, service: this, events })
+      const events = { ...ignored, opened: () => succeed(carrier), closed: fail }
+      const carrier: PeerChannel = new PeerChannel(this.context, { peer, service: this, events })
       if (at === undefined) fail(`${peer} is not alive`)
-      else channel.open((salt) => (isDirect ? this.routes.direct$(at, salt) : this.routes.any$(peer, at, salt, false)))
-      return channel.destroy
+      else carrier.open((salt) => this.routes.direct$(peer, at, salt))
+      return carrier.destroy
     })
   }
 
-  #tunnel$([channel, frame]: Answered<PeerChannel>, isDialler: boolean): Observable<FrameConnection> {
-    return defer(() => {
-      const signal = readSignal(frame)
-      if (signal.kind !== 'open') throw new Error(`an unexpected ${signal.kind}`)
-      return tunnel$(this.connections, channel, {
-        isDialler,
-        remote: signal.remote ?? channel.remote,
-        via: channel.peer,
-      })
-    }).pipe(tap({ error: channel.destroy }))
+  #tunnel$(carrier: PeerChannel, isDialler: boolean, remote = carrier.remote): Observable<FrameConnection> {
+    const hold = (bytes: number): void => this.#hold(carrier, bytes)
+    return tunnel$(this.connections, carrier, { isDialler, remote, via: carrier.peer, hold })
   }
 
-  #acceptTunnel(answered: Answered<PeerChannel>): void {
-    new PeerChannel(this.context).open(() => this.#tunnel$(answered, false).pipe(mergeMap((tunnel) => answer$(tunnel))))
+  #hold(carrier: PeerChannel, bytes: number): void {
+    this.#incomplete.set(carrier, bytes)
+    if (bytes === 0) return
+    let total = 0
+    for (const channel of this.context.channels) total += this.#incomplete.get(channel) ?? 0
+    if (total > maxIncompleteBytes)
+      throw new Error(`incomplete frames in tunnels hold more than ${maxIncompleteBytes} bytes`)
+  }
+
+  #acceptTunnel(carrier: PeerChannel, remote: string | undefined): void {
+    const carriers = [...this.context.channels].filter(({ service }) => service === this)
+    if (carriers.length > maxCarriers) throw new Error(`this node has ${maxCarriers} tunnels already`)
+    const accepted$ = this.#tunnel$(carrier, false, remote)
+    new PeerChannel(this.context).open(() => accepted$.pipe(mergeMap((connection) => answer$(connection))))
   }
 
   /** Completes when the peer has taken the offer, or has left it unused for `offerMs`. */
   #offer$(peer: PeerName): Observable<unknown> {
-    return this.#dial$(peer, true).pipe(
-      mergeMap((channel) => answer$(channel, frameOf({ kind: 'offer' }))),
+    return this.#dial$(peer).pipe(
+      mergeMap((carrier) => answer$(carrier, frameOf({ kind: 'offer' }))),
       timeout({ first: offerMs, with: () => EMPTY, scheduler: this.context.scheduler }),
-      tap((answered) => this.#acceptTunnel(answered)),
+      tap(([carrier, frame]) => this.#serve(carrier, frame)),
     )
   }
 
@@ -177,7 +211,8 @@ export class Relay implements Service, Tunnels {
   }
 
   #forward(source: PeerChannel, to: PeerName): void {
-    if (this.#forwarded.size >= maxForwarded) return source.end()
+    if (this.#forwarded.size >= maxForwarded) throw new Error(`this node relays ${maxForwarded} tunnels already`)
+    if (this.membership.addressOf(to) === undefined) return source.end()
     this.#forwarded.add(source)
     let target: PeerChannel | undefined
     const end = (): void => {
@@ -198,6 +233,6 @@ export class Relay implements Service, Tunnels {
       join(source, target)
       join(target, source)
     }
-    dialling.add(this.#dial$(to).subscribe({ next, error: end }))
+    dialling.add(this.#carrier$(to).subscribe({ next, error: end }))
   }
 }

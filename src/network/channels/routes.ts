@@ -1,6 +1,7 @@
 import {
   BehaviorSubject,
   catchError,
+  defer,
   EMPTY,
   endWith,
   filter,
@@ -11,6 +12,7 @@ import {
   repeat,
   ReplaySubject,
   retry,
+  type Subscription,
   take,
   takeUntil,
   tap,
@@ -42,7 +44,6 @@ export interface Membership {
 
 /** The ways to a peer that this node cannot dial. Each stream is an `attempt$`. */
 export interface Tunnels {
-  readonly hasCalledBack: (peer: PeerName) => boolean
   readonly calledBack$: (peer: PeerName) => Observable<FrameConnection>
   readonly relayed$: (peer: PeerName, relay: PeerName) => Observable<FrameConnection>
 }
@@ -61,9 +62,11 @@ interface Route {
   /** The `via` of the last tunnel that has worked. */
   readonly via: BehaviorSubject<PeerName | undefined>
   readonly ended: ReplaySubject<void>
-  stage: 'dialling' | 'searching' | 'reported'
-  /** False while only the relay of this node has dialled. Otherwise one search would start further ones all over the cluster. */
-  usesRelays: boolean
+  /** Whether this node asks the peer to call back. */
+  isListed?: boolean
+  isReported?: boolean
+  /** Only a service starts it. If a relay did, one search would start further ones all over the cluster. */
+  search?: Subscription
   /** The tunnel that the search has found, until a channel takes it. */
   found?: FrameConnection | undefined
 }
@@ -88,74 +91,82 @@ export class Routes {
   ) {}
 
   get relayedPeers(): number {
-    return [...this.#routes.values()].filter(({ stage }) => stage === 'reported').length
+    return [...this.#routes.values()].filter(({ isReported }) => isReported).length
   }
 
-  /** Sends the salt to the address, and waits for the answer. */
-  direct$(at: Address, salt: Buffer): Observable<Answered> {
-    return this.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
+  /** Sends the salt to the address, and waits for the answer. If that is late, this node asks the peer to call back. */
+  direct$(peer: PeerName, at: Address, salt: Buffer): Observable<Answered> {
+    const route = this.#routeTo(peer)
+    return this.#answer$(at, salt).pipe(tap(() => route?.ended.next()))
   }
 
-  /** Like `direct$`, by any way. The channels to and from a relay use no further relay, and are part of a search already. */
-  any$(peer: PeerName, at: Address, salt: Buffer, usesRelays: boolean): Observable<Answered> {
-    if (this.membership.addressOf(peer) === undefined) return this.direct$(at, salt)
-    const route = this.#routes.get(peer) ?? this.#begin(peer)
-    route.usesRelays ||= usesRelays
-    const waitsForTunnel = (): boolean => (usesRelays ? route.via.value !== undefined : route.stage !== 'dialling')
-    const direct$ = this.direct$(at, salt).pipe(
+  /** Like `direct$`, by any way. */
+  any$(peer: PeerName, at: Address, salt: Buffer): Observable<Answered> {
+    const route = this.#routeTo(peer)
+    if (route === undefined) return this.direct$(peer, at, salt)
+    route.search ??= this.#search$(route).subscribe()
+    const direct$ = this.direct$(peer, at, salt).pipe(
       catchError((cause: unknown) => {
-        if (waitsForTunnel()) return EMPTY
-        throw cause
+        if (route.via.value === undefined) throw cause
+        return EMPTY
       }),
     )
     const tunnelled$ = route.via.pipe(
-      filter((via) => via !== undefined || !usesRelays),
+      filter((via) => via !== undefined),
       take(1),
-      mergeMap(() => this.#tunnels$(route, usesRelays)),
+      mergeMap(() => this.#tunnels$(route)),
       mergeMap((tunnel) => answer$(tunnel, salt).pipe(catchError(() => EMPTY))),
+      tap(([{ via }]) => route.via.next(via)),
       takeUntil(route.ended),
     )
     return merge(direct$, tunnelled$).pipe(
       take(1),
-      tap(([{ via }]) => (via === undefined ? route.ended.next() : route.via.next(via))),
       throwIfEmpty(() => new Error('the peer has no direct link and no relay')),
     )
   }
 
   /** A peer has opened a channel. If it needed a relay, the replies would stall on the direct link, and then search for one in turn. */
   accepted({ peer, via }: PeerChannel): void {
-    if (via === undefined || via === peer || this.membership.addressOf(peer) === undefined) return
-    const route = this.#routes.get(peer) ?? this.#begin(peer)
-    if (route.via.value !== undefined) return
+    const route = via === undefined || via === peer ? undefined : this.#routeTo(peer)
+    if (route === undefined || route.via.value !== undefined) return
     route.via.next(via)
     this.#redial(peer, 'direct')
   }
 
-  /** Emits each tunnel that opens. The relay that has worked last goes first. */
-  #tunnels$(route: Route, usesRelays: boolean): Observable<FrameConnection> {
+  /** Emits each tunnel that opens. The way that has worked last goes first. */
+  #tunnels$(route: Route): Observable<FrameConnection> {
     const { tunnels, membership, context } = this
     const { peer, via, found } = route
-    const ready = usesRelays && found !== undefined ? [found] : []
-    if (usesRelays) route.found = undefined
-    const ranked = new Set(usesRelays ? [via.value ?? peer, ...membership.relays()] : [])
+    const ready = found === undefined ? [] : [found]
+    route.found = undefined
+    const ranked = new Set([via.value ?? peer, ...membership.relays()])
     const relays = [...ranked].filter((relay) => relay !== peer).slice(0, maxRelaysPerAttempt)
-    const firstMs = ready.length > 0 || tunnels.hasCalledBack(peer) ? relayIntervalMs : 0
+    const firstMs = found !== undefined || via.value === peer ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
       timer(firstMs + i * relayIntervalMs, context.scheduler).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
     )
     return merge(ready, ...[tunnels.calledBack$(peer), ...relayed].map((way$) => way$.pipe(catchError(() => EMPTY))))
   }
 
+  /** `undefined` unless the peer is alive. */
+  #routeTo(peer: PeerName): Route | undefined {
+    return this.membership.addressOf(peer) && (this.#routes.get(peer) ?? this.#begin(peer))
+  }
+
   #begin(peer: PeerName): Route {
-    const { scheduler, roundTripMs } = this.context
-    const via = new BehaviorSubject<PeerName | undefined>(undefined)
-    const route: Route = { peer, via, ended: new ReplaySubject(1), stage: 'dialling', usesRelays: false }
+    const route: Route = {
+      peer,
+      via: new BehaviorSubject<PeerName | undefined>(undefined),
+      ended: new ReplaySubject(1),
+    }
     this.#routes.set(peer, route)
-    const search$ = timer(Math.max(minHeadStartMs, Math.round(5 * roundTripMs())), scheduler).pipe(
-      mergeMap(() => this.#search$(route)),
-      retry(),
+    const listing$ = this.#headStart$().pipe(
+      tap(() => {
+        route.isListed = true
+        this.#askForCalls()
+      }),
     )
-    const retests$ = timer(retestMs, scheduler).pipe(
+    const retests$ = timer(retestMs, this.context.scheduler).pipe(
       mergeMap(() => this.#retest$(route)),
       repeat(),
     )
@@ -163,7 +174,7 @@ export class Routes {
       filter((name) => name === peer),
       endWith(peer),
     )
-    merge(search$, retests$)
+    merge(listing$, retests$)
       .pipe(
         takeUntil(merge(route.ended, gone$)),
         finalize(() => this.#remove(route)),
@@ -172,18 +183,22 @@ export class Routes {
     return route
   }
 
+  #headStart$(): Observable<unknown> {
+    const { scheduler, roundTripMs } = this.context
+    return defer(() => timer(Math.max(minHeadStartMs, Math.round(5 * roundTripMs())), scheduler))
+  }
+
   #search$(route: Route): Observable<unknown> {
-    if (route.stage === 'dialling') {
-      route.stage = 'searching'
-      this.#askForCalls()
-    }
-    if (route.via.value !== undefined) return EMPTY
-    return this.#inTime$(this.#tunnels$(route, route.usesRelays)).pipe(
+    return this.#headStart$().pipe(
+      filter(() => route.via.value === undefined),
+      mergeMap(() => this.#inTime$(this.#tunnels$(route))),
       tap((tunnel) => {
         tunnel.events = { ...ignored, closed: () => (route.found = undefined) }
         route.found = tunnel
         route.via.next(tunnel.via)
       }),
+      retry(),
+      takeUntil(route.ended),
     )
   }
 
@@ -191,7 +206,7 @@ export class Routes {
     const at = this.membership.addressOf(route.peer)
     if (at === undefined) return EMPTY
     const salt = Buffer.concat(new Records(undefined, 'channel', true).saltRecord)
-    return this.#inTime$(this.direct$(at, salt)).pipe(
+    return this.#inTime$(this.#answer$(at, salt)).pipe(
       tap(([connection]) => {
         connection.end()
         route.ended.next()
@@ -201,21 +216,24 @@ export class Routes {
     )
   }
 
+  #answer$(at: Address, salt: Buffer): Observable<Answered> {
+    return this.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
+  }
+
   #inTime$<T>(attempts$: Observable<T>): Observable<T> {
     const { context } = this
     const late$ = throwError(() => new Error('no answer'))
     return attempts$.pipe(
       timeout({ first: handshakeTimeoutMs(context), with: () => late$, scheduler: context.scheduler }),
       take(1),
-      throwIfEmpty(),
     )
   }
 
   /** The report waits for a failed test of the direct link, because a tunnel can also win by chance, as when a pause of the peer ends. */
   #report(route: Route, at: Address, cause: unknown): void {
     const [{ peer }, via, address] = [route, route.via.value, formatAddress(at)]
-    if (via === undefined || route.stage === 'reported') return
-    route.stage = 'reported'
+    if (via === undefined || route.isReported) return
+    route.isReported = true
     const way = via === peer ? 'over connections that the peer opens' : `through ${via}`
     const message =
       `${peer} is alive, but this node cannot connect to it at ${address} (${reasonOf(cause)}), so messages travel ${way}: ` +
@@ -224,15 +242,15 @@ export class Routes {
   }
 
   #askForCalls(): void {
-    const unreachable = [...this.#routes.values()].filter(({ stage }) => stage !== 'dialling')
+    const unreachable = [...this.#routes.values()].filter(({ isListed }) => isListed)
     this.membership.askForCalls(unreachable.map(({ peer }) => peer))
   }
 
-  #remove({ peer, via, ended, stage, found }: Route): void {
+  #remove({ peer, via, ended, isListed, found }: Route): void {
     this.#routes.delete(peer)
     ended.next()
     found?.end()
-    if (stage !== 'dialling') this.#askForCalls()
+    if (isListed) this.#askForCalls()
     if (via.value !== undefined) this.#redial(peer, 'tunnelled')
   }
 

@@ -21,6 +21,8 @@ export interface TunnelEnd {
   /** The `host:port` of the other end, as the relay sees it. */
   readonly remote: string
   readonly via: PeerName
+  /** Takes the size of the incomplete frame after each chunk. If it throws, the tunnel closes. */
+  readonly hold: (bytes: number) => void
 }
 
 /**
@@ -30,7 +32,7 @@ export interface TunnelEnd {
 export const tunnel$ = ({ secure$ }: Connections, carrier: Link, end: TunnelEnd): Observable<FrameConnection> =>
   (secure$?.(carrier, end.isDialler) ?? of(carrier)).pipe(map((bytes) => framed(bytes, end)))
 
-const framed = (bytes: Link, { remote, via }: TunnelEnd): FrameConnection => {
+const framed = (bytes: Link, { remote, via, hold }: TunnelEnd): FrameConnection => {
   const reader = new FrameReader(maxHandshakeBytes)
   const tunnel: FrameConnection = {
     remote,
@@ -51,6 +53,7 @@ const framed = (bytes: Link, { remote, via }: TunnelEnd): FrameConnection => {
   bytes.events = {
     received: (chunk) => {
       if (!reader.read(chunk, deliver)) throw new Error(`a tunnel carries a frame above ${reader.maxBytes} bytes`)
+      hold(reader.pendingBytes)
     },
     drained: () => tunnel.events.drained(),
     closed: (detail) => tunnel.events.closed(detail),
