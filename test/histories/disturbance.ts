@@ -1,7 +1,8 @@
 import type { History, Process } from './history.js'
+import type { Plan } from './plan.js'
 
-/** The time in which the library must find another way after a link is cut. It promises 10 s for links of up to 80 ms. */
-export const relayWithinMs = (latencyMs: number): number => (latencyMs <= 80 ? 10_000 : 25_000)
+/** The library promises to find another way within this time after a link is cut, but only on links of up to 80 ms. */
+const relayWithinMs = 10_000
 
 /** After the network has healed, TCP may wait this long for its next retransmission, and gossip for its next attempt. */
 const recoveryMs = 10_000
@@ -15,6 +16,11 @@ interface Disturbance {
 /** The time for a message between two healthy processes that first have to learn of each other, and to connect. */
 export const transitMs = ({ plan }: History): number => 1000 + 10 * plan.latencyMs
 
+export const isCut = ({ fault }: Plan): boolean => ['cut', 'one-way cut', 'blocked port'].includes(fault.kind)
+
+/** Whether a link is cut for which the library promises no relay within a fixed time. */
+export const isSlowCut = (plan: Plan): boolean => isCut(plan) && plan.latencyMs > 80
+
 /** When communication first suffered. A wrong clock excuses no loss. */
 export const calmUntilMs = ({ fault }: History): number =>
   fault === undefined || fault.kind === 'clock step' ? Infinity : fault.fromMs
@@ -26,6 +32,7 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
   const hasVictim = victims.includes(one) || victims.includes(other)
   // A fault of the network also affects the next process on the host of a victim.
   const hosts = [one, other].filter(({ host }) => victims.some((victim) => victim.host === host)).length
+  const relayedMs = isSlowCut(plan) ? untilMs + recoveryMs : fromMs + relayWithinMs
   switch (kind) {
     case 'crash':
     case 'vanish':
@@ -37,9 +44,9 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
       return hosts === 1 ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'cut':
     case 'one-way cut':
-      return hosts === 2 ? { fromMs, untilMs: fromMs + relayWithinMs(plan.latencyMs) } : undefined
+      return hosts === 2 ? { fromMs, untilMs: relayedMs } : undefined
     case 'blocked port':
-      return hosts > 0 ? { fromMs, untilMs: fromMs + relayWithinMs(plan.latencyMs) } : undefined
+      return hosts > 0 ? { fromMs, untilMs: relayedMs } : undefined
     case 'none':
     case 'clock step':
       return undefined

@@ -1,6 +1,6 @@
 import { createMessages, type Messages, RequestError } from 'grapevine-rx/messages'
 import { defer, finalize, interval, map, type Observable, take, takeUntil } from 'rxjs'
-import { isDisturbed, transitMs } from '../disturbance.js'
+import { isCut, isDisturbed, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
@@ -152,7 +152,12 @@ const hasExcuse = (history: History, { kind, caller, startMs, endMs }: Call, { p
   return callees.some((callee) => {
     // A node that leaves waits for requests, but not for streams.
     if (kind === 'stream' && callee.endMs <= endMs && callee.endMs + transitMs(history) > startMs) return true
-    const isCut = ['cut', 'one-way cut', 'blocked port'].includes(history.plan.fault.kind)
-    return isDisturbed(history, [caller, callee], isCut ? Math.min(endMs, callee.leaveMs) : startMs, endMs)
+    // A cut must not end a call later, even one that began before.
+    return isDisturbed(
+      history,
+      [caller, callee],
+      isCut(history.plan) ? Math.min(endMs, callee.leaveMs) : startMs,
+      endMs,
+    )
   })
 }

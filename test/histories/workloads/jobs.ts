@@ -1,7 +1,7 @@
 import { createJobs, type JobRun } from 'grapevine-rx/jobs'
 import { simulationEpochMs } from 'grapevine-rx/testing'
 import { finalize, type Observable, takeUntil, timer } from 'rxjs'
-import { isStranded, relayWithinMs, transitMs } from '../disturbance.js'
+import { isSlowCut, isStranded, transitMs } from '../disturbance.js'
 import type { History, Process } from '../history.js'
 import { seconds } from '../report.js'
 import type { Application, Workload } from '../workload.js'
@@ -128,8 +128,8 @@ const checkSchedule = (history: History, name: string, attempts: readonly Attemp
 }
 
 /** A claim waits until a silent peer is reached through a relay, or has failed. A paused runner is awaited, because it still exists. */
-const longestHaltMs = ({ plan: { latencyMs, fault } }: History): number =>
-  relayWithinMs(latencyMs) + 10_000 + (fault.kind === 'pause' ? fault.durationMs : 0)
+const longestHaltMs = ({ plan }: History): number =>
+  20_000 + (plan.fault.kind === 'pause' || isSlowCut(plan) ? plan.fault.durationMs : 0)
 
 /** Whether, up to this time, gossip has declared a process failed that was not killed. */
 const hasSplit = ({ processes }: History, untilMs: number): boolean =>
