@@ -1,5 +1,5 @@
 import { simulatedPort } from 'grapevine-rx/testing'
-import { AsyncSubject, defer, filter, firstValueFrom, merge, repeat, takeUntil, takeWhile, timer } from 'rxjs'
+import { AsyncSubject, defer, filter, firstValueFrom, map, merge, repeat, takeUntil, takeWhile, timer } from 'rxjs'
 import type { History, Process } from './history.js'
 import type { Application, Run } from './workload.js'
 
@@ -114,7 +114,8 @@ export class Platform {
     defer(() => timer(history.dice.between(0, 2 * actEveryMs), process.time))
       .pipe(
         repeat(),
-        takeWhile(() => history.nowMs < Math.min(history.quietMs, process.leaveMs + lastWorkMs)),
+        map(() => history.nowMs),
+        takeWhile((nowMs) => nowMs < Math.min(history.quietMs, process.leaveMs + lastWorkMs)),
         takeUntil(process.ended$),
       )
       .subscribe(act)

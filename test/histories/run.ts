@@ -29,7 +29,8 @@ const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Wo
   )
   if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
     const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
-    return history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)
+    history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)
+    return
   }
   await scenario
   history.note('the applications stop acting')

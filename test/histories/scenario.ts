@@ -56,10 +56,12 @@ const runFault = async (history: History, platform: Platform): Promise<void> => 
   }
   switch (kind) {
     case 'crash':
-      return platform.kill(one)
+      platform.kill(one)
+      return
     case 'vanish':
       network.partition([one.host])
-      return platform.kill(one)
+      platform.kill(one)
+      return
     case 'restart':
       platform.kill(one)
       return lasting(() => platform.start(one.host))
