@@ -58,7 +58,7 @@ export class CatchUp {
       distinctUntilChanged(),
       takeUntil(closed$),
     )
-    const recoveries$ = gossip.membership$.pipe(
+    const recoveries$ = space.membership$.pipe(
       filter(({ kind, peer }) => kind === 'recovered' && holders.live.has(peer)),
     )
     const whileAwake$ = (answered: Set<Holder>): Observable<boolean> =>

@@ -130,7 +130,9 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
   }
 
   return {
-    ready: async () => void (await first(replica.isCurrent$.pipe(filter(Boolean)))),
+    ready: async () => {
+      await first(replica.isCurrent$.pipe(filter(Boolean)))
+    },
     get isReady() {
       return values.isReady
     },

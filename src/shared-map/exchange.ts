@@ -7,13 +7,13 @@ import {
   endWith,
   expand,
   finalize,
+  first,
   ignoreElements,
   map,
   merge,
   mergeMap,
   type MonoTypeOperatorFunction,
   type Observable,
-  takeWhile,
   tap,
 } from 'rxjs'
 import type { Namespace, PeerName } from '../index.js'
@@ -112,7 +112,7 @@ export class Exchange {
   compare$(holder: Holder, introduces = false): Observable<boolean> {
     const { messages, store, holders } = this
     const request = { root: store.root, ...(introduces && { id: holders.ownId }) }
-    const turn$ = this.#hasLargePull.pipe(takeWhile(() => this.#hasLargePull.value))
+    const turn$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
     return messages.request(holder.name, 'compare', request).pipe(
       this.#from(holder),
       mergeMap((response) => {

@@ -37,7 +37,7 @@ export class Holders {
   ) {
     this.live$ = merge(this.#changes, [this.live]).pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
-    const events$ = merge(gossip.membership$, space.updates$).pipe(takeUntil(closed$))
+    const events$ = merge(space.membership$, space.updates$).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
       if (kind === 'failed' || kind === 'left' || kind === 'deleted') this.#newcomers.delete(peer)
       this.#update(peer)
@@ -82,9 +82,9 @@ export class Holders {
   }
 
   /** Runs work for each present and future holder. */
-  each$<T>(work: (holder: Holder) => Observable<T>): Observable<T> {
+  each$<T>(work$: (holder: Holder) => Observable<T>): Observable<T> {
     return defer(() => merge(this.#arrivals, this.live.values())).pipe(
-      mergeMap((holder) => this.#persist$(holder, work)),
+      mergeMap((holder) => this.#persist$(holder, work$)),
     )
   }
 
@@ -92,20 +92,21 @@ export class Holders {
    * Asks each holder that is not in `answered` yet, and completes when all live holders are. A holder that goes without an answer may
    * have handed its entries to one that has answered, so then all are asked again.
    */
-  askAll$<T>(ask: (holder: Holder) => Observable<T>, answered = new Set<Holder>()): Observable<T> {
+  askAll$<T>(ask$: (holder: Holder) => Observable<T>, answered = new Set<Holder>()): Observable<T> {
     return defer(() => {
       const open = [...this.live.values()].filter((holder) => !answered.has(holder))
       if (open.length === 0) return EMPTY
-      const asking = (holder: Holder): Observable<T> => ask(holder).pipe(tap({ complete: () => answered.add(holder) }))
+      const asking$ = (holder: Holder): Observable<T> =>
+        ask$(holder).pipe(tap({ complete: () => answered.add(holder) }))
       const complete = (): void => (open.every((holder) => answered.has(holder)) ? undefined : answered.clear())
-      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking))).pipe(tap({ complete }))
-      return concat(round$, this.askAll$(ask, answered))
+      const round$ = merge(...open.map((holder) => this.#persist$(holder, asking$))).pipe(tap({ complete }))
+      return concat(round$, this.askAll$(ask$, answered))
     })
   }
 
   /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
-  #persist$<T>(holder: Holder, work: (holder: Holder) => Observable<T>): Observable<T> {
-    return defer(() => work(holder)).pipe(
+  #persist$<T>(holder: Holder, work$: (holder: Holder) => Observable<T>): Observable<T> {
+    return defer(() => work$(holder)).pipe(
       retry({ delay: (_, count) => timer(retryDelayMs(count), this.space.scheduler), resetOnSuccess: true }),
       takeUntil(this.live.get(holder.name) === holder ? this.#departures.of$(holder.name) : [0]),
     )

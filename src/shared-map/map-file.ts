@@ -3,7 +3,7 @@ import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/pro
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import * as t from 'io-ts'
-import { auditTime, interval, type Observable, Subject, takeUntil, takeWhile } from 'rxjs'
+import { auditTime, interval, map, type Observable, Subject, takeUntil, takeWhile } from 'rxjs'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import { entriesCodec, type Entry, linesOf, sliceBytes } from './entry.js'
@@ -62,7 +62,10 @@ export class MapFile {
 
   /** Restores one slice in each turn, and completes at the end of the file. */
   load$(): Observable<unknown> {
-    return interval(0, this.space.scheduler).pipe(takeWhile(() => this.#readSlice()))
+    return interval(0, this.space.scheduler).pipe(
+      map(() => this.#readSlice()),
+      takeWhile(Boolean),
+    )
   }
 
   changed(entry: Entry): void {

@@ -31,10 +31,10 @@ export class OwnWrites {
   readonly #added = new Subject<void>()
   readonly #due$: Observable<void>
 
-  /** @param send Sends entries to a holder. Without entries, it asks the holder to fetch all that it lacks. */
+  /** @param send$ Sends entries to a holder. Without entries, it asks the holder to fetch all that it lacks. */
   constructor(
     private readonly store: Store,
-    private readonly send: (holder: Holder, entries?: readonly Entry[]) => Observable<unknown>,
+    private readonly send$: (holder: Holder, entries?: readonly Entry[]) => Observable<unknown>,
     scheduler: SchedulerLike,
   ) {
     this.#due$ = this.#added.pipe(auditTime(0, scheduler), share())
@@ -77,13 +77,13 @@ export class OwnWrites {
     const { count } = this
     // A new holder copies the entries anyway, so it does not get the log, too.
     const missing = count - (this.#confirmed.get(holder) ?? -Infinity)
-    if (missing > this.#log.length) return this.send(holder).pipe(tap(() => this.#confirm(holder, count)))
+    if (missing > this.#log.length) return this.send$(holder).pipe(tap(() => this.#confirm(holder, count)))
     const keys = this.#log.slice(-missing)
     const entries = [...new Set(keys)].flatMap((key) => this.store.get(key) ?? [])
     const slice = takeSlice(entries.values())
     const next = entries[slice.length]
     const sent = next === undefined ? count : count - missing + keys.indexOf(next.key)
-    return this.send(holder, slice).pipe(tap(() => this.#confirm(holder, sent)))
+    return this.send$(holder, slice).pipe(tap(() => this.#confirm(holder, sent)))
   }
 
   #confirm(holder: Holder, count: number): void {

@@ -169,10 +169,10 @@ export class Replica {
 
   /** Emits when this node is current, and every live holder has its entry of the key. A better entry of a holder has replaced it by then. */
   confirm$(key: string): Observable<void> {
-    const ask = (holder: Holder): Observable<unknown> => this.#exchange.push$(holder, [this.get(key) ?? []].flat())
+    const ask$ = (holder: Holder): Observable<unknown> => this.#exchange.push$(holder, [this.get(key) ?? []].flat())
     return this.isCurrent$.pipe(
       switchMap((isCurrent) =>
-        isCurrent ? this.#holders.askAll$(ask).pipe(ignoreElements(), endWith(undefined)) : EMPTY,
+        isCurrent ? this.#holders.askAll$(ask$).pipe(ignoreElements(), endWith(undefined)) : EMPTY,
       ),
       filter(() => this.isCurrent),
       take(1),

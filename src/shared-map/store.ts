@@ -1,4 +1,4 @@
-import { distinctUntilChanged, ignoreElements, interval, map, type Observable, range, switchMap, tap } from 'rxjs'
+import { distinctUntilChanged, ignoreElements, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
 import type { Namespace } from '../index.js'
 import { fnv, mixed } from '../lib/hash.js'
 import { bytesOf, type Entry } from './entry.js'
@@ -67,7 +67,8 @@ export class Store {
   /** Follows the wall clock with the horizon, also backwards. A node forgets entries behind it without asking, as they are in no hash. */
   ageing$({ clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (horizonMs: number): Observable<unknown> =>
-      range(0, bucketCount / bucketsPerTurn, scheduler).pipe(
+      interval(0, scheduler).pipe(
+        take(bucketCount / bucketsPerTurn),
         tap((turn) =>
           buckets
             .slice(turn * bucketsPerTurn, (turn + 1) * bucketsPerTurn)

@@ -3,7 +3,7 @@ import type { Writable } from '../api/types.js'
 import type { AnyValues, Expiry, Gossip, Schema } from '../index.js'
 
 /** A node with any schema. */
-export type AnyGossip = Pick<Gossip, 'namespace' | 'status' | 'status$' | 'peers' | 'membership$' | 'delayLeave'>
+export type AnyGossip = Pick<Gossip, 'namespace' | 'status' | 'status$' | 'peers' | 'delayLeave'>
 
 /** The options of `createSharedMap`. */
 export interface SharedMapOptions {

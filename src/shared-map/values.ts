@@ -66,7 +66,7 @@ export class Values {
       next: ({ entry, previous }) => this.#update(entry, previous),
       complete: () => this.#changes.complete(),
     })
-    this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay(1))
+    this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
     this.#ready$.subscribe(() => (this.isReady = true))
     this.#firstExpiries
       .pipe(

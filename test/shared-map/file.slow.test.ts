@@ -118,7 +118,7 @@ describe('a shared map with a file', () => {
     appendFileSync(fileOf('a').file, '[{"key":"torn","sta')
     cluster.open('a', fileOf('a')).set('d', 1)
     await retire('a')
-    expect([...cluster.join('a', fileOf('a')).entries().keys()].sort()).toEqual([...'abcd'])
+    expect([...cluster.join('a', fileOf('a')).entries().keys()].sort()).toEqual(['a', 'b', 'c', 'd'])
     expect(cluster.diagnostics).toEqual([])
   })
 

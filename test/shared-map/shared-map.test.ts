@@ -1,7 +1,7 @@
 import * as t from 'io-ts'
 import { interval } from 'rxjs'
 import { z } from 'zod'
-import { ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
+import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
 import { bucketOf } from '../../src/shared-map/store.js'
 import { contentOf, MapCluster } from './support.js'
@@ -96,7 +96,8 @@ describe('a shared map', () => {
     const a = cluster.join('a', { maxMapBytes: 3000 })
     const limitOf = (value: string): unknown => {
       try {
-        return a.set('y', value)
+        a.set('y', value)
+        return undefined
       } catch (cause) {
         return (cause as ValueError).limit?.name
       }
@@ -234,6 +235,29 @@ describe('the entries of a shared map', () => {
     cluster.network.heal()
     cluster.retire('b')
     expect(c.get('x')).toBe(1)
+  })
+
+  it('all survive a partition of hours in which one side lets many entries expire', () => {
+    const [a, b, worker] = cluster.joinAll('a', 'b', 'worker')
+    cluster.network.partition(['worker'])
+    cluster.advanceBy(20_000)
+    a.set('blocked', true)
+    worker.set('of the worker', true)
+    for (let i = 0; i < 3000; i++) worker.set(`progress ${i}`, 1, { ttlMs: 10_000 })
+    for (const name of cluster.names) cluster.time(name).step(7_200_000)
+    cluster.advanceBy(5000)
+    cluster.network.heal()
+    cluster.advanceBy(20_000)
+    expect([a, b, worker].map(contentOf)).toEqual(Array(3).fill({ blocked: true, 'of the worker': true }))
+  })
+
+  it('reach a feed that began before the map was ready', async () => {
+    cluster.join('a').set('first', 1)
+    const maps = { flags: { from: cluster.open('b') } }
+    const messages: unknown[] = []
+    clusterFeed(cluster.gossip('b'), { maps }).subscribe((message) => messages.push(message.maps?.[0]?.set))
+    await cluster.advanceByAsync(1000)
+    expect(messages).toEqual([[], [['first', 1]]])
   })
 
   it('are reported by a leaving node that no peer has answered', () => {

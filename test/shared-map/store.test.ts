@@ -21,7 +21,13 @@ describe('the store of a shared map', () => {
   it('has hashes and a size that depend only on its entries and on the time, however the clock got there', () => {
     const hours = fc.integer({ min: 0, max: 5 }).map((hour) => hour * hourMs)
     const entry = fc.record(
-      { key: fc.constantFrom(...'abcd'), stamp: fc.nat(3), writerId: fc.nat(1), value: fc.nat(), expiresAt: hours },
+      {
+        key: fc.constantFrom('a', 'b', 'c', 'd'),
+        stamp: fc.nat(3),
+        writerId: fc.nat(1),
+        value: fc.nat(),
+        expiresAt: hours,
+      },
       { requiredKeys: ['key', 'stamp', 'writerId', 'value'] },
     )
     const property = fc.property(fc.array(fc.oneof(entry, hours)), hours, (steps, endMs) => {
