@@ -93,6 +93,8 @@ const recordEnd = (job: Job, claim: RunRecord, { kind, error }: Outcome, signal:
     return job.fail(claim, 'an attempt was interrupted, and the lock refuses another: check whether it is complete')
   }
   if (kind !== 'aborted') return job.write({ ...claim, state: 'completed' })
+  // After a partition, a release would replace the claim of the rival for which this node has given up the run.
+  if (!job.context.records.isOwn(job.key)) return
   if (signal.aborted) return job.write({ ...claim, state: 'released' })
   const { atMs, attempt, interruptions } = claim
   job.report('job-failed', `the lock of "${job.idOf(atMs)}" failed in attempt ${attempt}: ${stackOf(error)}`)

@@ -14,13 +14,16 @@ import {
   of,
   repeat,
   subscribeOn,
+  type Subscription,
   switchMap,
   take,
   tap,
   timer,
 } from 'rxjs'
+import { filterMap } from '../core/lib/operators.js'
 import { isoOf, type Job } from './job.js'
 import { hasEnded, lineageOf, type RunRecord } from './records.js'
+import type { Timetable } from './timetable.js'
 
 /** Timers use the monotonic clock, so a waiting job looks this often whether the wall clock has jumped. */
 const maxSleepMs = 10_000
@@ -67,7 +70,7 @@ const dueMsOf = ({ timetable, registeredAt }: Job, record: RunRecord | undefined
 const begin$ = (job: Job, future?: RunRecord): Observable<never> => {
   const { records, clock } = job.context
   const last = records.last(job.key)
-  const atMs = last === undefined ? job.registeredAt : clock.nowMs()
+  const atMs = future === undefined ? Math.max(job.registeredAt, last?.atMs ?? 0) : clock.nowMs()
   if (future !== undefined) {
     if (!clock.isInFuture(future.atMs)) return EMPTY
     const cause = `a wrong clock has moved the job "${job.name}" to ${isoOf(future.atMs)}`
@@ -85,16 +88,19 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
   const { gossip, node, replica } = job.context
   const patienceMs = job.options.timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
   const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
-  return combineLatest([replica.holders$, gossip.peers$]).pipe(
-    map(([holders, peers]): Loss | undefined => {
-      if (!job.hasRole || holders.get(record.node)?.id === record.processId) return undefined
+  const absence$ = combineLatest([gossip.peers$, node.isCurrent$(record.node)]).pipe(
+    map(([peers, isCurrent]): Loss | undefined => {
       const { status, lastFailure } = peers.get(record.node) ?? {}
       if (status === 'left') return 'left'
+      // A live peer is another process only if its current copy says so: the id of the runner may still be on its way.
+      if (status === 'alive') return isCurrent ? 'ended' : undefined
       const { refused = 0, unreachableFrom = [] } = lastFailure?.evidence ?? {}
-      const hasRestarted = status === 'alive' || record.node === gossip.name
-      return hasRestarted || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
+      return record.node === gossip.name || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
     }),
-    debounceTime(0, node.scheduler), // the two streams may disagree within a step of the node
+  )
+  return replica.holders$.pipe(
+    switchMap((holders) => (job.hasRole && holders.get(record.node)?.id !== record.processId ? absence$ : [undefined])),
+    debounceTime(0, node.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
     switchMap((loss) => {
       if (loss !== 'silent') return loss === undefined ? EMPTY : of(loss)
@@ -146,7 +152,22 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observabl
   const atMs = open?.atMs ?? job.timetable?.catchUp(dueMs, job.context.clock.nowMs()) ?? 0
   reportSkipped(job, dueMs, atMs, 'they are more than "catchUpMs" late: its runs take too long, or no node was there')
   const counts = { round: round + 1, attempt: attempt + 1, interruptions }
-  return of({ ...newRecord(job, atMs), ...counts, ...(last && { epoch: last.epoch, predecessors: lineageOf(last) }) })
+  const claim = { ...newRecord(job, atMs), ...counts }
+  if (last === undefined) return of(claim)
+  return of({ ...claim, epoch: last.epoch, predecessors: lineageOf(last), gap: [last.atMs, dueMs] })
+}
+
+/** Reports the times of this node that a claim by another expression has passed over. The claimer cannot know them. */
+export const reportGaps = (job: Job, timetable: Timetable): Subscription => {
+  const { records } = job.context
+  const gaps$ = records.changesOf$(job.key).pipe(
+    filterMap(() => records.last(job.key)?.gap),
+    distinctUntilChanged((one, other) => one[1] === other[1]),
+  )
+  return gaps$.subscribe(([fromMs, untilMs]) => {
+    const dueMs = timetable.after(Math.max(fromMs, job.registeredAt))
+    reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
+  })
 }
 
 /** A record that begins a new epoch. */

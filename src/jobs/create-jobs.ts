@@ -18,7 +18,7 @@ import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
 import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
-import { claims$, retryDelayMs } from './claims.js'
+import { claims$, reportGaps, retryDelayMs } from './claims.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job, type JobContext } from './job.js'
 import { byProgress, hasEnded, Records, type RunRecord } from './records.js'
@@ -75,6 +75,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     const search$ = () => claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))
     const turns$ = records.changesOf$(job.key).pipe(switchMap(() => (attempts.has(job.key) ? EMPTY : search$())))
     job.add(turns$.subscribe((claim) => begin(job, claim)))
+    if (timetable !== undefined) job.add(reportGaps(job, timetable))
     records.touch(job.key)
     return job
   }

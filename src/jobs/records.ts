@@ -33,10 +33,16 @@ const runRecord = t.intersection([
     /** The latest processes whose claims have preceded this one, each with its latest `atMs`. The newest comes first. */
     predecessors: t.array(t.tuple([t.number, unixMs])),
   }),
-  t.partial({ nextMs: unixMs, error: t.string }),
+  t.partial({
+    /** The following time by the expression of the writer. */
+    nextMs: unixMs,
+    /** From the previous run to the time after it by the expression of the writer. Another expression may have times in between. */
+    gap: t.tuple([unixMs, unixMs]),
+    error: t.string,
+  }),
 ])
 
-/** The latest run of a job. `nextMs` is the following time by the expression of the writer. */
+/** The latest run of a job. */
 export type RunRecord = t.TypeOf<typeof runRecord>
 
 export const hasEnded = ({ state }: RunRecord): boolean => states[state] >= states.failed

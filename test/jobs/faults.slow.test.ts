@@ -1,6 +1,6 @@
 import { createJobs, type JobStatus, type ScheduleOptions } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
-import { Observable } from 'rxjs'
+import { NEVER, Observable } from 'rxjs'
 import { Fleet, kindsOf, overlapping, range, scheduling } from './fleet.js'
 
 const every10s = '*/10 * * * * *'
@@ -243,4 +243,60 @@ test('the record of a removed job expires after a week, and the job then returns
   jobs.schedule('reminder', '0 9 * * *', work())
   expect(nextRunsAfter(0)).toEqual([new Date(simulationEpochMs + 8.375 * dayMs)])
   expect([fleet.calls, kindsOf(fleet.diagnostics)]).toEqual([[], ['job-skipped']])
+})
+
+test('a job whose new expression has no time for a week keeps its next run', () => {
+  const fleet = new Fleet(() => undefined)
+  const { jobs, work } = fleet.start('a')
+  const daily = jobs.schedule('report', '10 0 0 * * *', work())
+  fleet.untilNextCall()
+  fleet.cluster.advanceBy(1000)
+  daily.unsubscribe()
+  jobs.schedule('report', '10 0 0 9 * *', work()) // a week after the next daily run, when the record expires
+  fleet.cluster.time('a').step(8 * dayMs - 10_000)
+  fleet.cluster.advanceBy(20_000)
+  expect([fleet.seconds, fleet.diagnostics]).toEqual([[10, 10 + 8 * 86_400], []])
+})
+
+test('while two expressions are in use, each of their times either runs or is reported', () => {
+  const first = scheduling(every10s, 0).untilNextCall().node
+  const other = first === 'a' ? 'b' : 'a'
+  const expressions = { [first]: '10,14 * * * * *', [other]: '12,20 * * * * *' }
+  const fleet = new Fleet(({ name, jobs, work }) =>
+    jobs.schedule('report', expressions[name] ?? '10,14 * * * * *', work(5000)),
+  )
+  fleet.startThree().cluster.advanceBy(30_000)
+  expect(fleet.seconds).toEqual([10, 14, 20])
+  expect(fleet.diagnostics.map(({ kind, message }) => `${kind}: ${message}`)).toEqual([
+    expect.stringMatching(/^job-skipped: .* from \S+:12.000Z until before \S+:14.000Z, because .* another expression/),
+  ])
+})
+
+test('if a partition heals while both sides do the same run, one of them finishes it', () => {
+  const fleet = scheduling('20 0 0 * * *', 30_000)
+  fleet.cluster.advanceBy(5000)
+  fleet.cluster.network.partition(['a'])
+  fleet.cluster.advanceBy(20_000)
+  fleet.cluster.network.heal()
+  fleet.cluster.advanceBy(30_000)
+  expect(kindsOf(fleet.events)).toEqual(['started', 'started', 'aborted', 'completed'])
+  expect(kindsOf(fleet.diagnostics)).toContain('job-repeated')
+})
+
+test('a new node does not take a runner for restarted while it still fetches the values of that node', () => {
+  const fleet = new Fleet(() => undefined, { link: { latencyMs: 40 } })
+  const runner = fleet.cluster.prepare('runner')
+  for (const i of range(1, 1000)) runner.set(`key-${i}`, 'x'.repeat(4000))
+  const work = jest.fn(() => NEVER)
+  createJobs(runner).schedule('export', '10 0 0 * * *', work)
+  fleet.cluster.run('runner')
+  fleet.start('other', { seeds: ['runner'] })
+  fleet.cluster.advanceBy(12_000)
+  fleet.cluster.pause('runner')
+  fleet.cluster.advanceBy(15_000)
+  fleet.start('new', { seeds: ['other'] }).jobs.schedule('export', '10 0 0 * * *', work)
+  fleet.cluster.advanceBy(5000)
+  fleet.cluster.resume('runner')
+  fleet.cluster.advanceBy(10_000)
+  expect(work).toHaveBeenCalledTimes(1)
 })
