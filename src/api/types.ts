@@ -254,7 +254,8 @@ export interface Namespace extends Pick<
   readonly membersKnown$: Observable<unknown>
   /**
    * Gossips with a peer now. Completes when the peer has the values of this node, and this node has those of the peer and knows its
-   * peers. It also completes if the peer is not alive, and after four attempts. Cold; emits nothing.
+   * peers. It also completes if the peer is not alive, and after four attempts. Cold; emits nothing. `isCurrent$` is cheaper and does not
+   * give up, but it only fetches, and learns of no other peers.
    */
   exchange$(peer: PeerName): Observable<never>
   /** Emits a problem of the library on the node's `diagnostics$`. */

@@ -17,7 +17,6 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Gossip, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import type { Members } from './members.js'
@@ -34,7 +33,6 @@ export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$'
 export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs: number): Observable<unknown> => {
   const [keys, flags] = [gossip.namespace('presence'), gossip.namespace('presence:grace')]
   const grace$ = graceMs === 0 ? of(0) : timer(graceMs, keys.scheduler)
-  const written = new KeyedSubject<void>()
   const raiseFlag = (): void => {
     try {
       flags.set('', true, { ttlMs: graceMs })
@@ -46,10 +44,7 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
   /** Follows a peer until its next membership event. Emits whenever the lists need not wait for it. */
   const follow$ = (peer: PeerName): Observable<unknown> => {
     const session = members.begin(peer)
-    // Asking takes a connection, so a peer without entries is asked only if it may have a flag.
-    const asksAtOnce = graceMs > 0 || keys.keys(peer).next().done !== true
-    const listed$ = (asksAtOnce ? of(undefined) : written.of$(peer).pipe(take(1))).pipe(
-      switchMap(() => keys.isCurrent$(peer)),
+    const listed$ = keys.isCurrent$(peer).pipe(
       tap((isCurrent) => (session.isCurrent = isCurrent)),
       switchMap((isCurrent) => (isCurrent ? members.read$(session, keys.keys(peer)) : EMPTY)),
     )
@@ -63,16 +58,11 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
       if (graceMs > 0 && session.entries.size > 0) raiseFlag()
       return grace$.pipe(mergeMap(() => members.end$(session)))
     })
-    return concat(asksAtOnce ? EMPTY : of(0), merge(listed$, lagging$).pipe(takeUntil(nextEvent$)), gone$)
+    return concat(merge(listed$, lagging$).pipe(takeUntil(nextEvent$)), gone$)
   }
 
-  const updates$ = keys.updates$.pipe(
-    tap(({ peer, key }) => {
-      // Not the value of the update: `read$` may have seen the result of later updates already.
-      members.update(peer, key, keys.value(peer, key))
-      written.next(peer)
-    }),
-  )
+  // Not the value of the update: `read$` may have seen the result of later updates already.
+  const updates$ = keys.updates$.pipe(tap(({ peer, key }) => members.update(peer, key, keys.value(peer, key))))
   const newcomers$ = keys.membership$.pipe(
     filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
     mergeMap(({ peer }) => follow$(peer)),

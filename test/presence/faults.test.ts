@@ -83,6 +83,15 @@ test('a new node lists the entries of a peer that it reaches through others only
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
+test('the first list of a new node has the first entry of a peer, although the seed has not got it', () => {
+  const { cluster, c } = startThree()
+  for (const name of ['a', 'b']) cluster.network.cut(name, 'c')
+  c.track('room', 'ada', {})
+  const lists = record(createPresence(cluster.start('d')).list$('room'))
+  cluster.advanceBy(2000)
+  expect(lists.map(idsOf)).toEqual([['ada']])
+})
+
 test('ready waits for a silent peer until it has failed, and rejects after close', async () => {
   const { cluster, b, c } = startThree()
   b.track('room', 'ada', {})

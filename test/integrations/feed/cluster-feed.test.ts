@@ -156,6 +156,7 @@ describe('the feed of presence', () => {
   const withPresence = () => {
     const { cluster, a, b } = twoNodes()
     const [from, remote] = [createPresence<Meta>(a), createPresence<Meta>(b)]
+    cluster.advanceBy(100) // until the lists are complete
     const options = (others: Partial<PresenceFeedOptions<Meta>>) => ({
       presence: { from, url: '/feed?topic=lobby', allow: () => true, ...others },
     })
