@@ -157,8 +157,14 @@ const relayedThrough = (what, fault, isRelayed) => async (cluster) => {
   )
 }
 
+const cutBothWays = (network, [first, second]) => {
+  network.cut(first, [second])
+  network.cut(second, [first])
+}
+
 export const relayScenarios = [
   (cluster) => start(cluster),
+  relayedThrough('a cut', cutBothWays, true),
   relayedThrough('a one-way cut', (network, [first, second]) => network.cut(second, [first]), true),
   relayedThrough('a blocked port', (network, [, second]) => network.blockPort(second, 7000), false),
   relayedThrough('a port that refuses', (network, [, second]) => network.reset(second, 7000), false),
