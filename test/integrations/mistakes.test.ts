@@ -40,7 +40,7 @@ test('an unknown option is refused, with the nearest one or with all', async () 
 test.each([{ timeout: 100 }, 100])('a request refuses the options %j', async (options) => {
   const { a, b } = await startThree()
   expect(() => a.request(b.name, 'x', 1, options as never)).toThrow(ValueError)
-  expect(() => a.requestAny('x', 1, options as never)).toThrow('must be like { timeoutMs: 2000 }')
+  expect(() => a.requestAny('x', 1, options as never)).toThrow('takes the options { headers, timeoutMs }')
 })
 
 test('a request for the topic of a stream fails with the method to call', async () => {

@@ -77,3 +77,24 @@ test('over links of 300 ms, no node searches for a relay without need, and each 
   cluster.advanceBy(25_000)
   expect(outcome).toEqual(['hello'])
 })
+
+test.each([1, 2, 3])(
+  'twelve namespaces all work again 10 s after a port is blocked, over links of 80 ms (seed %i)',
+  (seed) => {
+    const cluster = new SimulatedCluster({ seed, link: { latencyMs: 80 } })
+    cluster.startMany(['c', 'a', 'b'])
+    const calls = numbers(12).map((i) => {
+      const options = { namespace: `library-${i}` }
+      const [a, b] = [attach(cluster, 'a', options), attach(cluster, 'b', options)]
+      b.answer('echo', (value) => value)
+      return a.request(b.name, 'echo', i)
+    })
+    cluster.advanceBy(8000)
+    calls.forEach(outcomeOf)
+    cluster.advanceBy(2000)
+    cluster.network.blockInbound('b')
+    const outcomes = calls.map(outcomeOf)
+    cluster.advanceBy(10_000)
+    expect(outcomes.flat()).toEqual(numbers(12))
+  },
+)

@@ -8,6 +8,7 @@ import {
   mergeAll,
   mergeMap,
   type Observable,
+  range,
   repeat,
   retry,
   startWith,
@@ -55,6 +56,8 @@ const maxIncompleteBytes = 256 * 1024 * 1024
 /** An unused offer is replaced after this time, because its connection may have died unnoticed. */
 const offerMs = 10_000
 const offerRetryMs = 1000
+/** Each namespace of messages needs a connection of its own, and would otherwise wait for the one before it. */
+const offersPerPeer = 4
 
 /**
  * The service that every node has. Its channels, the carriers, carry tunnels to peers that cannot be dialled, in two ways:
@@ -66,7 +69,7 @@ export class Relay implements Service, Tunnels {
   readonly service = 'grapevine-rx:relay'
   readonly maxFrameBytes = maxChunkBytes
   readonly routes: Routes
-  readonly #offers = new Map<PeerName, PeerChannel>()
+  readonly #offers = new Set<PeerChannel>()
   readonly #offered = new Subject<void>()
   /** The channels over which peers have asked this node to forward. */
   readonly #forwarded = new Set<PeerChannel>()
@@ -82,13 +85,14 @@ export class Relay implements Service, Tunnels {
     this.routes = new Routes(context, connections, membership, this)
   }
 
-  /** From now on, keeps one offer open to each peer that asks for it. */
+  /** From now on, keeps offers open to each peer that asks for it. */
   callBack(): void {
     const callers$ = this.membership.callers$()
     const offers$ = (peer: PeerName): Observable<unknown> =>
-      this.#offer$(peer).pipe(
-        retry({ delay: () => timer(offerRetryMs, this.context.scheduler) }),
-        repeat(),
+      range(offersPerPeer).pipe(
+        mergeMap(() =>
+          this.#offer$(peer).pipe(retry({ delay: () => timer(offerRetryMs, this.context.scheduler) }), repeat()),
+        ),
         takeUntil(callers$.pipe(filter((callers) => !callers.includes(peer)))),
       )
     callers$
@@ -103,7 +107,7 @@ export class Relay implements Service, Tunnels {
   /** Ends all channels but those that carry a tunnel of this node. Such a tunnel ends with the channel inside it. */
   close(): void {
     this.#closed.next()
-    for (const channel of [...this.#forwarded, ...this.#offers.values()]) channel.interrupt('this node has stopped')
+    for (const channel of [...this.#forwarded, ...this.#offers]) channel.interrupt('this node has stopped')
   }
 
   calledBack$(peer: PeerName): Observable<FrameConnection> {
@@ -152,12 +156,16 @@ export class Relay implements Service, Tunnels {
     )
   }
 
+  #offersOf(peer: PeerName): PeerChannel[] {
+    return [...this.#offers].filter((offer) => offer.peer === peer)
+  }
+
   #takeOffer$(peer: PeerName): Observable<PeerChannel> {
     return this.#offered.pipe(
       startWith(undefined),
-      filterMap(() => this.#offers.get(peer)),
+      filterMap(() => this.#offersOf(peer)[0]),
       take(1),
-      tap(() => this.#offers.delete(peer)),
+      tap((offer) => this.#offers.delete(offer)),
     )
   }
 
@@ -204,9 +212,10 @@ export class Relay implements Service, Tunnels {
   }
 
   #keep(channel: PeerChannel): void {
-    this.#offers.get(channel.peer)?.destroy()
-    this.#offers.set(channel.peer, channel)
-    channel.events = { ...ignored, closed: () => this.#offers.delete(channel.peer) }
+    this.#offers.add(channel)
+    for (const replaced of this.#offersOf(channel.peer).slice(0, -offersPerPeer))
+      replaced.interrupt('the peer has made a newer offer')
+    channel.events = { ...ignored, closed: () => this.#offers.delete(channel) }
     this.#offered.next()
   }
 
