@@ -31,6 +31,11 @@ export class HttpConnections {
       if (this.#open.has(socket)) this.#open.set(socket, response)
       if (!this.#keepsAlive) response.setHeader('Connection', 'close')
     })
+    // `close` calls this, too. Node takes a connection for idle once its response has ended, and would cut off the unsent rest.
+    const closeIdleConnections = server.closeIdleConnections.bind(server)
+    server.closeIdleConnections = () => {
+      if (![...this.#open.values()].some(isStillSending)) closeIdleConnections()
+    }
   }
 
   /** Tells each client with its next response not to use the connection again. Closing it unannounced could cut off a request. */
@@ -63,6 +68,9 @@ export class HttpConnections {
     this.server.closeAllConnections()
   }
 }
+
+const isStillSending = (response: ServerResponse | undefined): boolean =>
+  response?.writableEnded === true && !response.writableFinished
 
 /** `getHeader` does not know the headers that were passed to `writeHead`, so this reads what was sent. */
 const isEventStream = (response: ServerResponse | undefined): boolean =>

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, get, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { text } from 'node:stream/consumers'
+import { buffer, text } from 'node:stream/consumers'
 import { ConfigError, createGossip, type ShutdownOptions, shutDownOnSignal } from '../../../src/index.js'
 import { record } from '../../support/virtual-cluster.js'
 
@@ -53,6 +53,19 @@ test('a running request finishes although the node has stopped before', async ()
   process.emit('SIGUSR2')
   await ended
   expect(await body).toBe('done')
+})
+
+test('a large response that has ended reaches a client that reads it only after the server has closed', async () => {
+  const { server, ended } = await prepare()
+  const sentBytes = 32 * 2 ** 20 // more than the buffers of the kernel take
+  server.on('request', (_, response: ServerResponse) => response.end(Buffer.alloc(sentBytes)))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const sent = get({ host: '127.0.0.1', port: (server.address() as AddressInfo).port })
+  const [response] = (await once(sent, 'response')) as [IncomingMessage]
+  process.emit('SIGUSR2')
+  while (server.listening) await new Promise(setImmediate)
+  expect((await buffer(response)).length).toBe(sentBytes)
+  await ended
 })
 
 test('a server that begins to listen after the signal is closed', async () => {
