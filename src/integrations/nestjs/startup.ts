@@ -1,5 +1,5 @@
 import { Injectable, Logger } from '@nestjs/common'
-import { concat, defer, EMPTY, filter, map, merge, Observable, type Subscription, take, tap, timer } from 'rxjs'
+import { concat, defer, EMPTY, filter, map, merge, type Observable, type Subscription } from 'rxjs'
 import type { AnyValues, Gossip, MembershipEvent, Update, Work } from '../../index.js'
 
 /** An event of `updates$` or `membership$`. */
@@ -9,8 +9,8 @@ export type ClusterEvent =
 
 const logger = new Logger('Gossip')
 
-/** Far longer than Nest needs from `listen` to its first hook, and shorter than a call waits for its handler. */
-const initTimeoutMs = 3000
+/** The name of the wait, which a worker that never runs the hooks finds in its log. */
+const hooks = 'the hooks of app.listen() or app.init(), unless waitsForInit is false'
 
 const logLevels = { info: 'log', warning: 'warn', error: 'error' } as const
 
@@ -36,8 +36,6 @@ export class Startup {
   #waiting: (() => void)[] | undefined = []
   #resolve = (): void => undefined
 
-  /** True from the first `onModuleInit` on. */
-  isInitializing = false
   /** Resolves when the application has started. */
   readonly #ended = new Promise<void>((resolve) => (this.#resolve = resolve))
   /** Updates and membership events in their common order, beginning with the earlier ones. */
@@ -46,7 +44,7 @@ export class Startup {
   /** Keeps the node from becoming ready, records its events, and logs its diagnostics. Call it before the node starts. Idempotent. */
   watch(gossip: Gossip): Gossip {
     if (this.#recording !== undefined) return gossip
-    delayStart(gossip, 'the hooks of NestJS', this.#ended)
+    delayStart(gossip, hooks, this.#ended)
     gossip.diagnostics$.subscribe(({ severity, kind, message }) => logger[logLevels[severity]](`${kind}: ${message}`))
     const { updates$, membership$, failures$ } = gossip
     this.#live$ = merge(
@@ -76,24 +74,6 @@ export class Startup {
   whenInitialized(connect: () => void): void {
     if (this.#waiting === undefined) connect()
     else this.#waiting.push(connect)
-  }
-
-  /**
-   * Like `whenInitialized`, for an application that has started its microservices. A worker may never call `listen` or `init` after
-   * that, and Nest's own transports serve it all the same. So without a hook in time, the handlers begin and the node becomes ready.
-   */
-  whenListening(connect: () => void): Subscription {
-    const initialized$ = new Observable<void>((subscriber) => this.whenInitialized(() => subscriber.next()))
-    const neverInitialized$ = timer(initTimeoutMs).pipe(
-      filter(() => !this.isInitializing),
-      tap(() => {
-        logger.warn(
-          'The microservice handlers begin without onModuleInit: call listen() or init() after startAllMicroservices()',
-        )
-        this.#resolve()
-      }),
-    )
-    return merge(initialized$, neverInitialized$).pipe(take(1)).subscribe(connect)
   }
 
   initialized(): void {

@@ -159,6 +159,13 @@ describe.each([11, 12])('NestJS %i', (major) => {
     })
   })
 
+  it('keeps a hybrid application unready until it listens, and says what a worker without listen() needs', async () => {
+    expect(await observe('slowHybridStart')).toEqual({
+      before: { status: 'starting', logged: [expect.stringMatching(/listen\(\).* waitsForInit/)] },
+      after: 'ready',
+    })
+  })
+
   it('runs a handler outside the context of any caller, and each caller in its own', async () => {
     expect(await observe('contexts')).toEqual([
       ['none', 'ada'],

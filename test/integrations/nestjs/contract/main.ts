@@ -18,7 +18,7 @@ interface Started {
 /** What differs between the transports. */
 interface Network {
   readonly imports: (name: string) => NonNullable<ModuleMetadata['imports']>
-  readonly serverOptions: (queue: string | undefined) => object
+  readonly serverOptions: (queue: string | undefined, isWorker: boolean) => object
   /** Resolves when the clients that exist reach this service. */
   readonly reach: (service: Started) => Promise<unknown>
   readonly newClient: () => Promise<ClientProxy>
@@ -58,7 +58,7 @@ const networks: Record<TransportName, () => Network | Promise<Network>> = {
     const knowing = [seed]
     return {
       imports: (name) => [nodeBeside(seed, name)],
-      serverOptions: (queue) => gossipTransport({ queue }),
+      serverOptions: (queue, isWorker) => gossipTransport({ queue, waitsForInit: !isWorker }),
       reach: (service) => {
         const { name } = service.get(GossipService)
         return until(() => knowing.every(({ peers }) => peers.get(name)?.isReady === true))
@@ -81,7 +81,7 @@ const startService = async (
   const replica = ++lastId
   const providers = [{ provide: identity, useValue: { replica, queue: queue ?? 'none' } }]
   const module = moduleOf({ imports: network.imports(`service-${replica}`), controllers: [Handlers], providers })
-  const options = network.serverOptions(queue) as MicroserviceOptions
+  const options = network.serverOptions(queue, isWorker === true) as MicroserviceOptions
   const worker = isWorker === true ? await NestFactory.create(module, quiet) : undefined
   const service =
     worker?.connectMicroservice(options) ?? (await NestFactory.createMicroservice(module, { ...options, ...quiet }))

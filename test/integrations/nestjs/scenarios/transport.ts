@@ -1,4 +1,4 @@
-import { gate, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
+import { gate, logged, moduleOf, nodeBeside, outcomeOf, quiet, startSeed, until } from './support.js'
 import {
   type CallHandler,
   Controller,
@@ -11,8 +11,9 @@ import { NestFactory } from '@nestjs/core'
 import { Ctx, EventPattern, MessagePattern, Payload, RpcException, Transport } from '@nestjs/microservices'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import type { Gossip } from 'grapevine-rx'
-import { GossipService } from 'grapevine-rx/nestjs'
+import { GossipService, GossipTestingModule } from 'grapevine-rx/nestjs'
 import { GossipClient, type GossipContext, gossipTransport } from 'grapevine-rx/nestjs/microservices'
+import { SimulatedCluster } from 'grapevine-rx/testing'
 import { concat, filter, finalize, firstValueFrom, interval, map, type Observable, of, take, throwError } from 'rxjs'
 
 const wrapping = {
@@ -160,6 +161,22 @@ export const hybridStart = async () => {
   const result = { who: await who, events: events.splice(0).sort() }
   await Promise.all([app.close(), caller.app.close(), seed.leave()])
   return result
+}
+
+/** The status of the node when it reports its long wait, and after `listen`. */
+export const slowHybridStart = async () => {
+  const cluster = new SimulatedCluster()
+  const module = moduleOf({ imports: [GossipTestingModule.forRoot(cluster)], controllers: [Handlers] })
+  const app = await NestFactory.create(module, quiet)
+  const gossip = app.get<GossipService>(GossipService)
+  app.connectMicroservice(gossipTransport())
+  await app.startAllMicroservices()
+  await cluster.advanceByAsync(15_000)
+  const before = { status: gossip.status.kind, logged: logged.filter((line) => line.startsWith('not-ready')) }
+  await app.listen(0, '127.0.0.1')
+  const after = gossip.status.kind
+  await app.close()
+  return { before, after }
 }
 
 export const contexts = async () => {
