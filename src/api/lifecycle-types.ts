@@ -124,8 +124,8 @@ export interface GossipLifecycle {
   /**
    * Makes `leave` and `drain({ timeoutMs })` wait for work. Unsubscribing withdraws it.
    *
-   * A promise stands for work that runs already, and is forgotten when it settles. An Observable is subscribed when a wait begins. A
-   * call during a wait extends that wait, so one piece of work may start another. A failure of the work is reported as `handler-failed`.
+   * A promise stands for work that runs already, and is forgotten when it settles. An Observable is subscribed each time a wait
+   * begins. A call during a wait extends that wait, so one piece of work may start another. A failure of the work is reported as `handler-failed`.
    *
    * @param name Names the work in diagnostics.
    * @example gossip.delayLeave('upload', upload(file))

@@ -6,7 +6,6 @@ import {
   firstValueFrom,
   interval,
   merge,
-  skip,
   take,
   takeUntil,
   throwIfEmpty,
@@ -20,20 +19,19 @@ import { LifecycleError, NameConflictError } from '../lib/errors.js'
 import { SharedTaskQueue } from '../lib/in-order.js'
 import { listenOnFirstFree } from '../lib/ports.js'
 import { messageOf, stackOf } from '../lib/show.js'
-import { boundPorts } from '../network/transport/tcp/tcp-port.js'
 import type { Sessions, Transport } from '../network/transport/transport.js'
+import { followAddresses } from './address-changes.js'
 import type { NodeChannels } from './channels.js'
 import { refuseLoopbackOnNetwork, refuseTooSmallMessages, selfAsOnlySeed, unencrypted } from './checks.js'
 import { Draining, invalidTimeout, isTimeout } from './draining.js'
 import { createNode, Driver } from './driver.js'
 import type { GossipEnvironment } from './environment.js'
 import type { DrainOptions, LeaveOptions, NodeStatus } from './lifecycle-types.js'
-import { addressMoves$, advertisedAddress, isDiscovered, type Place } from './local-address.js'
+import { advertisedAddress } from './local-address.js'
 import type { Config } from './options/config.js'
 import { OwnValues } from './own-values.js'
 import { nodeSessions } from './security/node-sessions.js'
 import { NodeKeys } from './security/node-keys.js'
-import { seedLists } from './seed-lookup.js'
 import { Starting } from './starting.js'
 import { Shares } from './shares.js'
 import { changes, States } from './states.js'
@@ -211,8 +209,7 @@ export abstract class Lifecycle<V extends object> {
     })
     if (this.isStopping) return
     if (this.starting.isPending) driver.follow(this.starting.reports$(environment.scheduler), driver.report)
-    this.#followSeeds(node, place)
-    if (isDiscovered(config, bound)) this.#followAddress(node, bound)
+    followAddresses(node, driver, { ...environment, ...place, config, joined$: this.#joined$ })
     for (const found of [selfAsOnlySeed(config, address), unencrypted(config, place, environment.transport)]) {
       if (found !== undefined) driver.report(found)
     }
@@ -249,23 +246,6 @@ export abstract class Lifecycle<V extends object> {
     const stopped = (): Error => new LifecycleError(stoppedWhileStarting)
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
     return firstValueFrom(defer(step).pipe(takeUntil(this.#stopped$), throwIfEmpty(stopped)))
-  }
-
-  #followSeeds(node: GossipNode, place: Place): void {
-    const { config, driver } = this
-    const joining = { joined$: this.#joined$, hasJoined: (): boolean => node.hasJoined }
-    const lists$ = seedLists({ ...this.environment, ...place, ...joining, config, report: driver.report })
-    const known = config.seedSource === undefined ? 1 : 0 // the node was created with the fixed seeds
-    driver.follow(lists$.pipe(skip(known)), (seeds) => driver.feed({ kind: 'seeds', seeds }))
-  }
-
-  #followAddress(node: GossipNode, bound: Address): void {
-    const { driver } = this
-    const moves$ = addressMoves$(() => node.own.address, bound, driver, this.environment.scheduler)
-    driver.follow(moves$, (address) => {
-      boundPorts.get(bound)?.resetConnections()
-      driver.feed({ kind: 'moved', address })
-    })
   }
 
   #stepped(effects: readonly Effect[]): void {
