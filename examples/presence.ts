@@ -6,7 +6,7 @@ import { createServer, type RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { createInterface } from 'node:readline'
 import { Readable } from 'node:stream'
-import { createGossip, ValueError } from 'grapevine-rx'
+import { createGossip, shutDownOnSignal, ValueError } from 'grapevine-rx'
 import { createPresence, type Presence } from 'grapevine-rx/presence'
 import { z } from 'zod'
 
@@ -43,6 +43,7 @@ const roomEvents =
 const startServer = async (...seeds: readonly string[]) => {
   const gossip = createGossip({ cluster: 'rooms', seeds })
   const server = createServer(roomEvents(createPresence(gossip, { schema, graceMs: 2000 })))
+  void shutDownOnSignal(gossip, server)
   gossip.delayReady('HTTP server', once(server.listen(0, '127.0.0.1'), 'listening'))
   await gossip.start()
   await gossip.ready()

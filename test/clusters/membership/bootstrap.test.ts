@@ -137,6 +137,15 @@ describe('a pod whose seed lists other pods', () => {
     expect(Math.floor(joinOf(cluster, pod).afterMs! / 2500)).toBe(4)
   })
 
+  test('takes a firewall that rejects for closed ports, and warns before it bootstraps', () => {
+    const { cluster, pod } = besideRunningPods('pods:7000')
+    cluster.network.heal()
+    for (const name of ['a', 'b']) cluster.network.blockInbound(name, 'reject')
+    const warnings = warningsOf(pod)
+    expect(joinOf(cluster, pod).members).toBe(1)
+    expect(warnings).toContainEqual(expect.stringMatching(/^unreachable: the seed a:7000 /))
+  })
+
   test.each([
     ['DNS', ['pods']],
     ['a fixed list', ['a', 'x', 'y', 'z']],
