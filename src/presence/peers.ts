@@ -11,6 +11,7 @@ import {
   NEVER,
   type Observable,
   of,
+  shareReplay,
   switchMap,
   take,
   takeUntil,
@@ -22,7 +23,10 @@ import { messageOf } from '../lib/show.js'
 import type { Members } from './members.js'
 
 /** A node with any schema. */
-export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'status$' | 'diagnostics$'>
+export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'status$'>
+
+/** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
+const maxLagMs = 20_000
 
 /**
  * Lists the entries of each peer from the moment at which its copy is current until `graceMs` after it has gone.
@@ -41,16 +45,22 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
     }
   }
 
-  /** Follows a peer until its next membership event. Emits whenever the lists need not wait for it. */
-  const follow$ = (peer: PeerName): Observable<unknown> => {
+  const reportLag = (peer: PeerName): void => {
+    const message = `presence lists no new entries of ${peer}, because the copy of that peer has not caught up for ${maxLagMs / 1000} s: check the limits of this node, and that the peer accepts connections`
+    keys.report({ kind: 'replication-lag', message, peer })
+  }
+
+  /** Follows a peer until its next membership event, and lists it after `start$`. Emits whenever the lists need not wait for it. */
+  const follow$ = (peer: PeerName, start$: Observable<unknown> = of(0)): Observable<unknown> => {
     const session = members.begin(peer)
-    const listed$ = keys.isCurrent$(peer).pipe(
+    const listed$ = start$.pipe(
+      switchMap(() => keys.isCurrent$(peer)),
       tap((isCurrent) => (session.isCurrent = isCurrent)),
       switchMap((isCurrent) => (isCurrent ? members.read$(session, keys.keys(peer)) : EMPTY)),
     )
-    // A copy that cannot catch up, for example because this node is full, must not hold back the lists of all others.
-    const lagging$ = gossip.diagnostics$.pipe(
-      filter((found) => found.kind === 'replication-lag' && found.peer === peer),
+    const lagging$ = keys.isCurrent$(peer).pipe(
+      switchMap((isCurrent) => (isCurrent ? EMPTY : timer(maxLagMs, keys.scheduler))),
+      tap(() => reportLag(peer)),
     )
     const nextEvent$ = keys.membership$.pipe(filter((event) => event.peer === peer))
     const gone$ = defer(() => {
@@ -70,7 +80,13 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
   const noFlags$ = flags.values$('').pipe(filter(({ size }) => size === 0))
   return defer(() => {
     const alive = [...gossip.peers.values()].filter(({ status }) => status === 'alive')
-    const complete$ = combineLatest([of(0), ...alive.map(({ name }) => follow$(name))]).pipe(
+    // The first peers are listed together. Otherwise the old entry of a user who has moved could come and go before the new one.
+    const allCurrent$ = combineLatest(alive.map(({ name }) => keys.isCurrent$(name).pipe(filter(Boolean))))
+    const start$ = merge(allCurrent$, grace$, timer(maxLagMs, keys.scheduler)).pipe(
+      take(1),
+      shareReplay({ bufferSize: 1, refCount: true }),
+    )
+    const complete$ = combineLatest([of(0), ...alive.map(({ name }) => follow$(name, start$))]).pipe(
       exhaustMap(() => concat(merge(noFlags$, grace$).pipe(take(1)), NEVER)),
     )
     return merge(merge(updates$, newcomers$).pipe(ignoreElements()), complete$)

@@ -99,8 +99,8 @@ export interface Presence<M = Json> extends AsyncDisposable {
   changes$(topic: string): Observable<PresenceChange<M>>
   /**
    * Resolves when the lists are complete: the node has joined and lists the current entries of its live peers. If other nodes still
-   * list the entries of a server that went before this node joined, it also waits for the end of their `graceMs`. It does not wait for
-   * a peer that `diagnostics$` has reported with `replication-lag`.
+   * list the entries of a server that went before this node joined, it also waits for the end of their `graceMs`. It gives up on a peer
+   * whose copy has not caught up after 20 s, and reports `replication-lag`.
    *
    * Rejects with a `LifecycleError` if the presence is closed or the node stops before.
    */

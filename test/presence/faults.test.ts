@@ -121,6 +121,19 @@ test('a peer whose entries do not fit holds back the lists only until its lag is
   expect(lists.map(idsOf)).toEqual([['ada']])
 })
 
+test('a peer that accepts no connection holds back the lists only until it is reported', () => {
+  const { cluster, b, c } = startThree()
+  b.track('room', 'ada', {})
+  c.track('room', 'bob', {})
+  cluster.advanceBy(1000)
+  cluster.network.blockInbound('c', 'reject')
+  const d = cluster.start('d')
+  const [lists, diagnostics] = [record(createPresence(d).list$('room')), record(d.diagnostics$)]
+  cluster.advanceBy(22_000)
+  expect(lists.map(idsOf)).toEqual([['ada']])
+  expect(diagnostics).toContainEqual(expect.objectContaining({ kind: 'replication-lag', peer: 'c:7000' }))
+})
+
 test('an observer lists the entries of the members', () => {
   const { cluster, c } = startThree()
   c.track('room', 'ada', {})
@@ -206,6 +219,17 @@ describe('with graceMs', () => {
       expect(shown).toEqual(['ada,bob', 'ada,bob,cem', 'ada,cem'])
       expect(fresh.list('room')).toEqual(a.list('room'))
     })
+  })
+
+  test('a starting server does not announce a user as offline whose new entry is on a slower peer', () => {
+    const { cluster, b, c } = startThree(grace)
+    c.track('room', 'ada', {}).unsubscribe()
+    b.track('room', 'ada', {})
+    cluster.advanceBy(4500)
+    cluster.network.setLink('d', 'b', { latencyMs: 300 })
+    const told = announcements(createPresence(cluster.start('d'), grace))
+    cluster.advanceBy(4000)
+    expect(told).toEqual(['joined ada'])
   })
 
   test('a new server is ready at once if no server has gone', () => {
