@@ -32,11 +32,14 @@ const lastFramesMs = 3000
 export const absenceGaps$ = (context: MessagesContext, inbox: Inbox, longAbsenceMs: number): Observable<Gap> => {
   const { gossip, directory, scheduler } = context
   const lastFrames$ = timer(lastFramesMs, scheduler)
+  const readyMs = scheduler.now()
 
   const afterGoodbye$ = ({ peer, before, now }: SightingChange): Observable<Gap> => {
     if (now === undefined || !hasSaidGoodbye(now)) return EMPTY
     // Messages that were closed already are settled, or have ended before this node was ready.
     if (now.listing?.isClosed === true && now.listing === before?.listing) return EMPTY
+    // A node may hear only now of a sender that had left before the node was ready.
+    if (directory.leftAgoMs(peer) > scheduler.now() - readyMs) return EMPTY
     return lastFrames$.pipe(
       filterMap(() => {
         // The final number may arrive after the goodbye, but it must be that of the same endpoint.

@@ -92,6 +92,12 @@ export class Directory {
     return { status, generation, address, listing }
   }
 
+  /** How long ago a peer has left, or 0. The time that the news has travelled is not included. */
+  leftAgoMs(peer: PeerName): number {
+    const replica = this.gossip.node?.peers.get(peer)
+    return replica?.status === 'left' ? this.keys.clock().monotonicMs - replica.statusSinceMs : 0
+  }
+
   publish(broadcasts: number | null, isClosed = false): void {
     if (this.#canWrite)
       this.keys.set(listingKey, { endpointId: this.endpointId, broadcasts, isClosed } satisfies Listing)
