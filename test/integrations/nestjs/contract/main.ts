@@ -60,8 +60,12 @@ const networks: Record<TransportName, () => Network | Promise<Network>> = {
       imports: (name) => [nodeBeside(seed, name)],
       serverOptions: (queue, isWorker) => gossipTransport({ queue, waitsForInit: !isWorker }),
       reach: (service) => {
-        const { name } = service.get(GossipService)
-        return until(() => knowing.every(({ peers }) => peers.get(name)?.isReady === true))
+        // Nest starts the transport after the last hook, so the node may be ready before it has published its handlers.
+        const own = service.get(GossipService)
+        const keyCount = (node: GossipService): number => node.namespace('messages:nestjs').entries(own.name).size
+        const knows = (node: GossipService): boolean =>
+          node.peers.get(own.name)?.isReady === true && keyCount(node) === keyCount(own)
+        return until(() => knowing.every(knows))
       },
       newClient: async () => {
         const module = moduleOf({ imports: [nodeBeside(seed, `client-${++lastId}`)], providers: [GossipClient] })
