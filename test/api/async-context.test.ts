@@ -4,7 +4,6 @@ import { createJobs } from 'grapevine-rx/jobs'
 import { createSharedMap } from 'grapevine-rx/shared-map'
 import { filter, firstValueFrom, merge, type Observable, of, Subject, take, tap, timer } from 'rxjs'
 import { openChannels } from '../../src/api/channels.js'
-import type { GossipInstance } from '../../src/api/gossip.js'
 import type * as AsyncContext from '../../src/lib/async-context.js'
 import { createPresence } from '../../src/presence/index.js'
 
@@ -84,8 +83,13 @@ test('a connection runs outside the request that opened it', async () => {
   const ignore = (): void => undefined
   const events = { opened: ignore, received: ignore, drained: ignore, closed: ignore }
   const open = (node: Gossip) =>
-    openChannels(node as GossipInstance<object>, { service: 'test', maxFrameBytes: 100, accept: () => events })
-  const [channels] = await Promise.all([open(ada), open(bob)])
+    openChannels(node as unknown as Parameters<typeof openChannels>[0], {
+      service: 'test',
+      maxFrameBytes: 100,
+      accept: () => events,
+    })
+  const channels = open(ada)
+  await open(bob).listening
 
   const store = await new Promise((resolve) =>
     request.run('dial', () =>

@@ -1,5 +1,5 @@
 // One of the two processes of `tracing.slow.test.ts`. It has the real SDK, and sends each finished span to its parent.
-import 'reflect-metadata'
+import { quiet } from '../nestjs/scenarios/support.js'
 import { Controller, Module } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { EventPattern, MessagePattern, RpcException } from '@nestjs/microservices'
@@ -70,8 +70,7 @@ class Handlers {
 })
 class AppModule {}
 
-const quiet = { logger: false } as const
-const app = await NestFactory.createMicroservice(AppModule, { ...gossipTransport(), ...quiet })
+const app = await NestFactory.createMicroservice(AppModule, Object.assign(gossipTransport(), quiet))
 const gossip = app.get<GossipService>(GossipService)
 const messages = app.get<MessagesService>(MessagesService)
 const client = app.get(GossipClient)

@@ -58,7 +58,7 @@ describe.each(transports)('the %s transport of NestJS', (transport) => {
   for (const [title, { expected, except = {} }] of Object.entries(behaviours)) {
     const differs = transport in except
     if (except[transport] === null) continue
-    it(differs ? `differs from the transport that ${title}` : title, async () => {
+    it(differs ? `has a known difference from "${title}"` : title, async () => {
       expect(await observe(title)).toEqual(differs ? except[transport] : expected)
     })
   }
