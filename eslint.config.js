@@ -117,7 +117,11 @@ export default defineConfig(
   },
   {
     name: 'NestJS declares its plain options as a class',
-    files: ['test/integrations/nestjs/**/*.ts', 'bench/messages/nestjs-peer.ts'],
+    files: [
+      'test/integrations/nestjs/**/*.ts',
+      'test/integrations/opentelemetry/traced-process.ts',
+      'bench/messages/nestjs-peer.ts',
+    ],
     rules: { '@typescript-eslint/no-unsafe-class-instance-assignment': 'off' },
   },
   {

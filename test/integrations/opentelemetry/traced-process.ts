@@ -70,7 +70,7 @@ class Handlers {
 })
 class AppModule {}
 
-const app = await NestFactory.createMicroservice(AppModule, Object.assign(gossipTransport(), quiet))
+const app = await NestFactory.createMicroservice(AppModule, { ...gossipTransport(), ...quiet })
 const gossip = app.get<GossipService>(GossipService)
 const messages = app.get<MessagesService>(MessagesService)
 const client = app.get(GossipClient)
