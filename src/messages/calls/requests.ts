@@ -187,7 +187,7 @@ export class Requests {
   #askAny$(call: Call): Observable<unknown> {
     const { directory, scheduler } = this.context
     const balancer = (call.balancer = this.#balancers.get(call.topic) ?? new Balancer())
-    this.#balancers.set(call.topic, balancer)
+    if (!this.#balancers.has(call.topic)) this.#balancers.set(call.topic, balancer)
     const tried: PeerName[] = []
     let searchedMs = 0
     const openCallsOf = (peer: PeerName): number =>
