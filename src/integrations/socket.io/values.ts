@@ -3,21 +3,40 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { isWithinDepth } from '../../core/lib/json.js'
 
-/** A value as Socket.IO writes it: like `JSON.stringify`, but with its binary parts. `messages` would refuse a `Date`, for example. */
+/**
+ * A value as Socket.IO writes it: like `JSON.stringify`, but with its binary parts. `messages` would refuse a `Date`, for example.
+ * It copies only the parts that change, because `messages` makes a copy anyway.
+ */
 export const asJson = (value: unknown): unknown => {
+  if (typeof value === 'string' || value === undefined || value === null) return value
   if (typeof value === 'number') return Number.isFinite(value) ? value : null
   if (typeof value === 'function' || typeof value === 'symbol') return undefined
-  if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) {
-    const items: unknown[] = []
-    for (const item of value) items.push(typeof item === 'string' ? item : (asJson(item) ?? null))
-    return items
-  }
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) return value
-  if ('toJSON' in value && typeof value.toJSON === 'function') return asJson((value.toJSON as () => unknown)())
-  const copy: Record<string, unknown> = { ...value }
-  for (const key of Object.keys(copy)) if (typeof copy[key] !== 'string') copy[key] = asJson(copy[key])
-  return copy
+  const { toJSON } = value as { toJSON?: unknown }
+  if (typeof toJSON === 'function') return asJson(toJSON.call(value, ''))
+  if (typeof value !== 'object') return value
+  if (Array.isArray(value)) return itemsAsJson(value)
+  return propertiesAsJson((Object.getPrototypeOf(value) === Object.prototype ? value : { ...value }) as Properties)
+}
+
+type Properties = Record<string, unknown>
+
+const itemsAsJson = (items: unknown[]): unknown[] => {
+  let copy: unknown[] | undefined
+  for (let index = 0; index < items.length; index++) {
+    const json = asJson(items[index]) ?? null
+    if (json !== items[index]) (copy ??= [...items])[index] = json
+  }
+  return copy ?? items
+}
+
+const propertiesAsJson = (properties: Properties): Properties => {
+  let copy: Properties | undefined
+  for (const key in properties) {
+    const json = asJson(properties[key])
+    if (json !== properties[key]) (copy ??= { ...properties })[key] = json
+  }
+  return copy ?? properties
 }
 
 /** Clients may choose the name of a namespace or a room, and make it long or no string at all. Such a name travels as its hash. */

@@ -140,6 +140,25 @@ test('a value reaches the clients of other servers as it reaches those of its ow
   await site.advance(20)
   const expected = ['1970-01-01T00:00:00.000Z', 'http://a/', {}, null, null, { yes: Buffer.from([1]) }]
   expect(clients.map(({ heard }) => heard)).toEqual([[expected], [expected]])
+  expect(value[0]).toBeInstanceOf(Date)
+})
+
+test('toJSON also applies to an array and to a bigint', async () => {
+  const [a, b] = await start()
+  const clients = [await site.connect(a), await site.connect(b)]
+  // Applications add this for the ids of their database.
+  Object.assign(BigInt.prototype, {
+    toJSON(this: bigint) {
+      return this.toString()
+    },
+  })
+  try {
+    a.emit('x', [Object.assign([1], { toJSON: () => 'list' }), { id: 7n }])
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, 'toJSON')
+  }
+  await site.advance(20)
+  expect(clients.map(({ heard }) => heard)).toEqual([[['list', { id: '7' }]], [['list', { id: '7' }]]])
 })
 
 describe('two servers on one node', () => {
