@@ -221,7 +221,7 @@ export class GossipAdapter extends Adapter implements LocalSockets {
     for (const room of session.rooms) if (!socket.rooms.has(room)) sessions.leave(session, room)
     for (const room of socket.rooms) sessions.join(session, room)
     session.socket = socket
-    session.connections += 1
+    session.version += 1
     session.lifetimeMs = this.#lifetimeMs
     this.#sessions.set(socket.id, session)
     try {

@@ -68,8 +68,8 @@ export const createAdapter = <V extends object>(gossip: Gossip<V>, options: Adap
   const servers = new Servers(gossip, messages)
   const routes = new Routes(servers, routeByRoom)
   const sessions = new Sessions(servers, routes)
-  const recovery = new Recovery(servers, routes, sessions)
   const namespaces = new Namespaces()
+  const recovery = new Recovery(servers, routes, namespaces, sessions)
   const relay = new Relay(servers, routes, namespaces, sessions)
   const questions = new Questions(servers, routes, namespaces)
   let server: IoServer | undefined

@@ -23,6 +23,7 @@ import {
 import type { Room } from 'socket.io-adapter'
 import type { PeerName } from '../../index.js'
 import { messageOf } from '../../lib/show.js'
+import type { Namespaces } from './namespaces.js'
 import { isAfter, isBehind, type Vector } from './positions.js'
 import type { Routes } from './routes.js'
 import { isGone, type Servers } from './servers.js'
@@ -31,8 +32,8 @@ import { asJson, isSmall } from './values.js'
 
 /** What a returning client presents. */
 type Claim = Pick<Session, 'namespace' | 'pid'> & { readonly offset: string }
-/** A session that another server may take, unless its client connects again before. */
-type Offer = Pick<Session, 'pid' | 'sid' | 'namespace' | 'connections'> & { readonly rooms: readonly Room[] }
+/** A session that another server may take, unless its version changes before. */
+type Offer = Pick<Session, 'pid' | 'sid' | 'namespace' | 'version'> & { readonly rooms: readonly Room[] }
 type Contents = Pick<Session, 'data' | 'offset' | 'lifetimeMs'>
 
 /** The stream of step 2. An event travels once, however many sessions have it, and they refer to it by its index. */
@@ -59,10 +60,12 @@ export class Recovery {
   constructor(
     private readonly servers: Servers,
     private readonly routes: Routes,
+    private readonly namespaces: Namespaces,
     private readonly sessions: Sessions,
   ) {
+    // It must not disconnect: the client may have given up that attempt, and have recovered here since.
     this.#find$ = servers.defineRequest('find', async (claim: Claim) => {
-      const session = await this.#claim(claim)
+      const session = await this.#lookUp(claim)
       return session && canMove(session) ? offerOf(session) : undefined
     })
     this.#take$ = servers.defineStream('take', (offers: readonly Offer[]) => this.#give(offers))
@@ -76,20 +79,24 @@ export class Recovery {
 
   /** Brings the session of a returning client to this server. It then holds exactly the events that the client has missed. */
   async restore(claim: Claim): Promise<Session | undefined> {
+    const { servers, sessions, namespaces } = this
     this.#claims.set(claim.pid, claim)
-    await this.servers.started
-    const isComplete = await this.servers.sync()
-    const isWanted = (): boolean => isComplete && this.#claims.get(claim.pid) === claim && !this.servers.isLeaving
-    let session = await this.#claim(claim)
+    await servers.started
+    const isComplete = await servers.sync()
+    const isLatest = (): boolean => this.#claims.get(claim.pid) === claim
+    // After `io.close()` there is no namespace, and the client is trying another server.
+    const isWanted = (): boolean => isComplete && isLatest() && !servers.isLeaving && !namespaces.isEmpty
+    let session = await this.#lookUp(claim)
     for (let searches = 0; session === undefined && isWanted() && searches < maxSearches; searches++) {
       const found = await this.#search(claim)
-      const isMoved = found !== undefined && (await this.#move(found.peer, [found.offer]))
-      session = await this.#claim(claim)
+      const isMoved = found !== undefined && isWanted() && (await this.#move(found.peer, [found.offer]))
+      session = await this.#lookUp(claim)
       if (!isMoved) break
     }
-    const result = isWanted() ? session : undefined
-    if (this.#claims.get(claim.pid) === claim) this.#claims.delete(claim.pid)
-    return result
+    const wanted = isWanted() ? session : undefined
+    if (isLatest()) this.#claims.delete(claim.pid)
+    if (wanted !== undefined) sessions.disconnect(wanted)
+    return wanted?.socket === undefined ? wanted : undefined // a listener of the application may have thrown
   }
 
   /** Disconnects the remaining clients, and hands all sessions to another server. One that drains is the last choice. */
@@ -103,14 +110,13 @@ export class Recovery {
     await servers.sync() // delivers the last sessions
   }
 
-  /** The session, if it is on this server. The client may return before this server has noticed that it was gone. */
-  async #claim({ namespace, pid, offset }: Claim): Promise<Session | undefined> {
+  /** The session, if it is on this server. It still has its socket if this server has not noticed that the client was gone. */
+  async #lookUp({ namespace, pid, offset }: Claim): Promise<Session | undefined> {
     const { sessions, servers } = this
     while (sessions.get(pid)?.arrival !== undefined) await sessions.get(pid)?.arrival
     const session = sessions.get(pid)
     if (session?.namespace !== namespace || !sessions.confirm(session, offset)) return undefined
-    sessions.disconnect(session)
-    return session.socket === undefined && session.expiresMs > servers.nowMs ? session : undefined
+    return session.socket !== undefined || session.expiresMs > servers.nowMs ? session : undefined
   }
 
   /** Also finds a session that is moving: the old server syncs with this one before it lets go, and the new server has it by then. */
@@ -178,19 +184,24 @@ export class Recovery {
     return isComplete ? { sessions, isNew: isAfter(end) } : undefined
   }
 
-  /** Step 2 on the old server. It removes the sessions one by one, so a value that cannot travel ends only its own session. */
+  /** Step 2 on the old server. A value that cannot travel ends its session and the stream. The later sessions stay here. */
   async *#give(offers: readonly Offer[]): AsyncGenerator<Part> {
     const { servers, sessions } = this
     const indexes = new Map<string, number>()
+    const sessionOf = ({ pid, version }: Offer): Session | undefined => {
+      const session = sessions.get(pid)
+      return session?.version === version && session.arrival === undefined ? session : undefined
+    }
+    for (const session of offers.flatMap((offer) => sessionOf(offer) ?? [])) sessions.disconnect(session)
     if (!(await servers.sync())) return
     // Events that arrive while the stream waits for its reader come after these positions, so the copies must not get them.
-    const copies = offers.flatMap(({ pid, connections }) => {
-      const session = sessions.get(pid)
-      return session && !session.arrival ? [{ ...session, session, connections, events: [...session.events] }] : []
+    const copies = offers.flatMap((offer) => {
+      const session = sessionOf(offer)
+      return session === undefined ? [] : [{ ...session, session, events: [...session.events] }]
     })
     yield ['positions', servers.positions.vector]
-    for (const { session, connections, pid, events, data, offset, lifetimeMs, expiresMs } of copies) {
-      if (!sessions.has(session) || session.connections !== connections) continue
+    for (const { session, version, pid, events, data, offset, lifetimeMs, expiresMs } of copies) {
+      if (!sessions.has(session) || session.version !== version || session.socket !== undefined) continue
       sessions.remove(session)
       const own: number[] = []
       for (const event of events) {
@@ -219,6 +230,6 @@ export class Recovery {
 /** Clients may choose the names and the number of their rooms. */
 const canMove = ({ rooms }: Session): boolean => isSmall([...rooms])
 
-const offerOf = ({ pid, sid, namespace, connections, rooms }: Session): Offer => {
-  return { pid, sid, namespace, connections, rooms: [...rooms] }
+const offerOf = ({ pid, sid, namespace, version, rooms }: Session): Offer => {
+  return { pid, sid, namespace, version, rooms: [...rooms] }
 }

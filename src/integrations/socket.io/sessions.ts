@@ -28,8 +28,8 @@ export interface Session {
   offset: string | undefined
   /** `undefined` while the client is away. */
   socket: IoSocket | undefined
-  /** How often the client has connected to this server. */
-  connections: number
+  /** Grows when the client connects to this server, and when the rooms change. */
+  version: number
   /** `maxDisconnectionDuration` of Socket.IO. */
   lifetimeMs: number
   /** Counts while the client is away. */
@@ -91,7 +91,7 @@ export class Sessions {
       events: [],
       offset: undefined,
       socket: undefined,
-      connections: 0,
+      version: 0,
       lifetimeMs: Infinity,
       expiresMs: Infinity,
       arrival: undefined,
@@ -123,11 +123,14 @@ export class Sessions {
   join(session: Session, room: Room): void {
     if (session.rooms.has(room) || !this.has(session)) return
     session.rooms.add(room)
+    session.version += 1
     this.#addToIndex(session, shorten(room))
   }
 
   leave(session: Session, room: Room): void {
-    if (this.has(session) && session.rooms.delete(room)) this.#removeFromIndex(session, shorten(room))
+    if (!this.has(session) || !session.rooms.delete(room)) return
+    session.version += 1
+    this.#removeFromIndex(session, shorten(room))
   }
 
   select({ namespace, rooms, except }: Selection): Session[] {

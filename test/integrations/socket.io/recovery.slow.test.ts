@@ -336,6 +336,41 @@ describe('a client recovers', () => {
     expect(client.socket.recovered).toBe(true)
   })
 
+  test.each<[string, (server: Node) => unknown]>([
+    ['leaves', (server) => server.gossip.leave()],
+    ['closes Socket.IO', (server) => server.close()],
+  ])('and stays connected if the server of its earlier attempt %s at any moment', async (_, end) => {
+    for (let endMs = 50; endMs < 1100; endMs += 200) {
+      const { client, a, b } = await start()
+      site.cluster.network.setLink('b', 'a', { latencyMs: 200 })
+      client.drop()
+      client.reconnect(b)
+      await site.advance(endMs)
+      end(b)
+      client.drop()
+      await site.reconnect(client, a)
+      await site.advance(1000)
+      expect([endMs, client.socket.connected]).toEqual([endMs, true])
+      await site.close()
+    }
+  })
+
+  test('with a room that its old socket joins at any moment of the move', async () => {
+    const { client, a, b, c } = await start()
+    for (let joinMs = 0; joinMs < 20; joinMs++) {
+      const old = client.onServer()
+      client.cut()
+      client.reconnect(joinMs % 2 === 0 ? b : a)
+      await site.advance(joinMs)
+      const expected = old.connected ? [joinMs] : []
+      void old.join(`room-${joinMs}`)
+      await site.advance(100)
+      c.to(`room-${joinMs}`).emit('x', joinMs)
+      await site.advance(20)
+      expect([client.socket.recovered, client.heard.splice(0)]).toEqual([true, expected])
+    }
+  })
+
   test('in a dynamic namespace that was cleaned up when it dropped', async () => {
     const { a, b } = await start()
     for (const io of [a, b]) {
