@@ -1,5 +1,7 @@
 import {
+  catchError,
   combineLatest,
+  defer,
   filter,
   firstValueFrom,
   map,
@@ -109,9 +111,9 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
         peers === undefined ? silent.length === 0 && replica.isCurrent : confirmed >= peers,
       ),
     )
-    const saved = replica
-      .save()
-      .catch((cause: unknown) => fail(`cannot save ${options.file}: ${messageOf(cause)}`, cause))
+    const saved$ = defer(() => replica.save()).pipe(
+      catchError((cause: unknown) => fail(`cannot save ${options.file}: ${messageOf(cause)}`, cause)),
+    )
     const timedOut = (): never => {
       const { silent, confirmed } = tally()
       const reasons = [
@@ -122,7 +124,7 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
       ]
       return fail(reasons.filter(Boolean).join('; '))
     }
-    const safe$ = combineLatest([confirmed$, saved]).pipe(
+    const safe$ = combineLatest([confirmed$, saved$]).pipe(
       timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
     )
     const [{ confirmed }] = await first(safe$)

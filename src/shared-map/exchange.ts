@@ -17,7 +17,7 @@ import {
   tap,
 } from 'rxjs'
 import type { Namespace, PeerName } from '../index.js'
-import { createMessages, type TopicsOf, type TypedMessages } from '../messages/index.js'
+import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
 import { entriesCodec, type Entry, takeSlice } from './entry.js'
 import type { Holder, Holders } from './holders.js'
 import { bucketCount, bucketOf, buckets, type Store } from './store.js'
@@ -25,12 +25,14 @@ import type { AnyGossip } from './types.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
+/** Gossip cannot report the failure of a newcomer that it has never shown. */
+const probeTimeoutMs = 2000
 
 const hashes = t.refinement(
   t.unknown,
   (json): json is Buffer => Buffer.isBuffer(json) && json.length === 4 * bucketCount,
 )
-/** Each response names the process that gives it, and its time. */
+/** A response names the process that gives it, and its time. */
 const signature = t.type({ id: t.number, wallMs: t.number })
 const response = <P extends t.Props>(props: P) => t.intersection([signature, t.partial(props)])
 
@@ -49,9 +51,11 @@ const schema = {
     response: response({ entries: entriesCodec, next: t.string }),
   },
   /** The response has the entries that win over these. */
-  push: { request: entriesCodec, response: response({ entries: entriesCodec }) },
+  confirm: { request: entriesCodec, response: response({ entries: entriesCodec }) },
+  /** Each write goes to each holder, so the response is only that holder's id. */
+  push: { request: entriesCodec, response: t.number },
   /** Makes a holder compare with the asker, whose id this is. */
-  fetch: { request: t.number, response: signature },
+  fetch: { request: t.number, response: t.number },
 }
 type Topics = TopicsOf<typeof schema>
 
@@ -80,11 +84,14 @@ export class Exchange {
       const [entries, next] = [takeSlice(unsent), unsent.next().value]
       return this.#signed({ entries, ...(next && { next: next.key }) })
     })
-    messages.answer('push', (pushed, { peer }) => {
-      const entries = takeSlice(merge(pushed, peer).values())
-      return this.#signed(entries.length > 0 ? { entries } : {})
+    messages.answer('confirm', (entries, { peer }) =>
+      this.#signed({ entries: takeSlice(merge(entries, peer).values()) }),
+    )
+    messages.answer('push', (entries, { peer }) => {
+      merge(entries, peer)
+      return holders.ownId
     })
-    messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => this.#signed({}))))
+    messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => holders.ownId)))
   }
 
   /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
@@ -96,7 +103,7 @@ export class Exchange {
       const known = this.hasCopy
         ? { holders: holders.newcomers, forgottenMs: store.forgottenMs }
         : { holders: [...holders.live.values()] }
-      holders.welcome({ name: peer, id }, true)
+      this.#welcome({ name: peer, id }, true)
       return this.#signed({ ...hashes, ...known })
     })
   }
@@ -104,8 +111,15 @@ export class Exchange {
   /** Emits when the holder has these entries or better ones. Without entries, the holder fetches all that it lacks. */
   push$(holder: Holder, entries?: readonly Entry[]): Observable<unknown> {
     const { messages, holders } = this
-    if (entries === undefined) return messages.request(holder.name, 'fetch', holders.ownId).pipe(this.#from(holder))
-    return messages.request(holder.name, 'push', entries).pipe(this.#from(holder))
+    const id$ = entries
+      ? messages.request(holder.name, 'push', entries)
+      : messages.request(holder.name, 'fetch', holders.ownId)
+    return id$.pipe(tap((id) => checkId(holder, id)))
+  }
+
+  /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
+  confirm$(holder: Holder, entries: readonly Entry[], options: RequestOptions = {}): Observable<unknown> {
+    return this.messages.request(holder.name, 'confirm', entries, options).pipe(this.#from(holder))
   }
 
   /** Emits when this node has all that the holder had at its response. After an introduction, `true` means a holder with a full copy. */
@@ -117,11 +131,16 @@ export class Exchange {
       this.#from(holder),
       mergeMap((response) => {
         if (introduces) holders.publish()
-        for (const other of response.holders ?? []) holders.welcome(other, false)
+        for (const other of response.holders ?? []) this.#welcome(other, false)
         const pull$ = defer(() => this.#pullMissing$(holder, response))
         return concat(turn$, pull$).pipe(ignoreElements(), endWith(response.forgottenMs !== undefined))
       }),
     )
+  }
+
+  #welcome(newcomer: Holder, hasAsked: boolean): void {
+    const probe$ = defer(() => this.confirm$(newcomer, [], { timeoutMs: probeTimeoutMs }))
+    this.holders.welcome(newcomer, hasAsked, probe$)
   }
 
   #pullMissing$(holder: Holder, { hashes, forgottenMs }: Topics['compare']['response']): Observable<unknown> {
@@ -158,16 +177,21 @@ export class Exchange {
     return { id: this.holders.ownId, wallMs: Math.floor(this.space.clock().wallMs), ...content }
   }
 
-  /** Takes the entries of a response. Fails if a later process has taken the name, because that one knows nothing of earlier requests. */
+  /** Takes the entries of a response. */
   #from<R extends t.TypeOf<typeof signature> & { readonly entries?: readonly Entry[] | undefined }>(
     holder: Holder,
   ): MonoTypeOperatorFunction<R> {
     return tap(({ id, wallMs, entries = [] }) => {
-      if (id !== holder.id) throw new Error(`${holder.name} has restarted`)
+      checkId(holder, id)
       this.clockOffsetsMs.set(holder, wallMs - this.space.clock().monotonicMs)
       this.merge(entries, holder.name)
     })
   }
+}
+
+/** A later process of the same name knows nothing of earlier requests. */
+const checkId = (holder: Holder, id: number): void => {
+  if (id !== holder.id) throw new Error(`${holder.name} has restarted`)
 }
 
 /** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */

@@ -1,4 +1,23 @@
-import { concat, defer, EMPTY, merge, mergeMap, type Observable, retry, Subject, takeUntil, tap, timer } from 'rxjs'
+import {
+  catchError,
+  concat,
+  defer,
+  EMPTY,
+  endWith,
+  ignoreElements,
+  interval,
+  map,
+  merge,
+  mergeMap,
+  type Observable,
+  retry,
+  Subject,
+  switchMap,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
@@ -14,7 +33,7 @@ export const spaceOf = (gossip: AnyGossip, name: string): Namespace => gossip.na
 /** The only key that a holder publishes. */
 export const idKey = 'id'
 
-/** A newcomer counts for this long without gossip. It publishes its id as soon as one holder has answered it. */
+/** A newcomer publishes its id as soon as one holder has answered it. If gossip does not show it after this time, it is asked. */
 const newcomerMs = 5000
 const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
 
@@ -71,14 +90,24 @@ export class Holders {
     )
   }
 
-  /** @param hasAsked `false` if another holder has named the newcomer. */
-  welcome({ name, id }: Holder, hasAsked: boolean): void {
+  /**
+   * @param hasAsked `false` if another holder has named the newcomer.
+   * @param probe$ Asks the newcomer. It counts until gossip shows its id, or this fails.
+   */
+  welcome({ name, id }: Holder, hasAsked: boolean, probe$: Observable<unknown>): void {
     if (id === this.ownId || (!hasAsked && this.live.has(name))) return
     const newcomer = { id, hasAsked }
     this.#newcomers.set(name, newcomer)
     this.#update(name)
-    const end$ = timer(newcomerMs, this.space.scheduler).pipe(takeUntil(this.closed$))
-    end$.subscribe(() => this.#newcomers.get(name) === newcomer && this.#newcomers.delete(name) && this.#update(name))
+    const isLatest = (): boolean => this.#newcomers.get(name) === newcomer
+    const probes$ = interval(newcomerMs, this.space.scheduler).pipe(
+      map(() => isLatest() && this.#listedId(name) !== id),
+      takeWhile(Boolean),
+      switchMap(() => probe$),
+      catchError(() => EMPTY),
+    )
+    const end$ = probes$.pipe(ignoreElements(), endWith(0), takeUntil(this.closed$))
+    end$.subscribe(() => isLatest() && this.#newcomers.delete(name) && this.#update(name))
   }
 
   /** Runs work for each present and future holder. */
@@ -112,9 +141,12 @@ export class Holders {
     )
   }
 
+  #listedId(name: PeerName): unknown {
+    return this.gossip.peers.get(name)?.status === 'alive' ? this.space.value(name, idKey) : undefined
+  }
+
   #update(name: PeerName): void {
-    const listed = this.gossip.peers.get(name)?.status === 'alive' ? this.space.value(name, idKey) : undefined
-    const id = this.#newcomers.get(name)?.id ?? listed
+    const id = this.#newcomers.get(name)?.id ?? this.#listedId(name)
     if (id === this.live.get(name)?.id) return
     const holder = typeof id === 'number' ? { name, id } : undefined
     if (holder === undefined) this.live.delete(name)

@@ -6,7 +6,7 @@ import * as t from 'io-ts'
 import { auditTime, interval, map, type Observable, Subject, takeUntil, takeWhile } from 'rxjs'
 import { ConfigError, type Namespace } from '../index.js'
 import { messageOf } from '../lib/show.js'
-import { entriesCodec, type Entry, linesOf, sliceBytes } from './entry.js'
+import { entriesOf, type Entry, linesOf, sliceBytes } from './entry.js'
 import type { Store } from './store.js'
 
 /** Changes are collected for this time. A failed save is repeated as often. */
@@ -120,8 +120,9 @@ export class MapFile {
     for (const startBytes = this.#bytes; this.#content !== undefined && this.#bytes < startBytes + sliceBytes;) {
       const end = this.#content.indexOf('\n', this.#bytes)
       const json = end < 0 ? undefined : parse(this.#content.subarray(this.#bytes, end))
+      const entries = this.#bytes > 0 ? entriesOf(json) : undefined
       if (this.#bytes === 0 && headerCodec.is(json)) this.store.forgottenMs = json.forgottenMs
-      else if (this.#bytes > 0 && entriesCodec.is(json)) this.restore(json)
+      else if (entries !== undefined) this.restore(entries)
       else {
         this.#content = undefined
         if (end >= 0 || this.#bytes === 0) this.#setAside()

@@ -2,7 +2,7 @@ import { Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import { type AnyValues, ConfigError } from '../index.js'
-import { takeSlice } from './entry.js'
+import { takeSlice, textOf } from './entry.js'
 import type { Store } from './store.js'
 import type { AnyGossip } from './types.js'
 
@@ -22,7 +22,7 @@ export const serveReaders$ = (gossip: AnyGossip, name: string, store: Store): Ob
       maxFrameBytes: 1,
       accept: (channel) => {
         const entries = store.entries()
-        const received = (): void => void channel.write(Buffer.from(JSON.stringify(takeSlice(entries))))
+        const received = (): void => void channel.write(Buffer.from(textOf(takeSlice(entries))))
         return { received, drained: () => undefined, closed: () => undefined }
       },
     })

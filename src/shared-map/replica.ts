@@ -21,7 +21,7 @@ import { copyJson, deepFreeze } from '../core/lib/json.js'
 import { type Namespace, type PeerName, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { CatchUp } from './catch-up.js'
-import { bytesOf, type Entry, maxDepth, valueAt } from './entry.js'
+import { bytesOf, type Entry, entryOf, maxDepth, valueAt } from './entry.js'
 import { Exchange } from './exchange.js'
 import { type Holder, Holders, spaceOf } from './holders.js'
 import { MapFile } from './map-file.js'
@@ -94,7 +94,8 @@ export class Replica {
     this.progress$ = merge(this.#confirmations, holders.live$).pipe(takeUntil(closed$))
 
     const deliveries$ = holders.each$((holder) => this.ownWrites.deliver$(holder))
-    merge(deliveries$, store.ageing$(space), concat(this.isCurrent$.pipe(takeWhile((is) => !is)), readers$))
+    const onceCurrent$ = concat(this.isCurrent$.pipe(takeWhile((is) => !is)), merge(store.ageing$(space), readers$))
+    merge(deliveries$, onceCurrent$)
       .pipe(takeUntil(closed$))
       .subscribe(() => this.#confirmations.next(0))
     const handover = gossip.delayLeave(`the shared map "${name}"`, this.#handOver$(), { isHandover: true })
@@ -135,14 +136,10 @@ export class Replica {
   write(key: string, content: { readonly value?: unknown; readonly expiresAt?: number | undefined }): Entry {
     const { wallMs } = this.space.clock()
     const replaced = this.get(key)
-    const { value, expiresAt = value === undefined ? Math.floor(wallMs) : Infinity } = content
-    const entry: Entry = {
-      key,
-      stamp: Math.max(Math.floor(wallMs) * 1000, (replaced?.stamp ?? 0) + 1),
-      writerId: this.id,
-      ...(value !== undefined && { value: this.orRefuse(key, () => copyJson(value, maxDepth)) }),
-      ...(expiresAt < Infinity && { expiresAt: Math.ceil(expiresAt) }),
-    }
+    const { value, expiresAt = Infinity } = content
+    const stamp = Math.max(Math.floor(wallMs) * 1000, (replaced?.stamp ?? 0) + 1)
+    const json = value === undefined ? undefined : this.orRefuse(key, () => copyJson(value, maxDepth))
+    const entry = entryOf(key, stamp, this.id, json, Math.ceil(expiresAt))
     const [bytes, { maxMapBytes = 2 ** 27 }] = [bytesOf(entry), this.options]
     const grows = value !== undefined && bytes > bytesOf(replaced)
     if (bytes > maxEntryBytes)
@@ -169,7 +166,7 @@ export class Replica {
 
   /** Emits when this node is current, and every live holder has its entry of the key. A better entry of a holder has replaced it by then. */
   confirm$(key: string): Observable<void> {
-    const ask$ = (holder: Holder): Observable<unknown> => this.#exchange.push$(holder, [this.get(key) ?? []].flat())
+    const ask$ = (holder: Holder): Observable<unknown> => this.#exchange.confirm$(holder, [this.get(key) ?? []].flat())
     return this.isCurrent$.pipe(
       switchMap((isCurrent) =>
         isCurrent ? this.#holders.askAll$(ask$).pipe(ignoreElements(), endWith(undefined)) : EMPTY,

@@ -62,7 +62,8 @@ export type SharedMapChange<V extends object = AnyValues> = {
 export interface SharedMap<V extends object = AnyValues> extends AsyncDisposable {
   /**
    * Resolves when every live peer with this map has answered, so that this node has each write that `replicated` has confirmed. Before
-   * that, reads may miss values. After a pause or a partition it waits again. Rejects if the map closes before.
+   * that, reads may miss values. After a pause, or when a failed peer has recovered, it waits again. Rejects if the map
+   * closes before.
    */
   ready(): Promise<void>
   /** Whether the map has been ready: see `ready`. It stays true. */

@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import {
   appendFileSync,
@@ -154,6 +154,27 @@ describe('a shared map with a file', () => {
     await saved('a')
     expect(readFileSync(fileOf('a').file, 'utf8')).toContain('late')
     expect(cluster.reported('map-file')).toHaveLength(1)
+  })
+
+  it('leaves no unhandled rejection if replicated() is called after the end, with a file that cannot be written', async () => {
+    const source = `
+      import { mkdirSync } from 'node:fs'
+      import { createGossip } from './src/index.js'
+      import { createSharedMap } from './src/shared-map/index.js'
+      const gossip = createGossip({ cluster: 'test' })
+      const map = createSharedMap(gossip, 'flags', { file: process.argv[2] })
+      mkdirSync(process.argv[2])
+      map.set('x', 1)
+      gossip.stop().then(() => map.replicated()).catch((error) => console.log(error.name))`
+    const outfile = join(folder, 'late.cjs')
+    await build({
+      stdin: { contents: source, resolveDir: join(__dirname, '../..') },
+      outfile,
+      bundle: true,
+      platform: 'node',
+    })
+    const { status, stdout } = spawnSync(process.execPath, [outfile, fileOf('a').file], { encoding: 'utf8' })
+    expect([status, stdout]).toEqual([0, 'LifecycleError\n'])
   })
 })
 

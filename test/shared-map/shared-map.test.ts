@@ -163,6 +163,13 @@ describe('a shared map', () => {
     expect(cluster.reported('value-refused')).toMatchObject([{ node: 'strict', key: 'x' }])
   })
 
+  it('starts no timer before its node starts, so that the process can end', () => {
+    const gossip = cluster.prepare('a')
+    const schedule = jest.spyOn(gossip.namespace('any').scheduler, 'schedule')
+    createSharedMap(gossip, 'flags')
+    expect(schedule).not.toHaveBeenCalled()
+  })
+
   it('completes its streams, ignores writes and rejects what waits when the node stops', async () => {
     const a = cluster.open('a', {}, { seeds: ['nobody'] })
     const complete = jest.fn()
@@ -360,17 +367,24 @@ describe('ready()', () => {
     expect(sizes.map(([first]) => first)).toContain(2)
   })
 
-  it('makes a node count for all later writes, before gossip shows it', async () => {
-    cluster = new MapCluster({
-      options: { tuning: { rumorFanout: 0, roundIntervalMs: 10_000, heartbeatIntervalMs: 10_000 } },
-    })
-    cluster.join('a')
-    const b = cluster.join('b')
-    cluster.advanceBy(30_000)
-    const c = cluster.join('c', {}, { seeds: ['a'] })
-    b.set('x', 1)
-    expect([await cluster.settle(b.replicated()), c.get('x')]).toEqual([2, 1])
-  })
+  it.each([0, 12_000])(
+    'makes a node count for a write after %i ms, although gossip does not show it yet',
+    async (ms) => {
+      cluster = new MapCluster({
+        options: { tuning: { rumorFanout: 0, roundIntervalMs: 60_000, heartbeatIntervalMs: 60_000 } },
+      })
+      cluster.join('a')
+      const b = cluster.join('b')
+      cluster.advanceBy(130_000)
+      const c = cluster.join('c', {}, { seeds: ['a'] })
+      cluster.advanceBy(ms)
+      b.set('x', 1)
+      expect([await cluster.settle(b.replicated()), c.get('x')]).toEqual([2, 1])
+      cluster.crash('c')
+      b.set('x', 2)
+      expect([await cluster.settle(b.replicated()), cluster.gossip('b').peers.has('c:7000')]).toEqual([1, false])
+    },
+  )
 })
 
 describe('replicated()', () => {

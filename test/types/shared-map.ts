@@ -2,6 +2,7 @@
 import { createGossip } from 'grapevine-rx'
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 import * as t from 'io-ts'
+import type { Observable } from 'rxjs'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
@@ -19,7 +20,12 @@ export type Checks = [
   Expect<Equal<typeof withIoTs, SharedMap<Record<string, string>>>>,
   Expect<Equal<typeof withType, SharedMap<{ seats: number }>>>,
   Expect<Equal<typeof untyped, SharedMap>>,
+  Expect<Equal<typeof flags.entries$, Observable<ReadonlyMap<'beta' | 'banner', boolean | string>>>>,
+  Expect<Equal<typeof withZod.entries$, Observable<ReadonlyMap<string, number>>>>,
+  Expect<Equal<typeof flags.close, () => Promise<void>>>,
 ]
+
+export const disposable: AsyncDisposable = flags
 
 flags.changes$.subscribe((change): string | undefined =>
   change.key === 'banner' && change.kind === 'set' ? change.value.trim() : undefined,

@@ -3,7 +3,7 @@ import { openChannels } from '../../api/channels.js'
 import type { GossipInstance } from '../../api/gossip.js'
 import type { Address, AnyValues, Gossip, Json, PeerName } from '../../index.js'
 import type { Channels } from '../../network/channels/channel.js'
-import { entriesCodec, valueAt } from '../../shared-map/entry.js'
+import { entriesOf, valueAt } from '../../shared-map/entry.js'
 import { idKey, spaceOf } from '../../shared-map/holders.js'
 import { readerService } from '../../shared-map/readers.js'
 import type { AnyGossip } from '../../shared-map/types.js'
@@ -71,8 +71,8 @@ const readFrom$ = (channels: Channels, peer: PeerName, address: Address): Observ
       subscriber.next(undefined)
     }
     const received = (frame: Buffer): void => {
-      const slice: unknown = JSON.parse(frame.toString())
-      if (!entriesCodec.is(slice)) throw new Error('a reader expects entries')
+      const slice = entriesOf(JSON.parse(frame.toString()))
+      if (slice === undefined) throw new Error('a reader expects entries')
       for (const entry of slice) {
         const value = valueAt(entry, Date.now())
         if (value !== undefined) values.set(entry.key, value)
