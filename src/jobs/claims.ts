@@ -33,7 +33,7 @@ const turnMs = 500
 const firstPatienceMs = 60_000
 export const retryDelayMs = 5000
 
-/** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe anew after each change. */
+/** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe again after each change. */
 export const claims$ = (job: Job): Observable<RunRecord> =>
   defer(() => step$(job)).pipe(subscribeOn(job.context.node.scheduler), repeat())
 
@@ -80,7 +80,7 @@ const begin$ = (job: Job, future?: RunRecord): Observable<never> => {
   return EMPTY
 }
 
-/** What has become of the process that held a run. */
+/** The state of the process that held a run. */
 type Loss = 'left' | 'ended' | 'silent'
 
 /** Emits when the runner has lost its run. A failed node whose port has accepted all connections may only be blocked by the job. */

@@ -18,7 +18,7 @@ const states = { claimed: 0, started: 1, released: 2, failed: 3, completed: 4 }
 
 const runRecord = t.intersection([
   t.type({
-    /** Rises when a job begins anew, because its record has expired or lay in the future. */
+    /** Rises when a job starts over, because its record has expired or lay in the future. */
     epoch: t.number,
     /** The scheduled time; 0 for `once`. */
     atMs: unixMs,

@@ -6,7 +6,7 @@ export interface PresenceItem<M> {
   readonly metas: readonly M[]
 }
 
-/** Who is present in a topic. A list never changes. All nodes show the ids and their metadata in the same order. */
+/** The ids that are present in a topic. A list never changes. All nodes show the ids and their metadata in the same order. */
 export interface PresenceList<M> extends Iterable<PresenceItem<M>> {
   /** The number of ids. */
   readonly size: number

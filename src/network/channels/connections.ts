@@ -9,7 +9,7 @@ export interface Link {
   readonly remote: string
   /** The names in the other end's certificate, and why it is not accepted now. Left out without TLS. */
   readonly certificate?: { readonly names: readonly string[]; readonly fault: string | undefined } | undefined
-  /** Whoever gets the link sets them in the same turn. */
+  /** The code that receives the link sets them in the same turn. */
   events: ChannelEvents
   /** Returns whether there is room for more. */
   readonly write: (frame: Buffer) => boolean
