@@ -135,13 +135,21 @@ export class Recovery {
   async #move(peer: PeerName, offers: readonly Offer[]): Promise<boolean> {
     const { servers, sessions } = this
     await servers.started
-    // A server that leaves must also wait for the sessions that this one is taking already.
-    await Promise.all(offers.flatMap(({ pid }) => sessions.get(pid)?.arrival ?? []))
     if (servers.isLeaving) return false
-    const wanted = offers.filter(({ pid }) => sessions.get(pid) === undefined)
-    if (wanted.length === 0) return true
-    const arriving = wanted.map(({ pid, sid, namespace, rooms }) => sessions.add(pid, sid, namespace, rooms))
-    const arrival = this.#receive(peer, wanted).then((received) => {
+    // This server may be taking a session already. That move may fail, but it must not delay the other sessions.
+    const moves = offers.flatMap(
+      (offer) => sessions.get(offer.pid)?.arrival?.then(() => this.#move(peer, [offer])) ?? [],
+    )
+    const absent = offers.filter(({ pid }) => sessions.get(pid) === undefined)
+    if (absent.length > 0) moves.push(this.#take(peer, absent))
+    return (await Promise.all(moves)).every(Boolean)
+  }
+
+  /** Step 1, and the joining of the two lists. */
+  #take(peer: PeerName, offers: readonly Offer[]): Promise<boolean> {
+    const { sessions } = this
+    const arriving = offers.map(({ pid, sid, namespace, rooms }) => sessions.add(pid, sid, namespace, rooms))
+    const arrival = this.#receive(peer, offers).then((received) => {
       for (const session of arriving) {
         const complete = received?.sessions.get(session.pid)
         session.arrival = undefined

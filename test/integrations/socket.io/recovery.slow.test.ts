@@ -323,6 +323,21 @@ describe('a client recovers', () => {
     expect(await site.reconnect(client, c)).toBe(true)
   })
 
+  test('if its server leaves while another session is moving, which does not delay the handover', async () => {
+    const { client: moving, a, b, c } = await start()
+    await site.settle(site.shutDown(c))
+    const client = await site.connect(a)
+    for (const [from, to] of ['ab', 'ba']) site.cluster.network.setLink(from!, to!, { latencyMs: 100 })
+    moving.drop()
+    moving.reconnect(b)
+    await site.advance(450) // after the sync and the search
+    const startMs = site.cluster.scheduler.now()
+    await site.settle(a.gossipAdapter.close())
+    const roundTrips = (site.cluster.scheduler.now() - startMs) / 200
+    expect([await site.reconnect(client, b), moving.socket.recovered]).toEqual([true, true])
+    expect(roundTrips).toBeLessThan(4)
+  })
+
   test('if its session moves on while the new server searches for it', async () => {
     const { client, a, c } = await start()
     site.cluster.network.cut('c', 'a')

@@ -2,7 +2,7 @@ import { LifecycleError } from 'grapevine-rx'
 import { createMessages } from 'grapevine-rx/messages'
 import { createAdapter } from 'grapevine-rx/socket.io'
 import { Server } from 'socket.io'
-import type { GossipAdapter } from '../../../src/integrations/socket.io/adapter.js'
+import type { LocalSockets } from '../../../src/integrations/socket.io/namespaces.js'
 import { type Node, Site, type SiteOptions, withEngine } from './simulated.js'
 
 let site: Site
@@ -208,7 +208,7 @@ describe('routing by room', () => {
   const watch = (servers: readonly Node[]): string[] => {
     const receivers: string[] = []
     for (const { name, sockets } of servers) {
-      const adapter = sockets.adapter as GossipAdapter
+      const adapter = sockets.adapter as typeof sockets.adapter & LocalSockets
       const deliver = adapter.deliver.bind(adapter)
       adapter.deliver = (...all) => {
         receivers.push(name)
