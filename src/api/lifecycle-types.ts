@@ -50,7 +50,7 @@ export interface LeaveOptions {
    * How long to wait for running work. In milliseconds, 0 or more. Keep it below the time after which the platform kills the
    * process: 10 s in Docker, 30 s in Kubernetes.
    *
-   * @defaultValue `8000`
+   * @defaultValue `25_000`
    */
   readonly timeoutMs?: number | undefined
 }

@@ -48,8 +48,8 @@ const flushMs = 500
  */
 const nameCheckMs = 1000
 
-/** Below the 10 s after which Docker kills a container, so that the goodbye is still sent. */
-const leaveTimeoutMs = 8000
+/** Below the 30 s after which Kubernetes kills a pod. On slow links, a handover to a peer that has just started takes over 8 s. */
+const leaveTimeoutMs = 25_000
 
 const isSettled = ({ kind }: NodeStatus): boolean => isAtLeast(kind, 'starting')
 

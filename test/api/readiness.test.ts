@@ -133,7 +133,7 @@ describe('delayLeave', () => {
     const { gossip, log, work$, untilStoppedMs } = startOne()
     gossip.delayLeave('job', NEVER)
     gossip.delayLeave('handover', work$('handover', 100), { isHandover: true })
-    void gossip.leave()
+    void gossip.leave({ timeoutMs: 8000 })
     expect([untilStoppedMs(), log]).toEqual([8000, ['handover begins at 6000']])
   })
 

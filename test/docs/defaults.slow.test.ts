@@ -32,14 +32,14 @@ describe.each([3, 30])('among %i nodes', (size) => {
   })
 })
 
-test('leave waits 8 s for work that never ends, and reports it', () => {
+test('leave waits 25 s for work that never ends, and reports it', () => {
   const cluster = startCluster(2)
   const gossip = cluster.gossip('n1')
   const kinds: string[] = []
   gossip.diagnostics$.subscribe(({ kind }) => kinds.push(kind))
   gossip.delayLeave('uploads', NEVER)
   void gossip.leave()
-  expect(cluster.runUntil(() => gossip.status.kind === 'stopped', 20_000, 100)).toBe(8000)
+  expect(cluster.runUntil(() => gossip.status.kind === 'stopped', 30_000, 100)).toBe(25_000)
   expect(kinds).toEqual(['leave-timeout'])
 })
 
