@@ -38,7 +38,7 @@ const warnAfterMs = 10_000
 const giveUpAfterMs = 45_000
 const idleTimeoutMs = 10_000
 /** A connection without confirmations is replaced: a NAT may have forgotten it, and TCP would retransmit for a quarter of an hour. */
-const stallTimeoutMs = 3000
+const stallTimeoutMs = 2000
 /** The receiver confirms whole frames only, so a long frame gets the time that it needs at this rate. */
 const slowLinkBytesPerMs = 250
 const maxStallTimeoutMs = 35_000
@@ -145,7 +145,9 @@ export class Outgoing {
           const { host, port } = gossip.address
           channel.write(frameOf([encode(['hello', directory.endpointId, endpointId, this.queueId, host, port])]))
           this.#connection = connection
-          subscriber.add(this.#ticks.pipe(filter(() => hasStalled(connection))).subscribe(() => closed('no reply')))
+          subscriber.add(
+            this.#ticks.pipe(filter(() => hasStalled(connection, this.#waitedMs))).subscribe(() => closed('no reply')),
+          )
         },
         received: (frame) => {
           for (const envelope of envelopesIn(frame))
@@ -203,9 +205,9 @@ export class Outgoing {
 const isSameRoute = (a: Endpoint | undefined, b: Endpoint | undefined): boolean =>
   a !== undefined && a.isAlive === b?.isAlive && isSameAddress(a.address, b.address)
 
-/** Counts one tick without a confirmation. */
-const hasStalled = (connection: Connection): boolean => {
+/** Counts one tick without a confirmation. Each further connection gets more time, because the link may just be slow. */
+const hasStalled = (connection: Connection, waitedMs: number): boolean => {
   connection.silentMs += tickMs
   const transferMs = connection.longestFrameBytes / slowLinkBytesPerMs
-  return connection.silentMs > Math.min(maxStallTimeoutMs, stallTimeoutMs + transferMs)
+  return connection.silentMs > Math.min(maxStallTimeoutMs, Math.max(stallTimeoutMs + transferMs, waitedMs / 2))
 }

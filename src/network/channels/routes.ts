@@ -48,7 +48,7 @@ export interface Tunnels {
   readonly relayed$: (peer: PeerName, relay: PeerName) => Observable<FrameConnection>
 }
 
-/** The direct link has this time for itself, or five round trips. Its answer takes two, or three with TLS. */
+/** The direct link has this time for itself, or three round trips, which its answer takes with TLS. */
 const minHeadStartMs = 1000
 /** The next relay is tried after this time, while the earlier attempts go on. */
 const relayIntervalMs = 500
@@ -140,7 +140,9 @@ export class Routes {
     const ready = found === undefined ? [] : [found]
     route.found = undefined
     const ranked = new Set([via.value ?? peer, ...membership.relays()])
-    const relays = [...ranked].filter((relay) => relay !== peer).slice(0, maxRelaysPerAttempt)
+    const relays = [...ranked]
+      .filter((relay) => relay !== peer && membership.addressOf(relay))
+      .slice(0, maxRelaysPerAttempt)
     const firstMs = found !== undefined || via.value === peer ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
       timer(firstMs + i * relayIntervalMs, context.scheduler).pipe(mergeMap(() => tunnels.relayed$(peer, relay))),
@@ -185,7 +187,7 @@ export class Routes {
 
   #headStart$(): Observable<unknown> {
     const { scheduler, roundTripMs } = this.context
-    return defer(() => timer(Math.max(minHeadStartMs, Math.round(5 * roundTripMs())), scheduler))
+    return defer(() => timer(Math.max(minHeadStartMs, Math.round(3 * roundTripMs())), scheduler))
   }
 
   #search$(route: Route): Observable<unknown> {
