@@ -75,6 +75,7 @@ class NodePresence<M> implements Presence<M> {
   readonly #members: Members<M>
   /** The keys of the entries that have not been unsubscribed. */
   readonly #tracked = new Set<string>()
+  readonly #inGrace = new Set<string>()
   /** The keys whose grace begins. */
   readonly #leaving = new Subject<string>()
   readonly #following = new Subscription()
@@ -105,11 +106,11 @@ class NodePresence<M> implements Presence<M> {
     )
     const gone$ = this.#leaving.pipe(
       delay(graceMs, this.#keys.scheduler),
-      tap((key) => this.#listOwn(key, undefined)),
+      tap((key) => this.#remove(key)),
     )
     const stopped$ = gossip.status$.pipe(filter(({ kind }) => kind === 'stopped'))
     const end = (): void => {
-      this.#tracked.clear()
+      for (const keys of [this.#tracked, this.#inGrace]) keys.clear()
       void this.close()
     }
     this.#following.add(
@@ -159,7 +160,9 @@ class NodePresence<M> implements Presence<M> {
     this.#isClosed = true
     this.#topics.complete()
     this.#following.unsubscribe()
-    const untracked$ = this.#members.inSlices$(this.#tracked.values(), (key) => this.#untrack(key))
+    const keys = [...this.#tracked, ...this.#inGrace]
+    this.#tracked.clear()
+    const untracked$ = this.#members.inSlices$(keys.values(), (key) => this.#release(key))
     return (this.#closing ??= untracked$.forEach(() => inUse.delete(this.gossip)))
   }
 
@@ -174,14 +177,23 @@ class NodePresence<M> implements Presence<M> {
     return this.#members.inSlices$(this.#tracked.values(), (key) => this.#listOwn(key, this.#keys.get(key)))
   }
 
-  /** The key expires after the grace. So each node removes the entry at the same time, also one that starts meanwhile. */
+  /** A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward. */
   #untrack(key: string): void {
     if (!this.#tracked.delete(key)) return
+    if (this.graceMs === 0 || this.#name === undefined) return this.#remove(key)
+    this.#inGrace.add(key)
+    this.#leaving.next(key)
+  }
+
+  /** After `close`, no timer runs, so the key expires. */
+  #release(key: string): void {
     const json = this.#keys.get(key)
-    if (this.graceMs > 0 && this.#name !== undefined && json !== undefined) {
-      this.#keys.set(key, json, { ttlMs: this.graceMs })
-      return this.#leaving.next(key)
-    }
+    if (this.graceMs === 0 || this.#name === undefined || json === undefined) this.#remove(key)
+    else this.#keys.set(key, json, { ttlMs: this.graceMs })
+  }
+
+  #remove(key: string): void {
+    this.#inGrace.delete(key)
     this.#keys.delete(key)
     this.#listOwn(key, undefined)
   }

@@ -162,6 +162,17 @@ test('the entries of a large peer leave and return a thousand in each turn, and 
 describe('with graceMs', () => {
   const grace = { graceMs: 5000 }
 
+  test('a step of the clock on its node does not shorten the grace of an entry', () => {
+    const { cluster, a, c } = startThree(grace)
+    a.track('lobby', 'eve', {}).unsubscribe()
+    cluster.advanceBy(1000)
+    cluster.time('a').step(86_400_000)
+    cluster.advanceBy(3000)
+    expect(c.list('lobby').has('eve')).toBe(true)
+    cluster.advanceBy(1500)
+    expect(c.list('lobby').has('eve')).toBe(false)
+  })
+
   test('an unsubscribed entry leaves all nodes after that time, also one that starts meanwhile', () => {
     const { cluster, a, c } = startThree(grace)
     c.track('room', 'ada', {}).unsubscribe()
