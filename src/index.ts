@@ -56,7 +56,7 @@ export type { Json } from './core/lib/json.js'
 export type { PeerName, Status } from './core/state/messages/message.js'
 
 // The end of an HTTP server.
-export { type ShutdownOptions, shutDownOnSignal } from './integrations/http/shutdown.js'
+export { type HttpServer, type ShutdownOptions, shutDownOnSignal } from './integrations/http/shutdown.js'
 
 // The cluster for browsers.
 export { clusterFeed, type ClusterFeedOptions } from './integrations/feed/cluster-feed.js'

@@ -1,4 +1,3 @@
-import type { Server } from 'node:http'
 import { setTimeout as delay } from 'node:timers/promises'
 import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, raceWith, timer } from 'rxjs'
 import type { Gossip } from '../../api/types.js'
@@ -6,6 +5,13 @@ import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
 import { show } from '../../lib/show.js'
 import { HttpConnections } from './connections.js'
+
+/** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */
+export interface HttpServer {
+  once(event: 'listening', listener: () => void): unknown
+  close(callback?: (error?: Error) => void): unknown
+  closeAllConnections(): void
+}
 
 /** How a server ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions {
@@ -33,7 +39,7 @@ export interface ShutdownOptions {
    *
    * @defaultValue `['SIGTERM', 'SIGINT']`
    */
-  readonly signals?: readonly NodeJS.Signals[] | undefined
+  readonly signals?: readonly `SIG${string}`[] | undefined
   /**
    * Closes the server, and resolves when it has closed. Give it if a framework or WebSockets take part, like `() => io.close()`.
    *
@@ -64,7 +70,7 @@ export const checkTimes = (times: Record<string, unknown>, prefix = ''): void =>
  */
 export const shutDownOnSignal = (
   gossip: Pick<Gossip, 'drain' | 'delayLeave' | 'leave'>,
-  server: Server,
+  server: HttpServer,
   options: ShutdownOptions = {},
 ): Promise<void> => {
   checkNode('shutDownOnSignal', gossip)
@@ -79,7 +85,7 @@ export const shutDownOnSignal = (
     )
   }
 
-  const shutDown = async (signal: NodeJS.Signals): Promise<void> => {
+  const shutDown = async (signal: string): Promise<void> => {
     connections.endKeepAlive()
     await Promise.all([gossip.drain(), delay(delayMs ?? (signal === 'SIGTERM' ? 3000 : 0))])
     const closed = Promise.resolve().then(close)
@@ -99,7 +105,7 @@ export const shutDownOnSignal = (
 }
 
 /** A server whose application is still starting is closed as soon as it listens. */
-const closeServer = (server: Server): Promise<unknown> => {
+const closeServer = (server: HttpServer): Promise<unknown> => {
   server.once('listening', () => server.close())
   return new Promise((resolve) => server.close(resolve))
 }
