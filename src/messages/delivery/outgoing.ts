@@ -23,7 +23,7 @@ import type { Queue } from './queue.js'
 /** What a sender tells the outbox. */
 export interface OutgoingEvents {
   readonly confirmed: () => void
-  /** A connection has ended or could not be opened. */
+  /** A connection has ended, could not be opened, or takes seconds to open. */
   readonly disconnected: () => void
   /** The peer has confirmed nothing for `giveUpAfterMs`, or has no endpoint after `endpointTimeoutMs`. */
   readonly timedOut: (detail: string) => void
@@ -82,7 +82,7 @@ export class Outgoing {
   }
 
   get isReconnecting(): boolean {
-    return this.#lastFailure !== undefined && !this.queue.isSettled
+    return (this.#lastFailure !== undefined || this.isStalled) && !this.queue.isSettled
   }
 
   /** Whether the peer has confirmed nothing for a whole tick. */
@@ -197,6 +197,7 @@ export class Outgoing {
       return this.events.timedOut(endpoint === undefined ? 'no live peer of this name takes messages' : detail)
     }
     if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
+    if (this.isStalled && this.#connection === undefined) this.events.disconnected()
     this.#ticks.next(undefined)
   }
 }

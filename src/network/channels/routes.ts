@@ -198,6 +198,8 @@ export class Routes {
         tunnel.events = { ...ignored, closed: () => (route.found = undefined) }
         route.found = tunnel
         route.via.next(tunnel.via)
+        // The idle channels of other services would each have to stall first.
+        this.#redial(route.peer, 'direct')
       }),
       retry(),
       takeUntil(route.ended),
