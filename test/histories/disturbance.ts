@@ -41,7 +41,10 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
     case 'pause':
       return hasVictim ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'partition':
-      return hosts === 1 ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
+      // A process that starts as the partition heals may join through the other side.
+      return hosts === 1 || (hosts === 2 && [one, other].some(({ startMs }) => startMs > untilMs))
+        ? { fromMs, untilMs: untilMs + recoveryMs }
+        : undefined
     case 'cut':
     case 'one-way cut':
       return hosts === 2 ? { fromMs, untilMs: relayedMs } : undefined

@@ -127,9 +127,9 @@ const checkSchedule = (history: History, name: string, attempts: readonly Attemp
   }
 }
 
-/** A claim waits until a silent peer is reached through a relay, or has failed. A paused runner is awaited, because it still exists. */
+/** A claim waits until a silent peer is reached through a relay, or has failed, which takes longer on slow links. A paused runner is awaited, because it still exists. */
 const longestHaltMs = ({ plan }: History): number =>
-  20_000 + (plan.fault.kind === 'pause' || isSlowCut(plan) ? plan.fault.durationMs : 0)
+  20_000 + 20 * plan.latencyMs + (plan.fault.kind === 'pause' || isSlowCut(plan) ? plan.fault.durationMs : 0)
 
 /** Whether, up to this time, gossip has declared a process failed that was not killed. */
 const hasSplit = ({ processes }: History, untilMs: number): boolean =>
