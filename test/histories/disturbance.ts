@@ -42,7 +42,7 @@ const disturbanceOf = ({ fault, plan }: History, one: Process, other: Process): 
       return hasVictim ? { fromMs, untilMs: untilMs + recoveryMs } : undefined
     case 'partition':
       // A process that starts as the partition heals may join through the other side.
-      return hosts === 1 || (hosts === 2 && [one, other].some(({ startMs }) => startMs > untilMs))
+      return hosts === 1 || [one, other].some(({ startMs }) => startMs > untilMs)
         ? { fromMs, untilMs: untilMs + recoveryMs }
         : undefined
     case 'cut':

@@ -136,7 +136,8 @@ export class Outgoing {
     return new Observable((subscriber) => {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
-        if (this.queue.isSettled) this.stop()
+        // A connection that has worked is replaced even while it is idle, because the way through a relay takes seconds to open.
+        if (this.queue.isSettled && connection.state === 'greeting') this.stop()
         subscriber.complete()
         this.events.disconnected()
       }
