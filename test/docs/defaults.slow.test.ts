@@ -44,7 +44,7 @@ test('leave waits 25 s for work that never ends, and reports it', () => {
 })
 
 test('a request times out after 10 s, and waits 3 s for a peer that gossip does not list', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   b.answer('wait', () => NEVER)
   const failureOf = (peer: string) => {
     const outcome = outcomeOf(a.request(peer, 'wait'))

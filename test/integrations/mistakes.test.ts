@@ -38,13 +38,13 @@ test('an unknown option is refused, with the nearest one or with all', async () 
 })
 
 test.each([{ timeout: 100 }, 100])('a request refuses the options %j', async (options) => {
-  const { a, b } = await startThree()
+  const { a, b } = startThree()
   expect(() => a.request(b.name, 'x', 1, options as never)).toThrow(ValueError)
   expect(() => a.requestAny('x', 1, options as never)).toThrow('takes the options { headers, timeoutMs }')
 })
 
 test('a request for the topic of a stream fails with the method to call', async () => {
-  const { cluster, a, b } = await startThree()
+  const { cluster, a, b } = startThree()
   b.answerStream('ticks', () => NEVER)
   const error = firstValueFrom(a.request(b.name, 'ticks')).catch(String)
   await advanceAsync(cluster, 30)

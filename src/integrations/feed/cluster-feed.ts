@@ -70,21 +70,22 @@ export function clusterFeed<V extends object, M = unknown>(
   const hasMembers = keys !== undefined || !('maps' in options || 'presence' in options)
   const { scheduler } = gossip.namespace('feed')
   const end$ = gossip.status$.pipe(filter(({ kind }) => kind === endsAt || kind === 'stopped'))
-  return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence))).pipe(
-    switchMap((presencePart) => {
-      const parts = [
-        hasMembers ? membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys) : undefined,
-        maps && mapsPart(maps),
-        presencePart,
-      ]
-      return messagesOf$(
-        parts.filter((part) => part !== undefined),
-        scheduler,
-      )
-    }),
-    takeUntil(end$),
-    inContextOfSubscriber(),
-  )
+  return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence)))
+    .pipe(
+      switchMap((presencePart) => {
+        const parts = [
+          hasMembers ? membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys) : undefined,
+          maps && mapsPart(maps),
+          presencePart,
+        ]
+        return messagesOf$(
+          parts.filter((part) => part !== undefined),
+          scheduler,
+        )
+      }),
+      takeUntil(end$),
+    )
+    .pipe(inContextOfSubscriber())
 }
 
 const messagesOf$ = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {

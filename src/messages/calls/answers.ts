@@ -147,8 +147,8 @@ export class Answers {
     if (calls === undefined) {
       calls = { lastId: 0, runs: new Map() }
       this.#callers.set(peer, calls)
-      this.outbox.open(peer) // the outbox reports the caller's end
     }
+    this.outbox.open(peer)?.keepOpen() // the outbox also reports the caller's end
     return calls
   }
 

@@ -111,6 +111,11 @@ export class Outgoing {
     }
   }
 
+  /** A reply will follow, so the connection is not idle. */
+  keepOpen(): void {
+    this.#idleMs = 0
+  }
+
   /** Releases the connection and all timers. */
   stop(): void {
     this.#delivery?.unsubscribe()
