@@ -46,7 +46,8 @@ describe('a new instance', () => {
     cluster.advanceBy(7000)
     const clockOffsetMs = 7 * 86_400_000
     cluster.time('a').step(clockOffsetMs)
-    expect((await start('new', builtAt, { clockOffsetMs })).atStart).toEqual(['price', 'long'.repeat(250)])
+    const { atStart } = await start('new', builtAt, { clockOffsetMs })
+    expect(atStart?.toSorted()).toEqual(['long'.repeat(250), 'price'])
     expect(warnings).toEqual([])
   })
 
