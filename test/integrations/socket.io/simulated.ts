@@ -213,6 +213,8 @@ export class Client {
 
   reconnect(server: Server): void {
     this.socket.io.engine.close()
+    // A real client leaves an interrupted handshake at its timeout, which this one lacks.
+    if (this.socket.io._readyState === 'opening') this.socket.disconnect()
     this.server = server
     this.socket.connect()
   }
