@@ -95,6 +95,12 @@ export interface Diagnostic {
     | 'map-file' // the file of a shared map is damaged, or cannot be written
     | 'map-unconfirmed' // this node ends with writes to a shared map that no peer has confirmed
     | 'map-outdated' // a peer brings entries of a shared map that are older than deletions which this node has forgotten
+    | 'entities-no-backup' // this node confirms commands of entities alone
+    | 'entities-waiting' // entities wait for missing processes
+    | 'entities-lost' // both copies of some entities are gone
+    | 'entities-conflict' // both sides of a partition have changed an entity
+    | 'entities-store' // `load` or `save` of entities has failed
+    | 'entities-not-handed-over' // this process ends with entities that no other has taken over
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs
     | 'job-failed' // the work or the lock of a job threw, or all its attempts were interrupted

@@ -1,10 +1,11 @@
 import type { Workload } from '../workload.js'
 import { broadcasts } from './broadcasts.js'
 import { calls } from './calls.js'
+import { entities } from './entities.js'
 import { jobs } from './jobs.js'
 import { map } from './map.js'
 import { presence } from './presence.js'
 import { socketIo } from './socket-io.js'
 import { values } from './values.js'
 
-export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo]
+export const workloads: readonly Workload[] = [values, broadcasts, calls, map, jobs, presence, socketIo, entities]

@@ -41,6 +41,7 @@ type Harmless =
   | 'relayed'
   | 'messages-unavailable'
   | 'messages-delayed'
+  | Exclude<Diagnostic['kind'] & `entities-${string}`, 'entities-store'>
   | 'map-unconfirmed'
   | 'leave-timeout'
   | 'job-late'
@@ -64,6 +65,7 @@ const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
   'messages-lost': ({ peer }) => (peer === undefined ? 'this node could not send a packet' : undefined),
   'not-ready': () => 'this node is not ready, because the application has not started',
   'start-failed': () => 'this node stays unready, because the start of the application failed',
+  'entities-store': ({ key }) => `this node cannot load or save the entities ${show(key)}`,
   'handler-failed': () => 'a function of the application threw an error',
   'job-failed': ({ key }) => `${key === undefined ? 'a job' : `the job ${show(key)}`} failed on this node`,
   seeds: () => 'the source of seeds failed, or gave no usable list',

@@ -1,0 +1,87 @@
+import type { Observable } from 'rxjs'
+import type { Schema } from '../index.js'
+
+/** What a command does. Without `state`, the entity stays as it is. Both are JSON of at most 1 MiB. */
+export interface Outcome<S, R> {
+  readonly state?: S
+  readonly reply?: R
+}
+
+/** The third argument of a reducer. */
+export interface CommandContext {
+  readonly id: string
+  /** The wall clock of the owner, in Unix ms. */
+  readonly nowMs: number
+}
+
+/** An entity in a database. */
+export interface Saved<S> {
+  readonly state: S
+  /** Rises by one with each change of the state. */
+  readonly version: number
+}
+
+/** How the entities of one type behave. All nodes need the same `role`. */
+export interface EntitiesOptions<S, C, R> {
+  /** The state of an entity before its first command. */
+  readonly initial: S
+  /** Applies a command on the owner. It must be synchronous and have no side effects. It gets a copy of the state. */
+  readonly reduce: (state: S, command: C, context: CommandContext) => Outcome<S, R>
+  /** What a command must be: an io-ts codec or a Standard Schema validator. The caller and the owner check it. */
+  readonly schema?: Schema[string] | undefined
+  /** Only nodes with this role hold entities. Others can still dispatch. By default, all nodes except tools hold them. */
+  readonly role?: string | undefined
+  /**
+   * An entity without a command or subscriber for this long is saved and removed from memory. Without `save`, it is deleted. By default
+   * that is after 5 minutes with `save`, and never without.
+   */
+  readonly idleMs?: number | undefined
+  /** Reads an entity that is not in memory. It returns `undefined` for a new one. */
+  readonly load?: ((id: string) => PromiseLike<Saved<S> | undefined>) | undefined
+  /** Writes an idle entity, and all entities when the last process leaves. It must not overwrite a higher version. */
+  readonly save?: ((id: string, saved: Saved<S>) => PromiseLike<unknown>) | undefined
+  /** How long `dispatch` waits, at most 5 minutes. Default `30_000`. */
+  readonly timeoutMs?: number | undefined
+  /**
+   * How long entities wait for missing processes that may hold a newer state, before they go on without them. A partition that lasts
+   * longer can cause a conflict. Default `60_000`.
+   */
+  readonly patienceMs?: number | undefined
+  /** With `false`, `dispatch` resolves before the backup has the result, so a crash can lose the last commands. Default `true`. */
+  readonly waitForBackup?: boolean | undefined
+}
+
+/** Both sides of a long partition have changed an entity. The state with more changes stays. */
+export interface Conflict<S> {
+  readonly id: string
+  readonly kept: S
+  readonly dropped: S
+}
+
+/**
+ * The entities of one type. Each confirmed command is applied once, and all nodes see one order of the commands of an entity.
+ *
+ * That ends when both copies of an entity are lost, or a partition outlasts `patienceMs`. `diagnostics$` of the node reports both.
+ */
+export interface Entities<S, C, R = void> extends AsyncDisposable {
+  /**
+   * Applies a command on the owner of an entity, and resolves with the reply once the backup holds the result. A lone node confirms
+   * alone. While the entity moves, the command waits. The commands of one node for one entity keep their order.
+   *
+   * Rejects with an {@link EntityError}.
+   *
+   * @example const seats = await rooms.dispatch('lobby', { kind: 'enter', user })
+   */
+  dispatch(id: string, command: C): Promise<R>
+  /**
+   * The confirmed state of an entity, and then its changes, on any node. It continues when the entity moves. It may skip states, and
+   * never goes back unless a loss was reported. Completes on `close`.
+   */
+  state$(id: string): Observable<S>
+  /** The conflicts that this node has resolved as the owner. Hot, no replay. */
+  readonly conflicts$: Observable<Conflict<S>>
+  /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
+  ready(): Promise<void>
+  /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */
+  close(): Promise<void>
+}

@@ -1,0 +1,131 @@
+/**
+ * Each entity is a list to which commands append unique tokens, and the reply is the new length. The final list therefore shows the one
+ * order in which the commands were applied, and linearizability needs no search (as in Elle: Kingsbury and Alvaro 2020).
+ */
+import { createEntities, EntityError } from 'grapevine-rx/entities'
+import { takeUntil } from 'rxjs'
+import type { History, Process } from '../history.js'
+import type { Workload } from '../workload.js'
+
+/** A command, or with `token: null` a read. Its times are positions in the order of all events, and `Infinity` without a reply. */
+interface Operation {
+  readonly process: Process
+  readonly id: string
+  readonly token: number | null
+  readonly calledAt: number
+  returnedAt: number
+  length?: number
+}
+
+const ids = Array.from({ length: 16 }, (_, i) => `list-${i}`)
+
+export const entities: Workload = {
+  name: 'entities',
+  actEveryMs: 150,
+  settleMs: 35_000,
+  begin: (history) => {
+    const operations: Operation[] = []
+    const seen = new Map<Process, Map<string, readonly number[]>>()
+    let events = 0
+    return {
+      start: (process) => {
+        const lists = createEntities(process.gossip, 'list', {
+          initial: [] as readonly number[],
+          reduce: (list, token: number | null) =>
+            token === null ? { reply: list.length } : { state: [...list, token], reply: list.length + 1 },
+        })
+        const states = new Map<string, readonly number[]>()
+        seen.set(process, states)
+        for (const id of ids) {
+          lists
+            .state$(id)
+            .pipe(takeUntil(process.ended$))
+            .subscribe((list) => {
+              if (!startsWith(list, states.get(id) ?? []))
+                history.violate(
+                  'state$ never goes back',
+                  `${process.id} sees ${id} as ${list.join()} after ${states.get(id)?.join()}`,
+                )
+              states.set(id, list)
+            })
+        }
+        const act = (): void => {
+          const [id, token] = [history.dice.one(ids), history.dice.chance(0.75) ? operations.length : null]
+          const operation: Operation = { process, id, token, calledAt: events++, returnedAt: Infinity }
+          const calledMs = history.nowMs
+          operations.push(operation)
+          lists.dispatch(id, token).then(
+            (length) => {
+              Object.assign(operation, { length, returnedAt: events++ })
+              history.count('confirmed commands')
+              history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
+            },
+            (error: unknown) => {
+              const isUnknown = error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'
+              if (isUnknown) history.count('commands with an unknown outcome')
+              if (!isUnknown || (process.endMs === Infinity && process.leaveMs === Infinity && !mayWait(history)))
+                history.violate('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
+            },
+          )
+        }
+        return { ready: lists.ready(), act }
+      },
+      check: () => {
+        for (const { id, diagnostics } of history.processes) {
+          for (const { kind, message } of diagnostics)
+            if (kind === 'entities-lost' || kind === 'entities-conflict')
+              history.violate('no entity is lost', `${id}: ${message}`)
+        }
+        for (const id of ids) {
+          const lists = [...seen].flatMap(([process, states]) =>
+            states.has(id) ? { process, list: states.get(id)! } : [],
+          )
+          const final = lists.reduce<readonly number[]>(
+            (longest, { list }) => (list.length > longest.length ? list : longest),
+            [],
+          )
+          for (const { process, list } of lists)
+            if (!startsWith(final, list)) history.violate('all nodes see one order', `${process.id}, ${id}`)
+          for (const process of history.running)
+            if (seen.get(process)?.get(id)?.length !== final.length)
+              history.violate('state$ reaches the last state', `${process.id}, ${id}`)
+          checkOrder(
+            history,
+            final,
+            operations.filter((operation) => operation.id === id),
+          )
+        }
+      },
+    }
+  },
+}
+
+/** Only a partition may keep a command waiting for its whole timeout. */
+const mayWait = ({ fault }: History): boolean => fault?.kind === 'partition' || fault?.kind === 'pause'
+
+const startsWith = (list: readonly number[], start: readonly number[]): boolean =>
+  start.every((token, i) => list[i] === token)
+
+const checkOrder = (history: History, final: readonly number[], operations: readonly Operation[]): void => {
+  if (new Set(final).size < final.length) history.violate('a command is applied once', final.join())
+  /** A read that saw n tokens lies between the nth command and the next. */
+  const placeOf = ({ token, length }: Operation): number | undefined =>
+    token === null
+      ? length === undefined
+        ? undefined
+        : length + 0.5
+      : final.includes(token)
+        ? final.indexOf(token) + 1
+        : undefined
+  const placed = operations.map((operation) => ({ ...operation, place: placeOf(operation) }))
+  for (const one of placed) {
+    const detail = `${one.process.id}, ${one.id} ← ${one.token}: the reply was ${one.length}, and the list is ${final.join()}`
+    if (one.length !== undefined && (one.length > final.length || (one.token !== null && one.place !== one.length)))
+      history.violate('a confirmed command keeps its place', detail)
+    const isOvertaken = (later: (typeof placed)[number]): boolean =>
+      (one.returnedAt < later.calledAt ||
+        (one.process === later.process && one.length !== undefined && one.calledAt < later.calledAt)) &&
+      (later.place ?? Infinity) < (one.place ?? -1)
+    if (placed.some(isOvertaken)) history.violate('the order agrees with real time and with each caller', detail)
+  }
+}
