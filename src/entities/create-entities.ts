@@ -38,8 +38,8 @@ import type { Conflict, Entities, EntitiesOptions } from './types.js'
 type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'status' | 'status$' | 'members$' | 'delayLeave'>
 
 const reportIntervalMs = 60_000
-/** After its owner has ended a stream of states, a subscriber asks again this much later. */
-const rewatchMs = 50
+/** After its owner has ended a stream of states, a subscriber asks again within this time. */
+const maxRewatchMs = 500
 
 /**
  * Entities of one type. Create them on each node that holds or uses them, with the same options.
@@ -156,7 +156,7 @@ const states$ = (id: string, { placement, messages, scheduler }: EntitiesContext
         ? EMPTY
         : messages.stream(nameOf(owner), 'watch', id).pipe(
             catchError(() => EMPTY),
-            repeat({ delay: () => timer(rewatchMs, scheduler) }),
+            repeat({ delay: (count) => timer(Math.min(maxRewatchMs, 20 * count), scheduler) }),
           ),
     ),
     map((state) => {

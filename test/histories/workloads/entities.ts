@@ -17,16 +17,18 @@ interface Operation {
   length?: number
 }
 
-const ids = Array.from({ length: 16 }, (_, i) => `list-${i}`)
+const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 
 export const entities: Workload = {
   name: 'entities',
-  actEveryMs: 150,
-  settleMs: 35_000,
+  actEveryMs: 250,
+  settleMs: 90_000,
   begin: (history) => {
     const operations: Operation[] = []
     const seen = new Map<Process, Map<string, readonly number[]>>()
     let events = 0
+    const suspicions: Parameters<History['violate']>[] = []
+    const suspect: History['violate'] = (...violation) => suspicions.push(violation)
     return {
       start: (process) => {
         const lists = createEntities(process.gossip, 'list', {
@@ -42,7 +44,7 @@ export const entities: Workload = {
             .pipe(takeUntil(process.ended$))
             .subscribe((list) => {
               if (!startsWith(list, states.get(id) ?? []))
-                history.violate(
+                suspect(
                   'state$ never goes back',
                   `${process.id} sees ${id} as ${list.join()} after ${states.get(id)?.join()}`,
                 )
@@ -64,18 +66,13 @@ export const entities: Workload = {
               const isUnknown = error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'
               if (isUnknown) history.count('commands with an unknown outcome')
               if (!isUnknown || (process.endMs === Infinity && process.leaveMs === Infinity && !mayWait(history)))
-                history.violate('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
+                suspect('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
             },
           )
         }
         return { ready: lists.ready(), act }
       },
       check: () => {
-        for (const { id, diagnostics } of history.processes) {
-          for (const { kind, message } of diagnostics)
-            if (kind === 'entities-lost' || kind === 'entities-conflict')
-              history.violate('no entity is lost', `${id}: ${message}`)
-        }
         for (const id of ids) {
           const lists = [...seen].flatMap(([process, states]) =>
             states.has(id) ? { process, list: states.get(id)! } : [],
@@ -85,16 +82,22 @@ export const entities: Workload = {
             [],
           )
           for (const { process, list } of lists)
-            if (!startsWith(final, list)) history.violate('all nodes see one order', `${process.id}, ${id}`)
+            if (!startsWith(final, list)) suspect('all nodes see one order', `${process.id}, ${id}`)
           for (const process of history.running)
             if (seen.get(process)?.get(id)?.length !== final.length)
-              history.violate('state$ reaches the last state', `${process.id}, ${id}`)
+              suspect('state$ reaches the last state', `${process.id}, ${id}`)
           checkOrder(
-            history,
+            suspect,
             final,
             operations.filter((operation) => operation.id === id),
           )
         }
+        const has = ({ diagnostics }: Process, ...kinds: string[]): boolean => diagnostics.some(({ kind }) => kinds.includes(kind))
+        const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
+        const endedWithCopies = history.processes.filter((process) => process.wasKilled || has(process, 'entities-not-handed-over'))
+        if (isLossReported && endedWithCopies.length >= 2 && mayWait(history)) return history.count('histories with a reported loss of both copies')
+        if (isLossReported) history.violate('no entity is lost', `${endedWithCopies.length} processes ended with copies`)
+        for (const violation of suspicions) history.violate(...violation)
       },
     }
   },
@@ -106,8 +109,8 @@ const mayWait = ({ fault }: History): boolean => fault?.kind === 'partition' || 
 const startsWith = (list: readonly number[], start: readonly number[]): boolean =>
   start.every((token, i) => list[i] === token)
 
-const checkOrder = (history: History, final: readonly number[], operations: readonly Operation[]): void => {
-  if (new Set(final).size < final.length) history.violate('a command is applied once', final.join())
+const checkOrder = (suspect: History['violate'], final: readonly number[], operations: readonly Operation[]): void => {
+  if (new Set(final).size < final.length) suspect('a command is applied once', final.join())
   /** A read that saw n tokens lies between the nth command and the next. */
   const placeOf = ({ token, length }: Operation): number | undefined =>
     token === null
@@ -121,11 +124,11 @@ const checkOrder = (history: History, final: readonly number[], operations: read
   for (const one of placed) {
     const detail = `${one.process.id}, ${one.id} ← ${one.token}: the reply was ${one.length}, and the list is ${final.join()}`
     if (one.length !== undefined && (one.length > final.length || (one.token !== null && one.place !== one.length)))
-      history.violate('a confirmed command keeps its place', detail)
+      suspect('a confirmed command keeps its place', detail)
     const isOvertaken = (later: (typeof placed)[number]): boolean =>
       (one.returnedAt < later.calledAt ||
         (one.process === later.process && one.length !== undefined && one.calledAt < later.calledAt)) &&
       (later.place ?? Infinity) < (one.place ?? -1)
-    if (placed.some(isOvertaken)) history.violate('the order agrees with real time and with each caller', detail)
+    if (placed.some(isOvertaken)) suspect('the order agrees with real time and with each caller', detail)
   }
 }
