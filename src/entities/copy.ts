@@ -1,4 +1,4 @@
-import type { Head, Position, Row } from './protocol.js'
+import type { Head, Page, Position, Row } from './protocol.js'
 
 /** A row in memory. */
 export interface Held {
@@ -56,15 +56,15 @@ export interface Copy {
 }
 
 /** Takes the next rows of an iteration. */
-export const nextPage = (rows: Iterator<Row>): Row[] => {
+export const nextPage = (rows: Iterator<Row>): Page => {
   const page: Row[] = []
   for (let length = 0; page.length < maxPageRows && length < maxPageLength;) {
     const next = rows.next()
-    if (next.done === true) break
+    if (next.done === true) return { rows: page, isLast: true }
     length += lengthOf([next.value])
     page.push(next.value)
   }
-  return page
+  return { rows: page, isLast: false }
 }
 
 export const lengthOf = (rows: readonly Row[]): number =>

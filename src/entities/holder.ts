@@ -24,6 +24,7 @@ import {
   timer,
 } from 'rxjs'
 import type { EntitiesContext } from './context.js'
+import { isSameList } from './placement.js'
 import { nameOf, shardCount, shardOf } from './protocol.js'
 import { Shard } from './shard.js'
 import { takeovers$ } from './takeover.js'
@@ -93,7 +94,7 @@ export class Holder {
     const unsaved = (): Shard[] =>
       this.#shards.filter((shard) => save !== undefined && shard.copy !== undefined && !this.#isSaved(shard))
     const round$ = defer(() =>
-      from(isLast() ? unsaved() : []).pipe(
+      from(isSameList(placement.candidates, [placement.self]) ? unsaved() : []).pipe(
         mergeMap((shard) => this.#save$(shard), 8),
         ignoreElements(),
         endWith(0),

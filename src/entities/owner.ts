@@ -150,8 +150,8 @@ export class Owner {
       const told$ = messages.request(nameOf(process), 'settle', {
         shard,
         epoch: head.epoch,
-        holders: head.holders,
-        voters,
+        isVoter: isNew,
+        dropsCopy: false,
       })
       // A new voter must know that the shard has served. A former one may leave.
       if (isNew) return told$.pipe(switchMap(() => this.#commit$([], voters)))

@@ -63,11 +63,17 @@ export interface Refusal {
 
 /** A node's answer to a takeover. */
 export interface Vote {
+  readonly process: Process
   /** If this is not the epoch of the request, the node refuses it. */
   readonly promised: number
   /** The highest epoch that the node knows to have served commands. */
   readonly served: number
   readonly head?: Head | undefined
+}
+
+export interface Page {
+  readonly rows: readonly Row[]
+  readonly isLast: boolean
 }
 
 interface Call<Q, R = void> {
@@ -82,11 +88,11 @@ export interface Protocol {
   append: Call<readonly Change[], readonly boolean[]>
   watch: Call<string, readonly [version: number, text: string] | Refusal>
   promise: Call<Step & { readonly served: number }, Vote>
-  /** The rows of a copy from an offset on. An empty page ends them. */
-  page: Call<Step & { readonly offset: number }, readonly Row[]>
+  /** The rows of a copy from an offset on. */
+  page: Call<Step & { readonly offset: number }, Page>
   install: Call<Step & { readonly head: Head; readonly base: Position }>
-  /** The epoch serves from now on. A node that is none of its holders drops its copy. */
-  settle: Call<Step & Pick<Head, 'holders' | 'voters'>>
+  /** Tells a node that the epoch serves, and what it is to the shard. Only a takeover, which has seen all copies, has one dropped. */
+  settle: Call<Step & { readonly isVoter: boolean; readonly dropsCopy: boolean }>
   /** Asks the owner of a shard for a new takeover. */
   nudge: number
 }

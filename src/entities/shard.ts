@@ -4,7 +4,7 @@ import type { EntitiesContext } from './context.js'
 import { type Copy, isAt, nextPage, Rows } from './copy.js'
 import { Owner } from './owner.js'
 import { isSameList } from './placement.js'
-import { type Change, nameOf, type Protocol, type Row, type Step, type Vote } from './protocol.js'
+import { type Change, nameOf, type Page, type Protocol, type Row, type Step, type Vote } from './protocol.js'
 
 type Request<K extends 'promise' | 'page' | 'install' | 'settle'> = Protocol[K]['request']
 
@@ -43,16 +43,16 @@ export class Shard {
       this.promised = epoch
       this.resign()
     }
-    return { promised: this.promised, served: this.served, head: this.copy?.head }
+    return { process: this.context.placement.self, promised: this.promised, served: this.served, head: this.copy?.head }
   }
 
-  page(step: Request<'page'>): Row[] {
+  page(step: Request<'page'>): Page {
     this.check(step)
     if (step.offset === 0 && this.copy !== undefined) this.#reading = { offset: 0, rows: this.copy.rows.all() }
     if (this.#reading?.offset !== step.offset) throw new Error('the pages of a copy must be read in order')
     const page = nextPage(this.#reading.rows)
-    this.#reading.offset += page.length
-    if (page.length === 0) this.#reading = undefined
+    this.#reading.offset += page.rows.length
+    if (page.isLast) this.#reading = undefined
     return page
   }
 
@@ -64,13 +64,11 @@ export class Shard {
     return rows$.pipe(map((rows) => this.hold(step, { head, rows })))
   }
 
-  /** A new voter has promised nothing. It keeps its copy, because no takeover has looked at it. */
-  settle({ epoch, holders, voters }: Request<'settle'>): void {
+  settle({ epoch, isVoter, dropsCopy }: Request<'settle'>): void {
     if (epoch < this.promised) throw superseded()
-    const { self } = this.context.placement
-    if (epoch === this.promised && !holders.includes(self)) this.copy = undefined
+    if (dropsCopy) this.copy = undefined
     this.served = Math.max(this.served, epoch)
-    this.isVoter = voters.includes(self)
+    this.isVoter = isVoter
     this.changed()
   }
 
@@ -92,8 +90,8 @@ export class Shard {
       let offset = 0
       const page$ = defer(() => messages.request(peer, 'page', { shard, epoch, offset }))
       return page$.pipe(
-        expand((page) => ((offset += page.length), page.length === 0 ? EMPTY : page$)),
-        reduce((rows, page) => (rows.put(page, scheduler.now()), rows), new Rows()),
+        expand((page) => ((offset += page.rows.length), page.isLast ? EMPTY : page$)),
+        reduce((rows, page) => (rows.put(page.rows, scheduler.now()), rows), new Rows()),
       )
     })
   }

@@ -181,7 +181,13 @@ const establish$ = (
     .map((backup) =>
       messages.request(nameOf(backup), 'install', { ...step, head, base }, { timeoutMs: installTimeoutMs }),
     )
-  const settles = ballots.map(({ peer }) => messages.request(peer, 'settle', { ...step, holders, voters }))
+  const settles = ballots.map(({ peer, process }) =>
+    messages.request(peer, 'settle', {
+      ...step,
+      isVoter: voters.includes(process),
+      dropsCopy: !holders.includes(process),
+    }),
+  )
   return concat(...installs, merge(...settles)).pipe(ignoreElements(), tap({ complete: () => shard.serve(step, copy) }))
 }
 

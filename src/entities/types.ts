@@ -75,7 +75,7 @@ export interface Entities<S, C, R = void> extends AsyncDisposable {
   dispatch(id: string, command: C): Promise<R>
   /**
    * The confirmed state of an entity, and then its changes, on any node. It continues when the entity moves. It may skip states, and
-   * never goes back unless a loss was reported. Completes on `close`.
+   * never goes back unless a loss was reported. Errors with an {@link EntityError} if `load` fails, and completes on `close`.
    */
   state$(id: string): Observable<S>
   /** The conflicts that this node has resolved as the owner. Hot, no replay. */

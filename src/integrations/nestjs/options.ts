@@ -73,7 +73,7 @@ export const optionsToken = Symbol('GossipModuleOptions')
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
 export const readShutdownOptions = (options: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
   checkOptionNames('"shutdown" of GossipModule', options, ['delayMs', 'timeoutMs', 'eventStreamsMs'])
-  const { delayMs = 0, timeoutMs = 8000, eventStreamsMs = 1000 } = options
+  const { delayMs = 0, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
   const times = { delayMs, timeoutMs, eventStreamsMs }
   checkTimes(times, 'shutdown.')
   return times

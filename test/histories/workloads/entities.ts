@@ -23,6 +23,8 @@ export const entities: Workload = {
   name: 'entities',
   actEveryMs: 250,
   settleMs: 90_000,
+  // A takeover needs about seven round trips. At 300 ms, this deploy would replace processes faster than their entities can move.
+  maxLatencyMs: 80,
   begin: (history) => {
     const operations: Operation[] = []
     const seen = new Map<Process, Map<string, readonly number[]>>()
@@ -92,11 +94,16 @@ export const entities: Workload = {
             operations.filter((operation) => operation.id === id),
           )
         }
-        const has = ({ diagnostics }: Process, ...kinds: string[]): boolean => diagnostics.some(({ kind }) => kinds.includes(kind))
+        const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
+          diagnostics.some(({ kind }) => kinds.includes(kind))
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-        const endedWithCopies = history.processes.filter((process) => process.wasKilled || has(process, 'entities-not-handed-over'))
-        if (isLossReported && endedWithCopies.length >= 2 && mayWait(history)) return history.count('histories with a reported loss of both copies')
-        if (isLossReported) history.violate('no entity is lost', `${endedWithCopies.length} processes ended with copies`)
+        const endedWithCopies = history.processes.filter(
+          (process) => process.wasKilled || has(process, 'entities-not-handed-over'),
+        )
+        if (isLossReported && endedWithCopies.length >= 2 && mayWait(history))
+          return history.count('histories with a reported loss of both copies')
+        if (isLossReported)
+          history.violate('no entity is lost', `${endedWithCopies.length} processes ended with copies`)
         for (const violation of suspicions) history.violate(...violation)
       },
     }

@@ -1,0 +1,101 @@
+import { ConfigError, LifecycleError } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
+import { z } from 'zod'
+import { Fleet } from './fleet.js'
+
+test('the commands of one node keep their order, and all nodes continue the same state', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  expect(await fleet.settle([1, 10, 100].map((by) => fleet.on('a').dispatch('x', by)))).toEqual([1, 11, 111])
+  expect(await fleet.settle([fleet.on('c').dispatch('x', 1000)])).toEqual([1111])
+  expect(fleet.problems).toEqual([])
+})
+
+test('a lone node confirms alone, and reports that it has no backup', async () => {
+  const fleet = new Fleet(['a'])
+  expect([await fleet.addToAll('a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
+})
+
+test('a node without the role holds nothing, and can dispatch', async () => {
+  const fleet = new Fleet([], { role: 'store' })
+  fleet.start('a', ['store'])
+  fleet.start('gateway')
+  expect(await fleet.addToAll('gateway')).toEqual([1])
+  fleet.cluster.advanceBy(1000)
+  const countsOn = (host: string) => fleet.cluster.gossip(host).namespace('entities').get('shards/counter')
+  expect([countsOn('a'), countsOn('gateway')]).toEqual([{ owned: 64, backedUp: 0, withoutBackup: 64 }, undefined])
+})
+
+describe('a command that is refused changes nothing, and the commands around it succeed', () => {
+  const actions: Record<string, (list: unknown[]) => unknown> = {
+    add: (list) => ({ state: [...list, 1], reply: list.length + 1 }),
+    throw: (list) => {
+      list.push('half done')
+      throw Object.assign(new Error('the room is full'), { code: 'FULL', data: { seats: 2 } })
+    },
+    large: () => ({ state: ['x'.repeat(1024 * 1024)] }),
+    map: () => ({ state: [new Map()] }),
+    bare: (list) => [...list, 1],
+    promise: (list) => Promise.resolve({ state: [...list, 1] }),
+  }
+
+  test.each<[unknown, object]>([
+    [
+      'throw',
+      { code: 'REDUCER_FAILED', id: 'x', cause: { message: 'the room is full', code: 'FULL', data: { seats: 2 } } },
+    ],
+    ['large', { code: 'INVALID_OUTCOME' }],
+    ['map', { code: 'INVALID_OUTCOME' }],
+    ['bare', { code: 'INVALID_OUTCOME' }],
+    ['promise', { code: 'INVALID_OUTCOME' }],
+    [7, { code: 'INVALID_COMMAND' }],
+  ])('%s', async (command, expected) => {
+    const fleet = new Fleet(['a'])
+    const lists = createEntities(fleet.cluster.gossip('a'), 'list', {
+      initial: [] as unknown[],
+      schema: z.string(),
+      reduce: (list, action: unknown) => actions[action as string]!(list) as object,
+    })
+    const commands = ['add', command, 'add'].map((one) => lists.dispatch('x', one).catch((error: unknown) => error))
+    expect(await fleet.settle(commands)).toMatchObject([1, expected, 2])
+  })
+})
+
+test('commands that exceed the size of a batch keep their order', async () => {
+  const fleet = new Fleet(['a', 'b'])
+  const reduce = (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text.length + more })
+  const [texts] = ['a', 'b'].map((host) => createEntities(fleet.cluster.gossip(host), 'text', { initial: '', reduce }))
+  const lengths = await fleet.settle(Array.from({ length: 8 }, () => texts!.dispatch('x', 100_000)))
+  expect(lengths).toEqual(Array.from({ length: 8 }, (_, i) => (i + 1) * 100_000))
+})
+
+test('state$ works in a marble test, and continues when the entity moves', () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  const { cluster } = fleet
+  const add = () => void fleet.on('c').dispatch('x', 1)
+  withCluster({ cluster, columnMs: 1000 }, ({ timeline, expectStream }) => {
+    timeline('-+a+b+', { '+': add, a: () => cluster.leave('a'), b: () => cluster.leave('b') })
+    expectStream(fleet.on('c').state$('x')).toBe('01-2-3', { 0: 0, 1: 1, 2: 2, 3: 3 })
+  })
+})
+
+test('createEntities refuses invalid options and a second creation, and close makes room for another', async () => {
+  const gossip = new SimulatedCluster().start('a')
+  const options = { initial: 0, reduce: () => ({}) }
+  const mistakes = [
+    { reduce: 1 },
+    { initial: new Map() },
+    { idleMs: 0 },
+    { timeoutMs: 1e6 },
+    { save: () => 1 },
+    { idle: 1 },
+  ]
+  for (const mistake of mistakes)
+    expect(() => createEntities(gossip, 'x', { ...options, ...mistake } as never)).toThrow(ConfigError)
+  expect(() => createEntities(gossip, 'a/b', options)).toThrow(ConfigError)
+  const fleet = new Fleet(['a'])
+  expect(() => createEntities(fleet.cluster.gossip('a'), 'counter', options)).toThrow(LifecycleError)
+  await fleet.settle([fleet.on('a').close()])
+  expect(await fleet.addToAll('a')).toEqual(['CLOSED'])
+  expect(() => createEntities(fleet.cluster.gossip('a'), 'counter', options)).not.toThrow()
+})

@@ -1,0 +1,70 @@
+import type { Diagnostic } from 'grapevine-rx'
+import { createEntities, type Entities, type EntitiesOptions, type EntityError } from 'grapevine-rx/entities'
+import { SimulatedCluster, type SimulatedClusterOptions } from 'grapevine-rx/testing'
+
+export type CounterOptions = Partial<EntitiesOptions<number, number, number>>
+
+/** Enough ids to use most shards. */
+export const ids = Array.from({ length: 100 }, (_, i) => `counter-${i}`)
+
+/** Simulated nodes with counters. A command adds its value, and the reply is the new count. */
+export class Fleet {
+  readonly cluster: SimulatedCluster
+  readonly diagnostics: Diagnostic[] = []
+  readonly #crashed = new Set<unknown>()
+  readonly #counters = new Map<string, Entities<number, number, number>>()
+
+  constructor(
+    hosts: readonly string[],
+    private readonly options: CounterOptions = {},
+    clusterOptions: SimulatedClusterOptions = {},
+  ) {
+    this.cluster = new SimulatedCluster({ link: { latencyMs: 1 }, ...clusterOptions })
+    for (const host of hosts) this.start(host)
+    this.cluster.advanceBy(5000)
+  }
+
+  /** The kinds of the problems that entities have reported. */
+  get problems(): string[] {
+    return [...new Set(this.diagnostics.map(({ kind }) => kind))].filter((kind) => kind.startsWith('entities-'))
+  }
+
+  start(host: string, roles: readonly string[] = []): Entities<number, number, number> {
+    const gossip = this.cluster.start(host, { seeds: this.cluster.names, options: { roles } })
+    gossip.diagnostics$.subscribe((diagnostic) => this.#crashed.has(gossip) || this.diagnostics.push(diagnostic))
+    const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
+    const counters = createEntities(gossip, 'counter', { initial: 0, reduce, ...this.options })
+    this.#counters.set(host, counters)
+    return counters
+  }
+
+  on(host: string): Entities<number, number, number> {
+    return this.#counters.get(host)!
+  }
+
+  /** Advances the time until each command has its reply, or the code of its error. */
+  async settle(commands: readonly Promise<unknown>[]): Promise<unknown[]> {
+    let outcomes: unknown[] | undefined
+    void Promise.all(commands.map((command) => command.catch((error: unknown) => (error as EntityError).code))).then(
+      (all) => (outcomes = all),
+    )
+    await this.cluster.runUntilAsync(() => outcomes !== undefined, 120_000, 10)
+    return outcomes ?? []
+  }
+
+  /** Adds to all counters. Returns the different outcomes. */
+  async addToAll(host: string, by = 1): Promise<unknown[]> {
+    return [...new Set(await this.settle(ids.map((id) => this.on(host).dispatch(id, by))))].sort()
+  }
+
+  /** A killed process reports nothing. */
+  crash(host: string): void {
+    this.#crashed.add(this.cluster.gossip(host))
+    this.cluster.crash(host)
+  }
+
+  async leave(host: string): Promise<void> {
+    this.cluster.leave(host)
+    await this.cluster.runUntilAsync(() => !this.cluster.names.includes(host), 30_000, 10)
+  }
+}

@@ -1,0 +1,107 @@
+import type { Conflict } from 'grapevine-rx/entities'
+import { Fleet, ids } from './fleet.js'
+
+/** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
+const longestWaitMs = async (fleet: Fleet, host: string, forMs: number): Promise<number> => {
+  const { scheduler } = fleet.cluster
+  let longestMs = 0
+  for (const endMs = scheduler.now() + forMs; scheduler.now() < endMs;) {
+    const fromMs = scheduler.now()
+    expect(await fleet.addToAll(host)).toEqual([expect.any(Number)])
+    longestMs = Math.max(longestMs, scheduler.now() - fromMs)
+  }
+  return longestMs
+}
+
+test('a deploy loses no command, and delays none by more than 100 ms', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  fleet.start('d')
+  expect(await longestWaitMs(fleet, 'c', 150)).toBeLessThanOrEqual(100)
+  fleet.cluster.leave('a')
+  expect(await longestWaitMs(fleet, 'c', 150)).toBeLessThanOrEqual(100)
+  expect([fleet.cluster.names, fleet.problems]).toEqual([['b', 'c', 'd'], []])
+})
+
+test('a crash loses no command, and delays none by more than 1 s', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  await fleet.addToAll('c')
+  fleet.crash('a')
+  expect(await longestWaitMs(fleet, 'c', 100)).toBeLessThanOrEqual(1000)
+  expect([await fleet.addToAll('b', 0), fleet.problems]).toEqual([[2], []])
+})
+
+test('five processes that leave at once hand everything to the sixth', async () => {
+  const hosts = ['a', 'b', 'c', 'd', 'e']
+  const fleet = new Fleet([...hosts, 'last'])
+  await fleet.addToAll('a')
+  for (const host of hosts) fleet.cluster.leave(host)
+  fleet.cluster.advanceBy(2000)
+  expect([fleet.cluster.names, await fleet.addToAll('last'), fleet.problems]).toEqual([
+    ['last'],
+    [2],
+    ['entities-no-backup'],
+  ])
+})
+
+test('close hands the entities over while the node stays in the cluster', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  await fleet.addToAll('a')
+  await fleet.settle(['a', 'b'].map((host) => fleet.on(host).close()))
+  expect([await fleet.addToAll('c'), fleet.problems]).toEqual([[2], ['entities-no-backup']])
+})
+
+test('of two processes, the survivor of a crash goes on when the other restarts under its name', async () => {
+  const fleet = new Fleet(['a', 'b'], { timeoutMs: 5000 })
+  await fleet.addToAll('a')
+  fleet.crash('b')
+  expect(await fleet.addToAll('a', 0)).toEqual(['OUTCOME_UNKNOWN'])
+  fleet.start('b')
+  expect(await fleet.addToAll('a')).toEqual([2])
+})
+
+test('new processes on the small side of a partition do not make it a majority', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'], { timeoutMs: 3000 })
+  await fleet.addToAll('a')
+  fleet.cluster.network.partition(['a', 'b'])
+  fleet.cluster.advanceBy(8000)
+  for (const host of ['d', 'e', 'f']) fleet.start(host)
+  expect([await fleet.addToAll('a'), await fleet.addToAll('c', 0)]).toEqual([[2], ['OUTCOME_UNKNOWN']])
+  fleet.cluster.network.heal()
+  fleet.cluster.advanceBy(10_000)
+  expect(await fleet.addToAll('f')).toEqual([3])
+})
+
+describe('beyond the guarantee', () => {
+  test('entities that have lost both copies start again after the patience, and that is reported', async () => {
+    const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 15_000 })
+    await fleet.addToAll('a')
+    for (const host of ['a', 'b']) fleet.crash(host)
+    expect(await fleet.addToAll('c', 0)).toEqual([0, 1])
+    expect(fleet.problems.sort()).toEqual(['entities-lost', 'entities-no-backup', 'entities-waiting'])
+  })
+
+  test('after a partition that outlasts the patience, the state with more changes stays, and conflicts$ has the other', async () => {
+    const fleet = new Fleet(['a', 'b'], { patienceMs: 3000 })
+    const conflicts: Conflict<number>[] = []
+    for (const host of ['a', 'b']) fleet.on(host).conflicts$.subscribe((conflict) => conflicts.push(conflict))
+    fleet.cluster.network.partition(['a'])
+    for (const [host, by] of [
+      ['a', 1],
+      ['a', 1],
+      ['b', 50],
+    ] as const)
+      await fleet.addToAll(host, by)
+    fleet.cluster.network.heal()
+    fleet.cluster.advanceBy(10_000)
+    expect(await fleet.addToAll('b', 0)).toEqual([2])
+    expect(new Set(conflicts)).toEqual(new Set(ids.map((id) => ({ id, kept: 2, dropped: 50 }))))
+    expect(fleet.problems).toContain('entities-conflict')
+  })
+
+  test('the last process reports that its entities end with it', async () => {
+    const fleet = new Fleet(['a'])
+    await fleet.addToAll('a')
+    await fleet.leave('a')
+    expect(fleet.problems).toContain('entities-not-handed-over')
+  })
+})
