@@ -18,7 +18,7 @@ export interface ShutdownOptions {
   /**
    * How long to wait for running jobs, calls and requests between nodes, after `delayMs`.
    *
-   * @defaultValue `8000`
+   * @defaultValue `25_000`
    */
   readonly timeoutMs?: number | undefined
   /**
