@@ -86,6 +86,7 @@ export default defineConfig(
   {
     name: 'integrations',
     files: [
+      'src/entities/**/*.ts',
       'src/jobs/**/*.ts',
       'src/messages/**/*.ts',
       'src/shared-map/**/*.ts',

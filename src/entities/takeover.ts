@@ -116,10 +116,10 @@ const attempt$ = (
         confirmed: newest?.head.confirmed ?? base,
         lineage: lineageOf(...(newest?.head.lineage ?? []), base, ...rivals.map((rival) => rival.head.confirmed)),
       }
-      const isOwn = shard.copy !== undefined && isAt(shard.copy.head, base) && rivals.length === 0
-      const rows$ = isOwn
-        ? of(shard.copy.rows)
-        : mergedRows$(shard, step, [...(newest ? [newest] : []), ...rivals], context)
+      const rows$ =
+        shard.copy !== undefined && isAt(shard.copy.head, base) && rivals.length === 0
+          ? of(shard.copy.rows)
+          : mergedRows$(shard, step, [...(newest ? [newest] : []), ...rivals], context)
       return rows$.pipe(
         switchMap((rows) =>
           establish$(shard, step, { head, rows }, rivals.length === 0 ? base : [0, 0], ballots, context),

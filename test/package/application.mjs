@@ -1,6 +1,7 @@
 // Two nodes use the installed package over each transport. `npm run check:package` runs this on each runtime, and from each bundler.
 // It prints nothing, and ends by itself: nothing that the library opened may remain.
 import { createGossip, nssocketTransport } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
 import { inspect } from 'grapevine-rx/inspector'
 import { createJobs } from 'grapevine-rx/jobs'
 import { createMessages } from 'grapevine-rx/messages'
@@ -28,8 +29,9 @@ async function start(name, seeds, { transport, options }) {
   const file = process.argv.includes('--no-file') ? undefined : join(mkdtempSync('map-'), 'flags.json')
   const flags = createSharedMap(gossip, 'flags', { file })
   const node = { gossip, flags, presence: createPresence(gossip), jobs: createJobs(gossip) }
+  const counters = createEntities(gossip, 'counter', { initial: 0, reduce: (n) => ({ state: n + 1, reply: n + 1 }) })
   await gossip.start()
-  return { ...node, messages: createMessages(gossip) }
+  return { ...node, counters, messages: createMessages(gossip) }
 }
 
 async function openDashboard(gossip) {
@@ -62,11 +64,14 @@ async function use(network) {
   await Promise.all([ada, bob].map(({ jobs }) => jobs.once('count', () => void runs++)))
   assert.equal(runs, 1)
 
+  assert.equal(await ada.counters.dispatch('visits', null), 1)
+
   await openDashboard(ada.gossip)
 
   const left = first(bob.gossip.membership$, ({ kind }) => kind === 'left')
   await ada.gossip.leave()
   await left
+  assert.equal(await bob.counters.dispatch('visits', null), 2)
   await bob.gossip.leave()
 }
 
