@@ -1,6 +1,7 @@
-// The reference of all entry points, from their doc comments: `npm run reference` writes it to dist/reference.
+// The API reference, from the doc comments: `npm run reference` writes one page for each entry point to docs/api.
 import { readFileSync } from 'node:fs'
 import { Converter } from 'typedoc'
+import { MarkdownPageEvent } from 'typedoc-plugin-markdown'
 
 const { name, exports } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'))
 
@@ -12,21 +13,55 @@ const nameModulesAsImported = ({ converter }) =>
     }
   })
 
-/** @type {import('typedoc').TypeDocOptions} */
+/** Whether a section says only what the signature above it shows. Such sections would be a third of each page. */
+const repeatsSignature = (section) =>
+  /^#+ (Extended by|Inherited from|Overrides|Implementation of)\n/.test(section) ||
+  (/^#+ (Type )?Parameters\n/.test(section) && !section.includes('| Description |')) ||
+  /^#+ Returns\n\n.*\n+(\*\*\*\n+)?$/.test(section)
+
+const tidyPages = ({ renderer }) =>
+  renderer.on(MarkdownPageEvent.END, (page) => {
+    page.contents = page.contents
+      .split(/^(?=#+ )/m)
+      .filter((section) => !repeatsSignature(section))
+      .join('')
+      .replace(/^\*\*\*\n\n/gm, '')
+      .replace(/(?<=\s)docs\/([\w/.-]+\.md)/g, '[$&](../$1)')
+  })
+
+/** @type {import('typedoc').TypeDocOptions & import('typedoc-plugin-markdown').PluginOptions} */
 export default {
   entryPoints: Object.values(exports).flatMap(
     (files) => files.default?.replace(/^\.\/dist\/\w+(.*)\.c?js$/, 'src$1.ts') ?? [],
   ),
   tsconfig: 'tsconfig.build.json',
-  out: 'dist/reference',
+  out: 'docs/api',
+  name: 'API reference',
   readme: 'none',
-  // The first plugin describes the types that occur in public signatures and have no export of their own.
-  plugin: ['typedoc-plugin-missing-exports', nameModulesAsImported],
-  internalModule: 'not exported',
-  includeVersion: true,
+  plugin: ['typedoc-plugin-markdown', nameModulesAsImported, tidyPages],
+  jsDocCompatibility: { defaultTag: false }, // a default may be a sentence
   excludeInternal: true,
   excludeExternals: true,
+  excludeProtected: true,
   disableSources: true,
   skipErrorChecking: true, // `npm run typecheck` does that
+  validation: { notExported: false }, // helper types appear by their names only
   treatWarningsAsErrors: true,
+
+  router: 'module',
+  flattenOutputFiles: true,
+  groupOrder: ['Functions', 'Classes', 'Interfaces', '*'],
+  sort: ['source-order'],
+  expandParameters: true,
+  expandObjects: true,
+  hidePageHeader: true,
+  hideBreadcrumbs: true,
+  indexFormat: 'table',
+  parametersFormat: 'table',
+  interfacePropertiesFormat: 'table',
+  classPropertiesFormat: 'table',
+  typeAliasPropertiesFormat: 'table',
+  typeDeclarationFormat: 'table',
+  propertyMembersFormat: 'table',
+  tableColumnSettings: { hideModifiers: true, hideInherited: true, hideOverrides: true },
 }

@@ -2,7 +2,6 @@
  * A gossip cluster as RxJS streams. Begin with `createGossip`.
  *
  * @see docs/guides/getting-started.md
- * @see docs/reference/api.md
  * @module
  */
 export { createGossip } from './api/create-gossip.js'

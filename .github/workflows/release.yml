@@ -42,16 +42,10 @@ jobs:
           url=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY
           npm pkg set repository.type=git "repository.url=git+$url.git" "bugs=$url/issues" "homepage=$url#readme"
       - run: npm pack
-      - run: npm run reference
       - uses: actions/upload-artifact@v4
         with:
           name: package
           path: grapevine-rx-*.tgz
-          if-no-files-found: error
-      - uses: actions/upload-artifact@v4
-        with:
-          name: reference
-          path: dist/reference
           if-no-files-found: error
 
   publish:

@@ -2,7 +2,7 @@
  * The four functions of streams at the centre of each node, for applications that draw, test or recompose it. Also the types that a custom transport or
  * environment needs.
  *
- * @see docs/reference/api.md#the-protocol-as-functions-of-streams
+ * @see docs/reference/protocol-streams.md
  * @module
  */
 export { createNodeState, gossipRounds, heartbeatTicks, incomingDeltas, phiEvaluations } from './streams.js'

@@ -38,10 +38,18 @@ describe.each(pages)('%s', (page) => {
   })
 })
 
-test('the index docs/README.md links to every page in docs', () => {
-  const index = 'docs/README.md'
-  const linked = [index, ...links(read(index)).map((link) => target(index, link)?.path)]
-  expect(pages.filter((page) => page.startsWith('docs/') && !linked.includes(page))).toEqual([])
+const linkedFrom = (page: string): string[] => links(read(page)).flatMap((link) => target(page, link)?.path ?? [])
+
+test('every page in docs is in the index for users or in the index of the internals', () => {
+  const indexes = ['docs/README.md', 'docs/internals/README.md']
+  const listed = [...indexes, ...indexes.flatMap(linkedFrom)]
+  expect(pages.filter((page) => page.startsWith('docs/') && !listed.includes(page))).toEqual([])
+})
+
+test('a page of the package links only to files of the package', () => {
+  const isPacked = (path: string) => /^(docs\/(?!internals\/)|(README|SECURITY|CHANGELOG)\.md$|LICENSE$)/.test(path)
+  const outside = (page: string) => linkedFrom(page).flatMap((path) => (isPacked(path) ? [] : `${page}: ${path}`))
+  expect(pages.filter(isPacked).flatMap(outside)).toEqual([])
 })
 
 describe('docs/internals/architecture.md', () => {

@@ -6,7 +6,7 @@ import { fromLine } from '../../src/network/transport/tcp/gossip-connection.js'
 import { jsonCodec } from '../../src/network/wire/codec.js'
 import { read, rowsUnder } from './support.js'
 
-const page = read('docs/reference/protocol.md')
+const page = read('docs/internals/protocol.md')
 const wire = page.slice(page.indexOf('## The wire format'), page.indexOf('## Where it differs'))
 
 interface Vectors {
@@ -18,7 +18,7 @@ const texts = vectors.accepted.map(({ text }) => JSON.parse(text) as Record<stri
 /** The names in `[name, "host:port", ...]`, as docs and sources write a tuple. */
 const namesIn = (tuple: string): string[] => [...tuple.matchAll(/\w+/g)].map(([name]) => name)
 
-describe('the wire format in docs/reference/protocol.md', () => {
+describe('the wire format in docs/internals/protocol.md', () => {
   it('has the properties of every type of message, as the vectors have them', () => {
     const common = rowsUnder(wire, /^property$/).map(([name = '']) => name)
     const own = rowsUnder(wire, /^t$/).map(([type = '', property = '']) => `${type}.${property}`)
@@ -71,7 +71,7 @@ describe('the wire format in docs/reference/protocol.md', () => {
   })
 })
 
-describe('numbers in docs/reference/protocol.md', () => {
+describe('numbers in docs/internals/protocol.md', () => {
   const constants: readonly (readonly [file: string, name: string, words: RegExp])[] = [
     ['src/core/state/evidence/phi.ts', 'minDeviationShare', /deviation is at least (\S+) x mean/],
     ['src/core/state/tuning.ts', 'unreachablePhi', /refused or timed out\s*\| (\d+), each/],

@@ -7,14 +7,14 @@ export const read = (path: string): string => readFileSync(join(root, path), 'ut
 
 export const exists = (path: string): boolean => existsSync(join(root, path))
 
-/** Everything that is written for people. */
+/** Everything that is written by hand for people. docs/api is generated, and its examples are fragments. */
 export const pages: readonly string[] = [
   'README.md',
   'CONTRIBUTING.md',
   'CHANGELOG.md',
   'SECURITY.md',
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.md'))
+    .filter((name) => name.endsWith('.md') && !name.startsWith('api/'))
     .map((name) => `docs/${name}`),
   'examples/README.md',
   ...readdirSync(join(root, 'examples'))

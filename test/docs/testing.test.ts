@@ -30,7 +30,7 @@ test.each([
   ['docs/guides/testing.md', 'inputCostMs'],
   ['docs/guides/testing.md', 'withCluster('],
   ['docs/guides/testing.md', 'testScheduler.run('],
-  ['docs/reference/api.md', 'createNodeState('],
+  ['docs/reference/protocol-streams.md', 'createNodeState('],
 ])('the test in %s with "%s" passes', (path, text) => {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
   expect(() => void runInNewContext(code, { ...rxjs, ...testing, ...protocol, TestScheduler, expect })).not.toThrow()

@@ -1,4 +1,4 @@
-// Compiled by `npm run typecheck`, never run: what docs/reference/api.md says about types.
+// Compiled by `npm run typecheck`, never run: how schemas and type arguments narrow values.
 import * as t from 'io-ts'
 import { filter, map, type Observable } from 'rxjs'
 import { createGossip, type Gossip, type PeerName, type Round } from '../../src/index.js'

@@ -58,7 +58,7 @@ export const withSimulationFlags = (command: Command): Command => {
   return command
     .option(
       '-o, --option <name=value>',
-      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/reference/api.md)',
+      'an option of every node, such as tuning.roundIntervalMs=500; repeat it for several (see docs/api/grapevine-rx.md)',
       collect,
     )
     .option('--json', 'print one JSON document instead of the table')

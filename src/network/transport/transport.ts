@@ -55,6 +55,9 @@ export interface TransportProblem {
 /**
  * Carries the frames of sessions over connections: whole, once and in order. A connection may end at any time, and lose its last
  * frames. A transport opens nothing before `listen`. Its streams are hot, never error, and complete on `close`.
+ *
+ * At both ends of each connection, call `sessions.open`. Pass each message to `send` of that `Session`, and each frame from the other
+ * end to its `receive`. At `close`, call its `end`. All nodes of a cluster must use the same kind of transport.
  */
 export interface Transport {
   /** Whether the transport encrypts its traffic or keeps it inside the process. */

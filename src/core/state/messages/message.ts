@@ -172,5 +172,5 @@ export interface RefusalMessage extends Envelope {
 /** The messages within a cluster. */
 export type InnerMessage = DigestMessage | ReplyMessage | PullMessage | DeltasMessage | RumorMessage
 
-/** All messages; see the wire format in docs/reference/protocol.md. */
+/** All messages; see the wire format in docs/internals/protocol.md. */
 export type Message = InnerMessage | RefusalMessage

@@ -6,47 +6,48 @@ import { systemRandom } from '../../../lib/random.js'
 import { show } from '../../../lib/show.js'
 import { lookUp, type Lookup } from '../lookup.js'
 
-/** The options of the TCP transport. `docs/reference/api.md` lists the defaults. */
+/** The options of the TCP transport. Times are in milliseconds. */
 export interface NssocketTransportOptions {
-  /** The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. */
+  /** The timeout for resolving a name, and again for connecting to its addresses. Raise it for slow links. Default 2000. */
   readonly connectTimeoutMs: number
   /**
    * How long a connection that this node opened waits for data before it closes. The eight connections used last stay open longer, unless
    * a message on them was left unanswered for this time. Longer saves handshakes; shorter notices sooner that the other machine vanished.
+   * Default 6000.
    */
   readonly idleTimeoutMs: number
-  /** The same for a connection that a peer opened. The peer should close it first, because it knows whether it is about to send. */
+  /** The same for a connection that a peer opened. The peer should close it first, because it knows whether it is about to send. Default 120000. */
   readonly inboundIdleTimeoutMs: number
   /**
    * How long a message, or each 64 KiB of it, may take to arrive. A new inbound connection has the same time for its first valid
-   * message. Raise it for slow links.
+   * message. Raise it for slow links. Default 10000.
    */
   readonly stallTimeoutMs: number
-  /** How long a closing connection may take to send its queued messages. */
+  /** How long a closing connection may take to send its queued messages. Default 1000. */
   readonly lingerMs: number
-  /** How long `close` waits for queued messages by default. */
+  /** How long `close` waits for queued messages. Default 500. */
   readonly flushMs: number
   /**
    * How many authenticated connections that peers opened may exist at once, for gossip and messages together. At the limit the oldest
-   * one closes. Keep it above twice the number of nodes.
+   * one closes. Keep it above twice the number of nodes. Default 2048.
    */
   readonly maxInboundConnections: number
   /**
    * How many inbound connections may exist that have not sent a valid message yet. At the limit, the host with the most of them loses
-   * its oldest one.
+   * its oldest one. Default 256.
    */
   readonly maxUnprovenConnections: number
   /**
    * How many outbound connections for gossip may exist at once. At the limit the least recently used one closes. If all are busy, the
-   * message is lost.
+   * message is lost. Default 256.
    */
   readonly maxOutboundConnections: number
   /**
    * How many bytes may wait on an established connection. Beyond that, messages are lost and the peer is dropped. Keep it at several
-   * times `maxMessageBytes`.
+   * times `maxMessageBytes`. Default 1048576.
    */
   readonly maxQueuedBytes: number
-  /** Resolves a host name for each new connection. The default is the system's resolver. */
+  /** Resolves a host name for each new connection. The default is the system's resolver. While lookups fail, the last addresses stay in use. */
   readonly lookup: Lookup
   /** Picks among a name's addresses. */
   readonly random: Random

@@ -1,0 +1,80 @@
+// The reference states defaults, ranges and lists that the compiler cannot check: in doc comments, and in docs/reference.
+import { isLeft } from 'fp-ts/lib/Either.js'
+import * as errors from '../../src/lib/errors.js'
+import { defaults } from '../../src/api/options/defaults.js'
+import { optionPaths } from '../../src/api/options/option-codecs.js'
+import { parseOptions } from '../../src/api/options/parse.js'
+import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
+import { codeSpans, pages, read, rowsUnder } from './support.js'
+
+/** The doc comment of a property in a source file, on one line. */
+const commentOf = (path: string, property: string): string => {
+  const source = read(path)
+  const end = source.indexOf(`*/\n  readonly ${property}`)
+  return end < 0 ? '' : source.slice(source.lastIndexOf('/**', end), end).replace(/\s+\*\s+/g, ' ')
+}
+
+describe('the doc comment of the option', () => {
+  const { limits, tuning, ...topLevel } = defaults
+  const values = Object.entries({ ...topLevel, ...limits, ...tuning })
+  const documented = (name: string) => commentOf('src/api/options/options.ts', `${name}?`)
+
+  it.each(values)('%s has its default', (name, value) => {
+    expect(/@defaultValue `'?(\w+)/.exec(documented(name))?.[1]).toBe(String(value))
+  })
+
+  it.each(values.filter(([, value]) => typeof value === 'number'))('%s has its range', (name) => {
+    const invalid = optionPaths
+      .get(name)!
+      .split('.')
+      .reduceRight((value, key) => ({ [key]: value }), {})
+    const refused = parseOptions({ cluster: 'docs', ...invalid })
+    const [range] = /from \S+ to [\d.]+/.exec(isLeft(refused) ? refused.left : '')!
+    expect(documented(name)).toContain(`${range}.`)
+  })
+
+  const transportValues = Object.entries(nssocketDefaults).filter(([, value]) => typeof value === 'number')
+
+  it.each(transportValues)('%s of the transport has its default', (name, value) => {
+    expect(commentOf('src/network/transport/tcp/options.ts', `${name}:`)).toContain(`Default ${value}.`)
+  })
+})
+
+test('docs/reference/limits.md has the defaults of the limits that it names', () => {
+  const rows = rowsUnder(read('docs/reference/limits.md'), /^limit$/)
+  expect(rows).not.toEqual([])
+  expect(defaults.limits).toMatchObject(Object.fromEntries(rows.map(([name = '', value]) => [name, Number(value)])))
+})
+
+describe('docs/reference/diagnostics.md explains', () => {
+  const page = read('docs/reference/diagnostics.md')
+
+  it('each kind of diagnostic, and no other', () => {
+    const [union = ''] = /export interface Diagnostic[^]*?readonly message/.exec(read('src/core/state/events.ts')) ?? []
+    const kinds = union.match(/(?<=\| ')[\w-]+/g) ?? []
+    const documented = rowsUnder(page, /^kind$/).map(([kind]) => kind)
+    expect(kinds.length).toBeGreaterThan(10)
+    expect(documented.sort()).toEqual(kinds.sort())
+  })
+
+  it('each error with its code', () => {
+    const documented = new Map(rowsUnder(page, /^class$/).map(([name, code]) => [name, code]))
+    const classes = Object.values(errors).filter((error) => error !== errors.GossipError)
+    const codeOf = (error: unknown) => new (error as new (message: string) => { code: string })('').code
+    expect(documented).toEqual(new Map(classes.map((error) => [error.name, codeOf(error)])))
+  })
+})
+
+test('docs/reference/streams.md names each stream of a node', () => {
+  const source =
+    read('src/api/types.ts').replace(/export interface Namespace.*/s, '') + read('src/api/lifecycle-types.ts')
+  const streams = source.match(/(?<=^ {2}(?:readonly )?)\w+\$/gm) ?? []
+  const named = codeSpans(read('docs/reference/streams.md')).map((span) => span.replace(/\(.*/, ''))
+  expect(streams).toContain('updates$')
+  expect(named).toEqual(expect.arrayContaining(streams))
+})
+
+test('the hand-written pages for users have at most 40,000 words, counted as by `wc -w`', () => {
+  const forUsers = pages.filter((page) => /^(README\.md|docs\/(?!internals\/))/.test(page))
+  expect(forUsers.flatMap((page) => read(page).match(/\S+/g) ?? []).length).toBeLessThanOrEqual(40_000)
+})
