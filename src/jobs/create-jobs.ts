@@ -13,7 +13,7 @@ import {
   timer,
 } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
-import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
 import { Replica } from '../shared-map/replica.js'
@@ -23,7 +23,7 @@ import { ClusterClock } from './cluster-clock.js'
 import { Job, type JobContext } from './job.js'
 import { byProgress, hasEnded, Records, type RunRecord } from './records.js'
 import { Timetable } from './timetable.js'
-import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions, ScheduleOptions } from './types.js'
+import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
 /** The work of `once` has failed. On the node that ran it, `cause` is what it threw. */
 export class JobError extends GossipError {
@@ -42,7 +42,7 @@ export class JobError extends GossipError {
  */
 export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
-  checkOptions('createJobs', options, ['file'])
+  checkOptions('createJobs', options, { file: aText })
   const replica = new Replica(gossip, 'grapevine-rx:jobs', { file: options.file, order: byProgress })
   const node = gossip.namespace('jobs')
   const clock = new ClusterClock(node, replica)
@@ -66,7 +66,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) {
       throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
     }
-    if (typeof work !== 'function') throw new ConfigError(`the work of a job must be a function, not ${show(work)}`)
+    checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, timetable)
     if (jobs.has(job.key)) throw new ConfigError(`this node has a job ${show(name)} already`)
@@ -120,13 +120,13 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
             'give the job the same name on all nodes',
         )
       }
-      checkOptions('schedule', options, [...commonOptions, 'timezone', 'catchUpMs'])
+      checkOptions('schedule', options, { ...jobRules, timezone: aText, catchUpMs: numberIn(0) })
       const timetable = new Timetable(expression, options.timezone ?? 'UTC', options.catchUpMs ?? 60_000)
       return register(name, work, options, timetable)
     },
 
     once: async (name, work, options = {}) => {
-      checkOptions('once', options, [...commonOptions, 'keepMs', 'whileStarting'])
+      checkOptions('once', options, { ...jobRules, keepMs: numberIn(1000), whileStarting: aFlag })
       const { keepMs = Infinity } = options
       const run = () => endOf(register(name, work, { ...options, keepMs })).finally(() => pendingOnce.delete(name))
       const pending = pendingOnce.get(name) ?? run()
@@ -161,39 +161,4 @@ const pauseAfter$ = (job: Job, cause: unknown) => {
 }
 
 const maxNameBytes = 200
-
-type OptionName = keyof (JobsOptions & ScheduleOptions & OnceOptions)
-type Rule = readonly [expected: string, isValid: (value: unknown) => boolean]
-
-const text: Rule = ['a non-empty string', (value) => typeof value === 'string' && value !== '']
-const atLeast = (min: number): Rule => [
-  `a number of at least ${min}`,
-  (value) => typeof value === 'number' && value >= min,
-]
-const commonOptions = ['role', 'lock', 'maxAttempts', 'timeoutMs'] as const
-
-const rules: Record<OptionName, Rule> = {
-  file: text,
-  role: text,
-  timezone: text,
-  lock: ['a function', (value) => typeof value === 'function'],
-  whileStarting: ['a boolean', (value) => typeof value === 'boolean'],
-  maxAttempts: atLeast(1),
-  timeoutMs: ['a number from 1 to 2 ** 31 - 1', (value) => typeof value === 'number' && value >= 1 && value < 2 ** 31],
-  catchUpMs: atLeast(0),
-  keepMs: atLeast(1000),
-}
-
-const checkOptions = (
-  method: string,
-  options: Partial<Record<OptionName, unknown>>,
-  known: readonly OptionName[],
-): void => {
-  checkOptionNames(method, options, known)
-  for (const name of known) {
-    const value = options[name]
-    const [expected, isValid] = rules[name]
-    if (value !== undefined && !isValid(value))
-      throw new ConfigError(`option "${name}" must be ${expected}, not ${show(value)}`)
-  }
-}
+const jobRules = { role: aText, lock: aFunction, maxAttempts: numberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

@@ -1,7 +1,8 @@
 // Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 import { types } from 'node:util'
+import * as t from 'io-ts'
 import { ConfigError } from './errors.js'
-import { didYouMean } from './options.js'
+import { nearest } from './options.js'
 import { show } from './show.js'
 
 /** Throws a `ConfigError` unless the first argument of `caller` is a node. */
@@ -19,6 +20,50 @@ const describe = (value: unknown): string => (types.isPromise(value) ? 'a promis
 export const checkOptionNames = (caller: string, options: object, known: readonly string[]): void => {
   const unknown = Object.keys(options).find((name) => !known.includes(name))
   if (unknown === undefined) return
-  const advice = didYouMean(unknown, known) || `; its options are ${known.join(', ')}`
-  throw new ConfigError(`${caller} has no option "${unknown}"${advice}`)
+  const similar = nearest(unknown, known)
+  const advice = similar === undefined ? `its options are ${known.join(', ')}` : `did you mean "${similar}"?`
+  throw new ConfigError(`${caller} has no option "${unknown}"; ${advice}`)
 }
+
+/** The valid values of an argument. Errors quote its `name`. */
+export type Rule = t.Mixed
+type Rules<O> = Record<keyof O, Rule>
+
+/** Throws a `ConfigError` that names the subject and its valid values. */
+export const checkValue = (subject: string, value: unknown, rule: Rule): void => {
+  if (!rule.is(value)) throw new ConfigError(`${subject} must be ${rule.name}, not ${show(value)}`)
+}
+
+/** Throws a `ConfigError` for the first unknown or invalid option. `undefined` is always valid, and selects the default. */
+export const checkOptions = <O extends object>(caller: string, options: O, rules: Rules<O>, prefix = ''): void => {
+  checkValue(`the options of ${caller}`, options, anObject)
+  checkOptionNames(caller, options, Object.keys(rules))
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined) checkValue(`option "${prefix}${name}"`, value, rules[name as keyof O])
+  }
+}
+
+export const where = (description: string, isValid: (value: unknown) => boolean): Rule =>
+  t.refinement(t.unknown, isValid, description)
+
+export const numberIn = (min: number, max = Infinity): Rule =>
+  where(`a number ${rangeOf(min, max)}`, (value) => typeof value === 'number' && value >= min && value <= max)
+
+export const wholeNumberIn = (min: number, max = Infinity): Rule =>
+  where(`a whole number ${rangeOf(min, max)}`, (value) => Number.isInteger(value) && numberIn(min, max).is(value))
+
+const rangeOf = (min: number, max: number): string =>
+  max === Infinity ? `of at least ${min}` : `from ${min} to ${max}`
+
+export const textLike = (description: string, pattern: RegExp): Rule =>
+  where(description, (value) => typeof value === 'string' && pattern.test(value))
+
+export const aText = textLike('a non-empty string', /./s)
+export const aFlag = where('true or false', (value) => typeof value === 'boolean')
+export const aFunction = where('a function', (value) => typeof value === 'function')
+const anObject = where('an object', (value) => typeof value === 'object' && value !== null)
+/** For an option that other code checks. */
+export const anything: Rule = t.unknown
+
+/** Node fires a longer timer at once. */
+export const maxTimerMs = 2 ** 31 - 1

@@ -21,6 +21,3 @@ export interface MessagesContext extends Settings, Pick<Channels, 'connect'>, Pi
   readonly losses: Losses
   readonly scheduler: SchedulerLike
 }
-
-/** The limit of Node's timers. */
-export const maxTimeoutMs = 2 ** 31 - 1

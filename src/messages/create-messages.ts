@@ -3,8 +3,8 @@ import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
-import { ConfigError, type Gossip, LifecycleError, ValueError } from '../index.js'
-import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { type Gossip, LifecycleError, ValueError } from '../index.js'
+import { anything, checkNode, checkOptions, textLike, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { exactScheduler, processScheduler } from '../lib/process-scheduler.js'
 import { messageOf, show } from '../lib/show.js'
@@ -172,22 +172,13 @@ const minBytes = 4096
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
 const readOptions = (options: MessagesOptions): Settings => {
-  checkOptionNames('createMessages', options, ['namespace', 'schema', 'maxPayloadBytes', 'maxUnconfirmedBytes'])
+  checkOptions('createMessages', options, {
+    namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
+    schema: anything,
+    maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
+    maxUnconfirmedBytes: wholeNumberIn(minBytes),
+  })
   const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
-  const limits = { maxPayloadBytes, maxUnconfirmedBytes }
-  for (const [name, bytes] of Object.entries(limits)) {
-    if (Number.isInteger(bytes) && bytes >= minBytes) continue
-    throw new ConfigError(`option "${name}" must be a whole number of at least ${minBytes}, not ${show(bytes)}`)
-  }
-  if (maxPayloadBytes > maxEnvelopeBytes) {
-    throw new ConfigError(`option "maxPayloadBytes" must be at most ${maxEnvelopeBytes}: send larger data as a stream`)
-  }
-  if (namespace !== undefined && (typeof namespace !== 'string' || !/^[^/]{1,100}$/.test(namespace))) {
-    throw new ConfigError(`option "namespace" must be 1 to 100 characters without "/", not ${show(namespace)}`)
-  }
-  return {
-    service: namespace === undefined ? 'messages' : `messages:${namespace}`,
-    topics: new Topics(schema),
-    ...limits,
-  }
+  const service = namespace === undefined ? 'messages' : `messages:${namespace}`
+  return { service, topics: new Topics(schema), maxPayloadBytes, maxUnconfirmedBytes }
 }

@@ -14,7 +14,6 @@ import {
 import { isCodec } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import {
-  ConfigError,
   type Json,
   LifecycleError,
   type Namespace,
@@ -23,7 +22,7 @@ import {
   ValueError,
   type ValuesOf,
 } from '../index.js'
-import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import type { PresenceList } from '../lib/presence-list.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf, Members } from './members.js'
@@ -53,16 +52,9 @@ export function createPresence<S extends Schema[string]>(
 export function createPresence<M = Json>(gossip: AnyGossip, options?: PresenceOptions): Presence<M>
 export function createPresence(gossip: AnyGossip, options: PresenceOptions = {}): Presence<unknown> {
   checkNode('createPresence', gossip)
-  checkOptionNames('createPresence', options, ['schema', 'graceMs'])
+  const aSchema = where('one io-ts codec or Standard Schema validator for the whole metadata', isCodec)
+  checkOptions('createPresence', options, { schema: aSchema, graceMs: numberIn(0, maxGraceMs) })
   const { schema, graceMs = 0 } = options
-  if (schema !== undefined && !isCodec(schema)) {
-    throw new ConfigError(
-      `option "schema" must be one io-ts codec or Standard Schema validator for the whole metadata, not ${show(schema)}`,
-    )
-  }
-  if (typeof graceMs !== 'number' || !(graceMs >= 0 && graceMs <= maxGraceMs)) {
-    throw new ConfigError(`option "graceMs" must be 0 to ${maxGraceMs} milliseconds, not ${show(graceMs)}`)
-  }
   if (inUse.has(gossip)) throw new LifecycleError('this node has a presence already: share it, and use several topics')
   inUse.add(gossip)
   return new NodePresence(gossip, schema === undefined ? anyValue : valueCodecOf(schema), graceMs)

@@ -13,16 +13,8 @@ import {
 } from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
 import { expiresInMs } from '../api/own-values.js'
-import {
-  type AnyValues,
-  ConfigError,
-  GossipError,
-  LifecycleError,
-  type Schema,
-  ValueError,
-  type ValuesOf,
-} from '../index.js'
-import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { type AnyValues, GossipError, LifecycleError, type Schema, ValueError, type ValuesOf } from '../index.js'
+import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Holder } from './holders.js'
 import { Replica } from './replica.js'
@@ -74,7 +66,8 @@ export function createSharedMap<V extends object = AnyValues>(
 ): SharedMap<V>
 export function createSharedMap(gossip: AnyGossip, name: string, options: SharedMapOptions = {}): SharedMap {
   checkNode('createSharedMap', gossip)
-  checkOptions(name, options)
+  checkValue('the name of a shared map', name, aName)
+  checkOptions('createSharedMap', options, optionRules)
   const replica = new Replica(gossip, name, options)
   const values = new Values(name, replica, options.schema)
   const { space, ownWrites, file } = replica
@@ -163,21 +156,14 @@ export function createSharedMap(gossip: AnyGossip, name: string, options: Shared
   }
 }
 
-const checkOptions = (name: unknown, options: { readonly [K in keyof SharedMapOptions]: unknown }): void => {
-  checkOptionNames('createSharedMap', options, ['schema', 'file', 'maxMapBytes'])
-  const { schema, file, maxMapBytes = 1 } = options
-  if (!(typeof maxMapBytes === 'number' && maxMapBytes > 0))
-    throw new ConfigError(`option "maxMapBytes" must be positive, not ${show(maxMapBytes)}`)
-  if (typeof name !== 'string' || !/^[^/]{1,64}$/.test(name)) {
-    throw new ConfigError(`the name of a shared map must be 1 to 64 characters without "/", not ${show(name)}`)
-  }
-  if (file !== undefined && (typeof file !== 'string' || file === '')) {
-    throw new ConfigError(`option "file" must be a path, not ${show(file)}`)
-  }
-  const isByKey = typeof schema === 'object' && schema !== null && Object.values(schema).every(isCodec)
-  if (schema !== undefined && !isCodec(schema) && !isByKey) {
-    throw new ConfigError(
-      'option "schema" must be a validator, like z.number(), or an object with a validator for each key',
-    )
-  }
+const aName = textLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
+
+const optionRules = {
+  schema: where(
+    'a validator, like z.number(), or an object with a validator for each key',
+    (schema) =>
+      isCodec(schema) || (typeof schema === 'object' && schema !== null && Object.values(schema).every(isCodec)),
+  ),
+  file: aText,
+  maxMapBytes: numberIn(1),
 }

@@ -214,7 +214,7 @@ test('createPresence refuses invalid options, and a second presence on a node', 
   const { a } = startTwo()
   expect(() => createPresence(a, { schema: { typing: t.boolean } as never })).toThrow(ConfigError)
   for (const graceMs of [-1, NaN, Infinity, '5000' as never]) {
-    expect(() => createPresence(a, { graceMs })).toThrow(/"graceMs" must be 0 to 86400000 milliseconds/)
+    expect(() => createPresence(a, { graceMs })).toThrow(/"graceMs" must be a number from 0 to 86400000/)
   }
   expect(() => createPresence(a)).toThrow(LifecycleError)
 })

@@ -1,9 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { exhaustMap, firstValueFrom, from, fromEvent, merge, onErrorResumeNextWith, raceWith, timer } from 'rxjs'
 import type { Gossip } from '../../api/types.js'
-import { checkNode, checkOptionNames } from '../../lib/arguments.js'
+import { aFunction, anything, checkNode, checkOptions, numberIn } from '../../lib/arguments.js'
 import { ConfigError } from '../../lib/errors.js'
-import { show } from '../../lib/show.js'
 import { HttpConnections } from './connections.js'
 
 /** A server of `node:http` or `node:https`. The type is structural, so that the declarations need no `@types/node`. */
@@ -48,15 +47,8 @@ export interface ShutdownOptions {
   readonly close?: (() => PromiseLike<unknown>) | undefined
 }
 
-const maxMs = 3_600_000
-
-/** Throws a `ConfigError` that names the first invalid time. */
-export const checkTimes = (times: Record<string, unknown>, prefix = ''): void => {
-  for (const [name, ms] of Object.entries(times)) {
-    if (ms === undefined || (typeof ms === 'number' && ms >= 0 && ms <= maxMs)) continue
-    throw new ConfigError(`option "${prefix}${name}" must be a number from 0 to ${maxMs}, not ${show(ms)}`)
-  }
-}
+const upToAnHour = numberIn(0, 3_600_000)
+export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, eventStreamsMs: upToAnHour }
 
 /**
  * Shuts down an HTTP server and its node at a signal, without losing a request. The node drains, the server goes on for `delayMs`, then
@@ -74,10 +66,9 @@ export const shutDownOnSignal = (
   options: ShutdownOptions = {},
 ): Promise<void> => {
   checkNode('shutDownOnSignal', gossip)
-  checkOptionNames('shutDownOnSignal', options, ['delayMs', 'timeoutMs', 'eventStreamsMs', 'signals', 'close'])
+  checkOptions('shutDownOnSignal', options, { ...shutdownTimes, signals: anything, close: aFunction })
   const { delayMs, timeoutMs = 6000, eventStreamsMs = 1000 } = options
   const { signals = ['SIGTERM', 'SIGINT'], close = () => closeServer(server) } = options
-  checkTimes({ delayMs, timeoutMs, eventStreamsMs })
   const connections = HttpConnections.of(server)
   if (connections === undefined) {
     throw new ConfigError(

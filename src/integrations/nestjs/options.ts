@@ -1,10 +1,10 @@
 import type { FactoryProvider, ModuleMetadata } from '@nestjs/common'
 import type { GossipEnvironment, GossipOptions, Schema } from '../../index.js'
 import type { JobsOptions } from '../../jobs/index.js'
-import { checkOptionNames } from '../../lib/arguments.js'
+import { checkOptions } from '../../lib/arguments.js'
 import type { Messages, MessagesOptions } from '../../messages/index.js'
 import type { PresenceOptions } from '../../presence/index.js'
-import { checkTimes } from '../http/shutdown.js'
+import { shutdownTimes } from '../http/shutdown.js'
 
 /** How the application ends. All times are in milliseconds, from 0 to one hour. */
 export interface ShutdownOptions {
@@ -72,9 +72,7 @@ export const optionsToken = Symbol('GossipModuleOptions')
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
 export const readShutdownOptions = (options: ShutdownOptions = {}): Record<keyof ShutdownOptions, number> => {
-  checkOptionNames('"shutdown" of GossipModule', options, ['delayMs', 'timeoutMs', 'eventStreamsMs'])
+  checkOptions('"shutdown" of GossipModule', options, shutdownTimes, 'shutdown.')
   const { delayMs = 0, timeoutMs = 25_000, eventStreamsMs = 1000 } = options
-  const times = { delayMs, timeoutMs, eventStreamsMs }
-  checkTimes(times, 'shutdown.')
-  return times
+  return { delayMs, timeoutMs, eventStreamsMs }
 }

@@ -5,9 +5,8 @@
  * @module
  */
 import type { Adapter } from 'socket.io-adapter'
-import { ConfigError, type Gossip, LifecycleError } from '../../index.js'
-import { checkNode, checkOptionNames } from '../../lib/arguments.js'
-import { show } from '../../lib/show.js'
+import { type Gossip, LifecycleError } from '../../index.js'
+import { aFlag, anything, checkNode, checkOptions, textLike } from '../../lib/arguments.js'
 import { createMessages, type MessagesOptions } from '../../messages/index.js'
 import { GossipAdapter } from './adapter.js'
 import { Namespaces } from './namespaces.js'
@@ -56,14 +55,13 @@ export interface AdapterFactory extends AsyncDisposable {
  */
 export const createAdapter = <V extends object>(gossip: Gossip<V>, options: AdapterOptions = {}): AdapterFactory => {
   checkNode('createAdapter', gossip)
-  checkOptionNames('createAdapter', options, ['name', 'routeByRoom', 'maxPayloadBytes', 'maxUnconfirmedBytes'])
+  checkOptions('createAdapter', options, {
+    name: textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/),
+    routeByRoom: aFlag,
+    maxPayloadBytes: anything,
+    maxUnconfirmedBytes: anything,
+  })
   const { name = 'main', routeByRoom = false, ...limits } = options
-  if (typeof name !== 'string' || !/^[\w.-]{1,64}$/.test(name)) {
-    throw new ConfigError(`option "name" must be 1 to 64 letters, digits, "_", "." or "-", not ${show(name)}`)
-  }
-  if (typeof routeByRoom !== 'boolean') {
-    throw new ConfigError(`option "routeByRoom" must be true or false, not ${show(routeByRoom)}`)
-  }
   const messages = createMessages(gossip, { ...limits, namespace: `socket.io:${name}` })
   const servers = new Servers(gossip, messages)
   const routes = new Routes(servers, routeByRoom)

@@ -1,8 +1,9 @@
 import { firstValueFrom, isObservable, Observable, Subject, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
+import { maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { messageOf, reasonOf, show } from '../../lib/show.js'
-import { maxTimeoutMs, type MessagesContext } from '../context.js'
+import type { MessagesContext } from '../context.js'
 import type { Opening } from '../delivery/envelope.js'
 import { full, type Outbox } from '../delivery/outbox.js'
 import { payloadOf } from '../delivery/payload.js'
@@ -104,7 +105,7 @@ export class Answers {
     calls.runs.set(id, run)
     if (timeoutMs === undefined) return
     // The caller cancels at its timeout, but it may be unable to reach this node.
-    run.timer = this.context.scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimeoutMs))
+    run.timer = this.context.scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimerMs))
   }
 
   /** The id of the last call that has arrived from a peer. */

@@ -15,9 +15,10 @@ import {
 } from 'rxjs'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { type PeerName, ValueError } from '../../index.js'
+import { maxTimerMs } from '../../lib/arguments.js'
 import { boundToContext } from '../../lib/async-context.js'
 import { reasonOf, show } from '../../lib/show.js'
-import { maxTimeoutMs, type MessagesContext } from '../context.js'
+import type { MessagesContext } from '../context.js'
 import type { Opening, Reply } from '../delivery/envelope.js'
 import { full, type Outbox } from '../delivery/outbox.js'
 import type { Payload } from '../delivery/payload.js'
@@ -90,8 +91,8 @@ export class Requests {
   call$<R>(kind: Call['kind'], target: Target, topic: string, value: unknown, options: RequestOptions): Observable<R> {
     const { topics, scheduler } = this.context
     const { timeoutMs = defaultTimeoutMs, headers } = options
-    if (!(timeoutMs >= 0 && timeoutMs <= maxTimeoutMs))
-      throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimeoutMs}, not ${show(timeoutMs)}`)
+    if (!(timeoutMs >= 0 && timeoutMs <= maxTimerMs))
+      throw new ValueError(`"timeoutMs" must be from 0 to ${maxTimerMs}, not ${show(timeoutMs)}`)
     const payload = topics.encode(topic, 'request', value, headers)
     return new Observable((subscriber) => {
       const call: Call = { kind, target, topic, payload, timeoutMs: Math.ceil(timeoutMs), attempt: undefined }

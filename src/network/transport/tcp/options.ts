@@ -1,9 +1,7 @@
 import type { Random } from '../../../core/lib/random.js'
-import { checkOptionNames } from '../../../lib/arguments.js'
-import { ConfigError } from '../../../lib/errors.js'
+import { aFunction, anything, checkOptions, maxTimerMs, wholeNumberIn } from '../../../lib/arguments.js'
 import type { Overrides } from '../../../lib/options.js'
 import { systemRandom } from '../../../lib/random.js'
-import { show } from '../../../lib/show.js'
 import { lookUp, type Lookup } from '../lookup.js'
 
 /** The options of the TCP transport. Times are in milliseconds. */
@@ -69,27 +67,13 @@ export const nssocketDefaults: NssocketTransportOptions = {
   random: systemRandom,
 }
 
-/** Node fires a longer timer at once. */
-const longestTimerMs = 2 ** 31 - 1
+const ruleOf = ([option, preset]: [string, unknown]) =>
+  [option, typeof preset === 'function' ? aFunction : wholeNumberIn(option === 'flushMs' ? 0 : 1, maxTimerMs)] as const
 
 /** Merges `given` into the defaults. Throws a `ConfigError` that names an invalid option and its valid values. */
 export const completeNssocketOptions = (given: Overrides<NssocketTransportOptions>): NssocketTransportOptions => {
-  if (typeof given !== 'object' || (given as unknown) === null) {
-    throw new ConfigError(`the options of nssocketTransport must be an object, not ${show(given)}`)
-  }
-  checkOptionNames('nssocketTransport', given, [...Object.keys(nssocketDefaults), 'tls'])
+  const rules = Object.fromEntries(Object.entries(nssocketDefaults).map(ruleOf))
+  checkOptions<object>('nssocketTransport', given, { ...rules, tls: anything })
   const set = Object.entries(given).filter(([option, value]) => option in nssocketDefaults && value !== undefined)
-  for (const [option, value] of set) {
-    const wanted = wantedInstead(option as keyof NssocketTransportOptions, value)
-    if (wanted === undefined) continue
-    throw new ConfigError(`option "${option}" of nssocketTransport must be ${wanted}, not ${show(value)}`)
-  }
   return { ...nssocketDefaults, ...Object.fromEntries(set) }
-}
-
-const wantedInstead = (option: keyof NssocketTransportOptions, value: unknown): string | undefined => {
-  if (typeof nssocketDefaults[option] === 'function') return typeof value === 'function' ? undefined : 'a function'
-  const min = option === 'flushMs' ? 0 : 1
-  const fits = typeof value === 'number' && Number.isInteger(value) && value >= min && value <= longestTimerMs
-  return fits ? undefined : `a whole number from ${min} to ${longestTimerMs}`
 }
