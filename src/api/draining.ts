@@ -20,11 +20,12 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { isThenable } from '../lib/arguments.js'
 import { ValueError } from '../lib/errors.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Driver } from './driver.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
-import { endOf$, isPromise } from './work.js'
+import { endOf$ } from './work.js'
 
 /** Handovers begin at the latest after this share of the timeout, so that work which hangs does not cost the state of the node. */
 const workShare = 0.75
@@ -77,7 +78,7 @@ export class Draining {
       withdrawn.next()
     })
     this.#delays.add(delay)
-    if (isPromise(work)) void end$.forEach(() => undefined).then(() => registration.unsubscribe())
+    if (isThenable(work)) void end$.forEach(() => undefined).then(() => registration.unsubscribe())
     this.#added.next(delay)
     return registration
   }

@@ -4,6 +4,7 @@ import type { Random } from '../core/lib/random.js'
 import type { Effect } from '../core/state/journal.js'
 import type { Input } from '../core/inputs.js'
 import type { WatchedNode } from '../core/node.js'
+import { aFunction, anObject, checkValue, hasMethod, type Rule, where } from '../lib/arguments.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Overrides } from '../lib/options.js'
 import { systemRandom } from '../lib/random.js'
@@ -11,7 +12,6 @@ import { nssocketTransport } from '../network/transport/tcp/transport.js'
 import type { Transport } from '../network/transport/transport.js'
 import { processScheduler } from '../lib/process-scheduler.js'
 import { optionPaths, usageOf } from './options/option-codecs.js'
-import { show } from '../lib/show.js'
 
 /** The external dependencies of a node. Tests can replace each of them. */
 export interface GossipEnvironment {
@@ -27,59 +27,49 @@ export interface GossipEnvironment {
   readonly watch: (node: WatchedNode, input: Input, effects: readonly Effect[]) => void
 }
 
-const unseen = (): void => undefined
 const systemClock: Clock = () => ({ monotonicMs: performance.now(), wallMs: Date.now() })
 
 /** Adds the default for each missing part. Throws a `ConfigError` if a part is unknown or invalid. */
 export const completeEnvironment = (given: Overrides<GossipEnvironment>): GossipEnvironment => {
-  const fault = environmentFault(given)
-  if (fault !== undefined) throw new ConfigError(fault)
+  checkValue('an environment', given, anObject)
+  for (const [part, replacement] of Object.entries(given)) if (replacement !== undefined) checkPart(part, replacement)
   return {
     transport: given.transport ?? nssocketTransport(),
     scheduler: given.scheduler ?? processScheduler,
     clock: given.clock ?? systemClock,
     random: given.random ?? systemRandom,
-    watch: given.watch ?? unseen,
+    watch: given.watch ?? (() => undefined),
   }
 }
 
-/** The methods that each part must have. An empty list means that the part is a function. */
-const methodsOf: { readonly [K in keyof GossipEnvironment]: readonly (keyof GossipEnvironment[K] & string)[] } = {
-  transport: ['listen', 'send', 'close'],
-  scheduler: ['schedule', 'now'],
-  clock: [],
-  random: [],
-  watch: [],
+const withMethods = (...methods: string[]): Rule =>
+  where(`an object with the methods ${methods.join(', ')}`, (part) => methods.every((name) => hasMethod(part, name)))
+
+const rules: Record<keyof GossipEnvironment, Rule> = {
+  transport: withMethods('listen', 'send', 'close'),
+  scheduler: withMethods('schedule', 'now'),
+  clock: aFunction,
+  random: aFunction,
+  watch: aFunction,
 }
+
+const isPart = (name: string): name is keyof GossipEnvironment => Object.hasOwn(rules, name)
 
 /** The error message for options that contain a part of the environment. */
 export const misplacedPart = (options: unknown): string | undefined => {
   const given = Object.entries(Object(options) as object).filter(([, value]) => value !== undefined)
-  const part = given.map(([option]) => option).find((option) => Object.hasOwn(methodsOf, option))
+  const part = given.map(([option]) => option).find(isPart)
   if (part === undefined) return undefined
   return `"${part}" belongs in the environment, not in the options: createGossip(options, { ${part} })`
 }
 
-/** The error message for an invalid environment. */
-const environmentFault = (given: unknown): string | undefined => {
-  if (typeof given !== 'object' || given === null) return `an environment must be an object, not ${show(given)}`
-  for (const [part, replacement] of Object.entries(given)) {
-    if (replacement === undefined) continue
-    // catches `createGossip(options, transport)`, which would silently use the default transport
-    if (!Object.hasOwn(methodsOf, part)) {
-      const path = optionPaths.get(part)
-      if (path !== undefined)
-        return `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`
-      return `there is no part "${part}" of the environment (it has ${Object.keys(methodsOf).join(', ')})`
-    }
-    const wanted = wantedInstead(replacement, methodsOf[part as keyof GossipEnvironment])
-    if (wanted !== undefined) return `the part "${part}" of the environment must be ${wanted}, not ${show(replacement)}`
-  }
-  return undefined
-}
-
-const wantedInstead = (given: unknown, methods: readonly string[]): string | undefined => {
-  if (methods.length === 0) return typeof given === 'function' ? undefined : 'a function'
-  const has = (method: string): boolean => typeof (given as Record<string, unknown>)[method] === 'function'
-  return given !== null && methods.every(has) ? undefined : `an object with the methods ${methods.join(', ')}`
+/** Also catches `createGossip(options, transport)`, which would silently use the default transport. */
+const checkPart = (part: string, replacement: unknown): void => {
+  if (isPart(part)) return checkValue(`the part "${part}" of the environment`, replacement, rules[part])
+  const path = optionPaths.get(part)
+  throw new ConfigError(
+    path === undefined
+      ? `there is no part "${part}" of the environment (it has ${Object.keys(rules).join(', ')})`
+      : `"${part}" belongs in the options, not in the environment: createGossip(${usageOf(path)}, environment)`,
+  )
 }

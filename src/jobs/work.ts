@@ -11,6 +11,7 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
+import { isThenable } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
 
@@ -58,8 +59,7 @@ const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
     const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
     return result.pipe(ignoreElements(), takeUntil(aborted$))
   }
-  const isPromise = typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
-  return (isPromise ? from(result as PromiseLike<unknown>) : of(result)).pipe(tap(refuseLazy), ignoreElements())
+  return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
 }
 
 /** A result that does nothing until somebody starts it would otherwise count as completed work. */

@@ -11,8 +11,10 @@ export const checkNode = (caller: string, gossip: unknown): void => {
   throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
 }
 
-const hasMethod = (value: unknown, name: string): boolean =>
+export const hasMethod = (value: unknown, name: string): boolean =>
   typeof (value as Partial<Record<string, unknown>> | null | undefined)?.[name] === 'function'
+
+export const isThenable = (value: unknown): value is PromiseLike<unknown> => hasMethod(value, 'then')
 
 const describe = (value: unknown): string => (types.isPromise(value) ? 'a promise' : show(value))
 
@@ -61,7 +63,7 @@ export const textLike = (description: string, pattern: RegExp): Rule =>
 export const aText = textLike('a non-empty string', /./s)
 export const aFlag = where('true or false', (value) => typeof value === 'boolean')
 export const aFunction = where('a function', (value) => typeof value === 'function')
-const anObject = where('an object', (value) => typeof value === 'object' && value !== null)
+export const anObject = where('an object', (value) => typeof value === 'object' && value !== null)
 /** For an option that other code checks. */
 export const anything: Rule = t.unknown
 

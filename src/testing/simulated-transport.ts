@@ -60,7 +60,12 @@ export class SimulatedTransport implements Transport {
         this.#acceptChannel = take
         return Promise.resolve(() => Promise.resolve((this.#acceptChannel = undefined)))
       },
-      dial$: (to) => attempt$((succeed, fail) => this.#dialChannel(this.#socket(bound, to), succeed, fail)),
+      dial$: (to) =>
+        attempt$((succeed, failed) => {
+          const socket = this.#socket(bound, to)
+          this.#dial(socket, 'channel', { connected: () => channelOn(socket, succeed), failed })
+          return () => socket.destroy()
+        }),
     }
     return bound
   }
@@ -171,11 +176,6 @@ export class SimulatedTransport implements Transport {
     const gossip = new SimulatedGossip(socket, { network: this.network, time: this.time, ...handler })
     this.#gossips.add(gossip)
     return gossip
-  }
-
-  #dialChannel(socket: SimulatedSocket, take: Take, failed: (detail: string) => void): () => void {
-    this.#dial(socket, 'channel', { connected: () => channelOn(socket, take), failed })
-    return () => socket.destroy()
   }
 
   #report(kind: TransportProblem['kind'], address: string, detail: string, refused = false): void {

@@ -9,7 +9,6 @@ import type { KeyId } from '../../network/security/key.js'
 import { idOf, Keyring, plain, readKeys } from '../../network/security/keyring.js'
 import type { Driver } from '../driver.js'
 import { changes, type States } from '../states.js'
-import type { PeerTable } from '../../core/state/peers/peer-table.js'
 import { jsonEqual } from '../../core/lib/json.js'
 import { ConfigError } from '../../lib/errors.js'
 
@@ -97,10 +96,15 @@ export class NodeKeys {
     return this.#keyring?.keys.map(idOf) ?? [plain]
   }
 
+  /** A node without the option `encryptionKeys` publishes nothing. */
   #otherKeys(): ReadonlyMap<PeerName, readonly KeyId[]> {
-    const { node } = this.driver
-    if (node === undefined) return new Map<PeerName, readonly KeyId[]>()
-    return peersWithOtherKeys(node.peers, this.#ids, this.clock().monotonicMs)
+    const others = new Map<PeerName, readonly KeyId[]>()
+    for (const { name, entries } of this.driver.node?.peers.live ?? []) {
+      const published = entries.live(keyIdsEntry, this.clock().monotonicMs)?.value
+      const ids = keyIds.is(published) ? [...published] : [plain]
+      if (!jsonEqual(ids, this.#ids)) others.set(name, ids)
+    }
+    return others
   }
 }
 
@@ -109,22 +113,4 @@ export class NodeKeys {
  * node accepts keys of one byte.
  */
 const keyIdsEntry = '\0'
-
-/** The live peers whose keys, or their order, differ from those of this node, with the ids of theirs. */
-const peersWithOtherKeys = (
-  table: PeerTable,
-  own: readonly KeyId[],
-  nowMs: number,
-): ReadonlyMap<PeerName, readonly KeyId[]> => {
-  const others = new Map<PeerName, readonly KeyId[]>()
-  for (const { name, entries } of table.live) {
-    const ids = readIds(entries.live(keyIdsEntry, nowMs)?.value)
-    if (!jsonEqual(ids, own)) others.set(name, ids)
-  }
-  return others
-}
-
 const keyIds = t.array(t.string)
-
-/** A node without the option `encryptionKeys` publishes nothing. */
-const readIds = (published: unknown): readonly KeyId[] => (keyIds.is(published) ? [...published] : [plain])

@@ -11,6 +11,7 @@ import {
   type Tracer,
 } from '@opentelemetry/api'
 import { defer, isObservable, type MonoTypeOperatorFunction, Observable, tap } from 'rxjs'
+import { isThenable } from '../../lib/arguments.js'
 import { messageOf } from '../../lib/show.js'
 import type { Caller, Messages, ReceivedMessage, SendOptions } from '../../messages/index.js'
 
@@ -155,7 +156,7 @@ const run = <R>(traced: Traced, action: () => R): R => {
 
 const follow = (traced: Traced, result: unknown): unknown => {
   const { span } = traced
-  if (typeof (result as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function') {
+  if (isThenable(result)) {
     return Promise.resolve(result).then(
       (value) => follow(traced, value),
       (error: unknown) => {

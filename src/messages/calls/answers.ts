@@ -1,6 +1,6 @@
 import { firstValueFrom, isObservable, Observable, Subject, Subscription } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
-import { maxTimerMs } from '../../lib/arguments.js'
+import { isThenable, maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { messageOf, reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
@@ -278,8 +278,5 @@ export class Answers {
 
 /** An error has four texts: the detail, and the name, message and code of its cause. */
 const cut = (text: string): string => text.slice(0, maxErrorLength / 4)
-
-const isThenable = (value: unknown): value is PromiseLike<unknown> =>
-  typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function'
 
 const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> => Symbol.asyncIterator in Object(value)

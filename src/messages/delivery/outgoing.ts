@@ -2,11 +2,9 @@ import {
   BehaviorSubject,
   distinctUntilChanged,
   EMPTY,
-  filter,
   interval,
   Observable,
   repeat,
-  Subject,
   type Subscription,
   switchMap,
   timer,
@@ -47,6 +45,8 @@ const maxRedialMs = 1000
 
 interface Connection {
   readonly channel: Channel
+  /** Gives the connection up, so that another one follows. */
+  readonly close: (detail: string) => void
   /** `greeting` lasts until the receiver has said where to resume. */
   state: 'greeting' | 'ready' | 'congested'
   silentMs: number
@@ -59,7 +59,6 @@ export class Outgoing {
   /** The peer has failed and its queue was given up. Further messages are lost at once. */
   isSuspended = false
   readonly #endpoints = new BehaviorSubject<Endpoint | undefined>(undefined)
-  readonly #ticks = new Subject<unknown>()
   #delivery: Subscription | undefined
   #connection: Connection | undefined
   /** These four describe the time since the last new confirmation. */
@@ -151,9 +150,6 @@ export class Outgoing {
           const { host, port } = gossip.address
           channel.write(frameOf([encode(['hello', directory.endpointId, endpointId, this.queueId, host, port])]))
           this.#connection = connection
-          subscriber.add(
-            this.#ticks.pipe(filter(() => hasStalled(connection, this.#waitedMs))).subscribe(() => closed('no reply')),
-          )
         },
         received: (frame) => {
           for (const envelope of envelopesIn(frame))
@@ -165,7 +161,7 @@ export class Outgoing {
         },
         closed,
       })
-      const connection: Connection = { channel, state: 'greeting', silentMs: 0, longestFrameBytes: 0 }
+      const connection: Connection = { channel, close: closed, state: 'greeting', silentMs: 0, longestFrameBytes: 0 }
       return () => {
         this.#connection = undefined
         channel.destroy()
@@ -204,7 +200,8 @@ export class Outgoing {
     }
     if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
     if (this.isStalled && this.#connection === undefined) this.events.disconnected()
-    this.#ticks.next(undefined)
+    if (this.#connection !== undefined && hasStalled(this.#connection, this.#waitedMs))
+      this.#connection.close('no reply')
   }
 }
 

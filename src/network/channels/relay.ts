@@ -24,9 +24,9 @@ import { exhaustMapBy, filterMap } from '../../core/lib/operators.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { messageOf } from '../../lib/show.js'
 import type { ChannelEvents } from './channel.js'
-import { answer$, attempt$, type Connections, type FrameConnection, ignored } from './connections.js'
-import { type ChannelContext, handshakeTimeoutMs, PeerChannel, type Service } from './peer-channel.js'
-import { type Membership, Routes, type Tunnels } from './routes.js'
+import { answer$, attempt$, type FrameConnection, ignored } from './connections.js'
+import { handshakeTimeoutMs, PeerChannel, type Service } from './peer-channel.js'
+import { Routes, type RoutingContext, type Tunnels } from './routes.js'
 import { maxChunkBytes, tunnel$ } from './tunnel.js'
 
 /** The frames before a tunnel begins. Later versions may add properties. */
@@ -77,17 +77,13 @@ export class Relay implements Service, Tunnels {
   readonly #incomplete = new WeakMap<PeerChannel, number>()
   readonly #closed = new Subject<void>()
 
-  constructor(
-    private readonly context: ChannelContext,
-    private readonly connections: Connections,
-    private readonly membership: Membership,
-  ) {
-    this.routes = new Routes(context, connections, membership, this)
+  constructor(private readonly context: RoutingContext) {
+    this.routes = new Routes(context, this)
   }
 
   /** From now on, keeps offers open to each peer that asks for it. */
   callBack(): void {
-    const callers$ = this.membership.callers$()
+    const callers$ = this.context.callers$()
     const offers$ = (peer: PeerName): Observable<unknown> =>
       range(offersPerPeer).pipe(
         mergeMap(() =>
@@ -172,7 +168,7 @@ export class Relay implements Service, Tunnels {
   /** Connects only to the address that a live peer advertises. */
   #dial$(peer: PeerName): Observable<PeerChannel> {
     return attempt$((succeed, fail) => {
-      const at = this.membership.addressOf(peer)
+      const at = this.context.addressOf(peer)
       const events = { ...ignored, opened: () => succeed(carrier), closed: fail }
       const carrier: PeerChannel = new PeerChannel(this.context, { peer, service: this, events })
       if (at === undefined) fail(`${peer} is not alive`)
@@ -183,7 +179,7 @@ export class Relay implements Service, Tunnels {
 
   #tunnel$(carrier: PeerChannel, isDialler: boolean, remote = carrier.remote): Observable<FrameConnection> {
     const hold = (bytes: number): void => this.#hold(carrier, bytes)
-    return tunnel$(this.connections, carrier, { isDialler, remote, via: carrier.peer, hold })
+    return tunnel$(this.context.connections, carrier, { isDialler, remote, via: carrier.peer, hold })
   }
 
   #hold(carrier: PeerChannel, bytes: number): void {
@@ -221,7 +217,7 @@ export class Relay implements Service, Tunnels {
 
   #forward(source: PeerChannel, to: PeerName): void {
     if (this.#forwarded.size >= maxForwarded) throw new Error(`this node relays ${maxForwarded} tunnels already`)
-    if (this.membership.addressOf(to) === undefined) return source.end()
+    if (this.context.addressOf(to) === undefined) return source.end()
     this.#forwarded.add(source)
     let target: PeerChannel | undefined
     const end = (): void => {

@@ -28,8 +28,9 @@ import { Records } from '../security/records.js'
 import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
-/** What channels need to know of the cluster. */
-export interface Membership {
+/** What routes and relays need of the node, and what they know of the cluster. */
+export interface RoutingContext extends ChannelContext {
+  readonly connections: Connections
   /** The address that a peer advertises; `undefined` unless it is alive. */
   readonly addressOf: (peer: PeerName) => Address | undefined
   /** Hot. Emits each peer that fails, leaves or restarts, and completes when the node stops. */
@@ -84,9 +85,7 @@ export class Routes {
   readonly #routes = new Map<PeerName, Route>()
 
   constructor(
-    private readonly context: ChannelContext,
-    private readonly connections: Connections,
-    private readonly membership: Membership,
+    private readonly context: RoutingContext,
     private readonly tunnels: Tunnels,
   ) {}
 
@@ -135,13 +134,13 @@ export class Routes {
 
   /** Emits each tunnel that opens. The way that has worked last goes first. */
   #tunnels$(route: Route): Observable<FrameConnection> {
-    const { tunnels, membership, context } = this
+    const { tunnels, context } = this
     const { peer, via, found } = route
     const ready = found === undefined ? [] : [found]
     route.found = undefined
-    const ranked = new Set([via.value ?? peer, ...membership.relays()])
+    const ranked = new Set([via.value ?? peer, ...context.relays()])
     const relays = [...ranked]
-      .filter((relay) => relay !== peer && membership.addressOf(relay))
+      .filter((relay) => relay !== peer && context.addressOf(relay))
       .slice(0, maxRelaysPerAttempt)
     const firstMs = found !== undefined || via.value === peer ? relayIntervalMs : 0
     const relayed = relays.map((relay, i) =>
@@ -152,7 +151,7 @@ export class Routes {
 
   /** `undefined` unless the peer is alive. */
   #routeTo(peer: PeerName): Route | undefined {
-    return this.membership.addressOf(peer) && (this.#routes.get(peer) ?? this.#begin(peer))
+    return this.context.addressOf(peer) && (this.#routes.get(peer) ?? this.#begin(peer))
   }
 
   #begin(peer: PeerName): Route {
@@ -172,7 +171,7 @@ export class Routes {
       mergeMap(() => this.#retest$(route)),
       repeat(),
     )
-    const gone$ = this.membership.gone$.pipe(
+    const gone$ = this.context.gone$.pipe(
       filter((name) => name === peer),
       endWith(peer),
     )
@@ -207,7 +206,7 @@ export class Routes {
   }
 
   #retest$(route: Route): Observable<unknown> {
-    const at = this.membership.addressOf(route.peer)
+    const at = this.context.addressOf(route.peer)
     if (at === undefined) return EMPTY
     const salt = Buffer.concat(new Records(undefined, 'channel', true).saltRecord)
     return this.#inTime$(this.#answer$(at, salt)).pipe(
@@ -221,7 +220,7 @@ export class Routes {
   }
 
   #answer$(at: Address, salt: Buffer): Observable<Answered> {
-    return this.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
+    return this.context.connections.dial$(at).pipe(mergeMap((connection) => answer$(connection, salt)))
   }
 
   #inTime$<T>(attempts$: Observable<T>): Observable<T> {
@@ -247,7 +246,7 @@ export class Routes {
 
   #askForCalls(): void {
     const unreachable = [...this.#routes.values()].filter(({ isListed }) => isListed)
-    this.membership.askForCalls(unreachable.map(({ peer }) => peer))
+    this.context.askForCalls(unreachable.map(({ peer }) => peer))
   }
 
   #remove({ peer, via, ended, isListed, found }: Route): void {

@@ -1,6 +1,7 @@
 import type { Observable, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 import type { Schema } from '../../api/options/schema.js'
+import { isThenable } from '../../lib/arguments.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
 import type { SimulatedNetwork } from '../simulated-network.js'
@@ -143,15 +144,12 @@ const readStage = <S extends object>(
       }
     },
   })
-  if (isPromise(drawn))
+  if (isThenable(drawn))
     throw new TypeError(
       'the callback of withCluster must not be async: await before the test, and pass the option "cluster"',
     )
   return { watched, lengthMs: Math.max(...lengths) }
 }
-
-const isPromise = (value: unknown): boolean =>
-  typeof value === 'object' && value !== null && typeof (value as Partial<PromiseLike<unknown>>).then === 'function'
 
 const judge = (watch: Watched, columnMs: number): string | undefined => {
   const { label, received, expected } = watch
