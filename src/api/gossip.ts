@@ -32,7 +32,7 @@ import { Lifecycle } from './lifecycle.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
 import { createNamespace, isReserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
-import { candidates, checkedRole } from './ownership.js'
+import { Candidates, checkedRole } from './ownership.js'
 import { PeerViews, sameValues, valuesOf } from './peer-views.js'
 import { changes } from './states.js'
 import type { KeyChange } from './streams.js'
@@ -57,6 +57,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   readonly phi$ = this.#phiSamples()
 
   readonly #views = new PeerViews(() => this.node, this.values, this.environment.clock)
+  readonly #candidateLists = new Candidates(this.states.follow$([changes.peers, changes.self], () => undefined))
   #hasReportedLateWrite = false
   #lastExchangeId = 0
 
@@ -203,7 +204,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     if (node === undefined || !this.streams.hasJoined || this.isStopping) return []
     const isReady = this.status.kind === 'ready' && !this.isDraining
     const takesWork = isReady && !node.isObserver && !node.isViewStale(this.environment.clock())
-    return candidates(node, takesWork, role)
+    return this.#candidateLists.of(node, takesWork, role)
   }
 
   /** Asking costs a connection to the peer, so a node asks only while this stream has a subscriber. An observer cannot ask. */

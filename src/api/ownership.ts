@@ -1,3 +1,5 @@
+import type { Observable } from 'rxjs'
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { GossipNode } from '../core/node.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { isReady, rolesOf } from '../core/state/maps/member-entries.js'
@@ -8,15 +10,26 @@ import { show } from '../lib/show.js'
 /** The role of a member that runs no application code. It owns a key only if the caller asks for this role. */
 export const toolRole = 'tool'
 
-/**
- * The members that may own keys of a role. `Gossip.owner` documents the rules.
- *
- * @param takesWork Whether this node is a candidate itself.
- */
-export const candidates = (node: GossipNode, takesWork: boolean, role: string | undefined): readonly PeerName[] => {
-  const members: PeerState[] = [...node.peers.live].filter((peer) => peer.announced && isReady(peer))
-  if (takesWork) members.push(node.own)
-  return members.filter((member) => serves(member, role)).map(({ name }) => name)
+/** The members that may own keys. `Gossip.owner` documents the rules. An application may ask with each request, so the lists are kept. */
+export class Candidates {
+  readonly #byRole = new BoundedMap<string | undefined, { peers: readonly PeerName[]; all: readonly PeerName[] }>(64)
+
+  /** @param changes$ Emits when the peers have changed, before the application hears of it. */
+  constructor(changes$: Observable<unknown>) {
+    changes$.subscribe(() => this.#byRole.clear())
+  }
+
+  /** @param takesWork Whether this node is a candidate itself. */
+  of(node: GossipNode, takesWork: boolean, role: string | undefined): readonly PeerName[] {
+    let lists = this.#byRole.get(role)
+    if (lists === undefined) {
+      const serving = node.peers.live.filter((peer) => peer.announced && isReady(peer) && serves(peer, role))
+      const peers = serving.map(({ name }) => name)
+      lists = { peers, all: serves(node.own, role) ? [...peers, node.name] : peers }
+      this.#byRole.set(role, lists)
+    }
+    return takesWork ? lists.all : lists.peers
+  }
 }
 
 const serves = (member: PeerState, role: string | undefined): boolean =>

@@ -36,106 +36,112 @@ export abstract class MapView<V> implements ReadonlyMap<string, V> {
  * An immutable map, sorted by key. A changed map shares all but O(log n) of its memory with the original. So a stream can emit a
  * new map for each change without copying the entries.
  *
- * It is a weight-balanced tree (Adams 1993), with the parameters that Hirai and Yamamoto (2011) proved correct.
+ * It is a B+ tree, which needs about 20 bytes for an entry. A deletion removes empty nodes and merges none, so the height is
+ * logarithmic in the number of insertions (Sen and Tarjan 2009).
  */
 export class SortedMap<V> extends MapView<V> {
-  readonly #root: Tree<V>
+  static readonly #empty = new SortedMap<never>({ keys: [], items: [] }, 0, 0)
+  readonly #root: Node
+  readonly #height: number
+  readonly #size: number
 
-  private constructor(root: Tree<V>) {
+  private constructor(root: Node, height: number, size: number) {
     super()
     this.#root = root
+    this.#height = height
+    this.#size = size
   }
 
   static empty<V>(): SortedMap<V> {
-    return new SortedMap<V>(undefined)
+    return SortedMap.#empty
   }
 
   get size(): number {
-    return sizeOf(this.#root)
+    return this.#size
   }
 
   get(key: string): V | undefined {
-    let tree = this.#root
-    while (tree !== undefined && tree.key !== key) tree = key < tree.key ? tree.left : tree.right
-    return tree?.value
+    let node = this.#root
+    for (let height = this.#height; height > 0; height--) node = node.items[childIndex(node, key)] as Node
+    const index = childIndex(node, key)
+    return node.keys[index] === key ? (node.items[index] as V) : undefined
   }
 
-  *entries(): MapIterator<[string, V]> {
-    const ancestors: Branch<V>[] = []
-    for (let tree = this.#root; ; tree = tree.right) {
-      for (; tree !== undefined; tree = tree.left) ancestors.push(tree)
-      tree = ancestors.pop()
-      if (tree === undefined) return
-      yield [tree.key, tree.value]
-    }
+  entries(): MapIterator<[string, V]> {
+    return entriesBelow<V>(this.#root, this.#height)
   }
 
   with(key: string, value: V): SortedMap<V> {
-    return new SortedMap(insert(this.#root, { key, value }))
+    const size = this.#size + Number(!this.has(key))
+    const root = insert(this.#root, this.#height, key, value)
+    if (root.keys.length <= maxItems) return new SortedMap(root, this.#height, size)
+    return new SortedMap(split({ keys: [''], items: [root] }, 0, root), this.#height + 1, size)
   }
 
   without(key: string): SortedMap<V> {
-    return new SortedMap(remove(this.#root, key))
+    if (!this.has(key)) return this
+    if (this.#size === 1) return SortedMap.empty()
+    return new SortedMap(remove(this.#root, this.#height, key), this.#height, this.#size - 1)
   }
 }
 
-interface Pair<V> {
-  readonly key: string
-  readonly value: V
+/** The items of a leaf are the values of its keys. Those of other nodes are nodes, and each but the first has no keys below its own. */
+interface Node {
+  readonly keys: readonly string[]
+  readonly items: readonly unknown[]
 }
 
-interface Branch<V> extends Pair<V> {
-  readonly left: Tree<V>
-  readonly right: Tree<V>
-  readonly size: number
-}
+/** A change copies one node on each level. Wider nodes would save little memory, and make changes slower. */
+const maxItems = 32
 
-type Tree<V> = Branch<V> | undefined
-
-const sizeOf = <V>(tree: Tree<V>): number => tree?.size ?? 0
-
-const weightOf = <V>(tree: Tree<V>): number => sizeOf(tree) + 1
-
-const branch = <V>(left: Tree<V>, { key, value }: Pair<V>, right: Tree<V>): Branch<V> => ({
-  key,
-  value,
-  left,
-  right,
-  size: sizeOf(left) + 1 + sizeOf(right),
-})
-
-const insert = <V>(tree: Tree<V>, pair: Pair<V>): Branch<V> => {
-  if (tree === undefined || pair.key === tree.key) return branch(tree?.left, pair, tree?.right)
-  return pair.key < tree.key
-    ? balanced(insert(tree.left, pair), tree, tree.right)
-    : balanced(tree.left, tree, insert(tree.right, pair))
-}
-
-const remove = <V>(tree: Tree<V>, key: string): Tree<V> => {
-  if (tree === undefined) return undefined
-  const { left, right } = tree
-  if (key !== tree.key) {
-    return key < tree.key ? balanced(remove(left, key), tree, right) : balanced(left, tree, remove(right, key))
+/** The index of the last key that is not above this one, or else 0. */
+const childIndex = ({ keys }: Node, key: string): number => {
+  let low = 0
+  for (let high = keys.length - 1; low < high;) {
+    const middle = (low + high + 1) >>> 1
+    if ((keys[middle] as string) <= key) low = middle
+    else high = middle - 1
   }
-  if (right === undefined) return left
-  let successor = right
-  while (successor.left !== undefined) successor = successor.left
-  return balanced(left, successor, remove(right, successor.key))
+  return low
 }
 
-/** Like `branch`, after one side has grown or shrunk by one key. Rotates if a side has more than three times the weight of the other. */
-const balanced = <V>(left: Tree<V>, pair: Pair<V>, right: Tree<V>): Branch<V> => {
-  if (right !== undefined && weightOf(right) > 3 * weightOf(left)) {
-    const { left: inner, right: outer } = right
-    return inner === undefined || weightOf(inner) < 2 * weightOf(outer)
-      ? branch(branch(left, pair, inner), right, outer)
-      : branch(branch(left, pair, inner.left), inner, branch(inner.right, right, outer))
+function* entriesBelow<V>({ keys, items }: Node, height: number): Generator<[string, V], undefined> {
+  for (let index = 0; index < keys.length; index++) {
+    if (height === 0) yield [keys[index] as string, items[index] as V]
+    else yield* entriesBelow<V>(items[index] as Node, height - 1)
   }
-  if (left !== undefined && weightOf(left) > 3 * weightOf(right)) {
-    const { left: outer, right: inner } = left
-    return inner === undefined || weightOf(inner) < 2 * weightOf(outer)
-      ? branch(outer, left, branch(inner, pair, right))
-      : branch(branch(outer, left, inner.left), inner, branch(inner.right, pair, right))
+}
+
+/** The result may have one item too many. Its parent splits it then. */
+const insert = (node: Node, height: number, key: string, value: unknown): Node => {
+  const { keys, items } = node
+  const index = childIndex(node, key)
+  if (height > 0) {
+    const child = insert(items[index] as Node, height - 1, key, value)
+    return child.keys.length > maxItems ? split(node, index, child) : { keys, items: items.with(index, child) }
   }
-  return branch(left, pair, right)
+  const nearest = keys[index]
+  if (nearest === key) return { keys, items: items.with(index, value) }
+  const place = nearest !== undefined && nearest < key ? index + 1 : 0
+  return { keys: keys.toSpliced(place, 0, key), items: items.toSpliced(place, 0, value) }
+}
+
+/** Replaces an item of the parent by the two halves of a node. */
+const split = (parent: Node, index: number, { keys, items }: Node): Node => {
+  const half = maxItems / 2
+  const lower = { keys: keys.slice(0, half), items: items.slice(0, half) }
+  const upper = { keys: keys.slice(half), items: items.slice(half) }
+  return {
+    keys: parent.keys.toSpliced(index + 1, 0, keys[half] as string),
+    items: parent.items.toSpliced(index, 1, lower, upper),
+  }
+}
+
+/** The key must exist. The result may be empty, and its parent drops it then. */
+const remove = (node: Node, height: number, key: string): Node => {
+  const { keys, items } = node
+  const index = childIndex(node, key)
+  const child = height === 0 ? undefined : remove(items[index] as Node, height - 1, key)
+  if (child !== undefined && child.keys.length > 0) return { keys, items: items.with(index, child) }
+  return { keys: keys.toSpliced(index, 1), items: items.toSpliced(index, 1) }
 }

@@ -25,7 +25,8 @@ import {
 import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import type { PresenceList } from '../lib/presence-list.js'
 import { reasonOf, show } from '../lib/show.js'
-import { keyOf, Members } from './members.js'
+import { keyOf } from './entry.js'
+import { Members } from './members.js'
 import { type AnyGossip, followPeers$ } from './peers.js'
 import { Topics } from './topics.js'
 import type { Presence, PresenceChange, PresenceOptions, Tracked } from './types.js'
@@ -63,7 +64,7 @@ export function createPresence(gossip: AnyGossip, options: PresenceOptions = {})
 /** Each entry is one key of the node that tracks it. So it has one writer, and it ends with that node's generation. */
 class NodePresence<M> implements Presence<M> {
   readonly #keys: Namespace
-  readonly #topics = new Topics<M>()
+  readonly #topics: Topics<M>
   readonly #members: Members<M>
   /** The keys of the entries that have not been unsubscribed. */
   readonly #tracked = new Set<string>()
@@ -83,6 +84,7 @@ class NodePresence<M> implements Presence<M> {
     private readonly graceMs: number,
   ) {
     this.#keys = gossip.namespace('presence')
+    this.#topics = new Topics(this.#keys.scheduler)
     this.#members = new Members(this.#topics, codec, this.#keys)
     this.#topics.holdLists() // until the presence is ready
     const started$ = gossip.members$.pipe(
@@ -138,8 +140,8 @@ class NodePresence<M> implements Presence<M> {
     return this.#topics.list$(checked('topic', topic))
   }
 
-  changes$(topic: string): Observable<PresenceChange<M>> {
-    return this.#topics.changes$(checked('topic', topic))
+  changes$(topic: string, { skipCurrent = false } = {}): Observable<PresenceChange<M>> {
+    return this.#topics.changes$(checked('topic', topic), skipCurrent)
   }
 
   async ready(): Promise<void> {
@@ -154,7 +156,7 @@ class NodePresence<M> implements Presence<M> {
     this.#following.unsubscribe()
     const keys = [...this.#tracked, ...this.#inGrace]
     this.#tracked.clear()
-    const untracked$ = this.#members.inSlices$(keys.values(), (key) => this.#release(key))
+    const untracked$ = this.#members.inSlices$(keys, (key) => this.#release(key))
     return (this.#closing ??= untracked$.forEach(() => inUse.delete(this.gossip)))
   }
 
@@ -166,7 +168,7 @@ class NodePresence<M> implements Presence<M> {
   #start$(): Observable<unknown> {
     this.#name = this.gossip.name
     this.#members.begin(this.#name).isCurrent = true
-    return this.#members.inSlices$(this.#tracked.values(), (key) => this.#listOwn(key, this.#keys.get(key)))
+    return this.#members.inSlices$(this.#tracked, (key) => this.#listOwn(key, this.#keys.get(key)))
   }
 
   /** A timer ends the grace, and not an expiry of the key: a step of this node's wall clock would bring that forward. */

@@ -71,8 +71,7 @@ export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs:
     return concat(merge(listed$, lagging$).pipe(takeUntil(nextEvent$)), gone$)
   }
 
-  // Not the value of the update: `read$` may have seen the result of later updates already.
-  const updates$ = keys.updates$.pipe(tap(({ peer, key }) => members.update(peer, key, keys.value(peer, key))))
+  const updates$ = keys.updates$.pipe(tap(({ peer, key }) => members.refresh(peer, key)))
   const newcomers$ = keys.membership$.pipe(
     filter(({ kind }) => kind === 'joined' || kind === 'recovered' || kind === 'restarted'),
     mergeMap(({ peer }) => follow$(peer)),

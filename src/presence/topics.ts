@@ -1,21 +1,27 @@
-import { concatMap, defer, filter, merge, type Observable, of, Subject } from 'rxjs'
+import { concatMap, defer, filter, merge, mergeAll, type Observable, of, type SchedulerLike, skip, Subject } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { filterMap } from '../core/lib/operators.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
 import { SortedMap } from '../lib/sorted-map.js'
 import { List, type PresenceList } from '../lib/presence-list.js'
-import type { PresenceChange, PresenceEntry } from './types.js'
+import { slices$ } from '../lib/slices.js'
+import { entryOf, type Listed, parseKey, refOf } from './entry.js'
+import type { PresenceChange } from './types.js'
 
-/** The entries of one topic, by id and then by ref. */
-type Entries<M> = SortedMap<SortedMap<PresenceEntry<M>>>
+/** The entries of one id, by ref. Most ids have one entry, which needs no map. */
+type OfId<M> = Listed<M> | SortedMap<Listed<M>>
+
+/** The entries of one topic, by id. */
+type Entries<M> = SortedMap<OfId<M>>
 
 /** Changes of one topic that happened together, and the entries after them. */
 interface Batch<M> {
   readonly topic: string
   readonly sequence: number
   readonly entries: Entries<M>
-  readonly changes: Iterable<PresenceChange<M>>
+  /** A generator stands for the current entries, which may be many. */
+  readonly changes: PresenceChange<M>[] | Generator<PresenceChange<M>>
   /** Whether `list$` may show the entries. */
   readonly isComplete: boolean
 }
@@ -32,7 +38,7 @@ export class Topics<M> {
   /** The topics whose `list$` has missed a batch, and the number of reasons for that. */
   readonly #held = { topics: new Set<string>(), reasons: 0 }
 
-  constructor() {
+  constructor(private readonly scheduler: SchedulerLike) {
     // eslint-disable-next-line rxjs-x/no-ignored-error -- the subject never errors
     this.#batches.pipe(inOrder()).subscribe({
       next: (batches) => batches.forEach((batch) => this.#subscribers.next(batch.topic, batch)),
@@ -50,33 +56,39 @@ export class Topics<M> {
     )
   }
 
-  changes$(topic: string): Observable<PresenceChange<M>> {
-    return this.#batches$(topic).pipe(concatMap(({ changes }) => changes))
-  }
-
-  /** Adds an entry, or replaces the one with the same ref. */
-  put(entry: PresenceEntry<M>): void {
-    const { topic, id, ref } = entry
-    const entries = this.#entriesOf(topic)
-    const ofId = entries.get(id) ?? SortedMap.empty()
-    const before = ofId.get(ref)
-    this.#entries.set(topic, entries.with(id, ofId.with(ref, entry)))
-    this.#pendingOf(topic)?.push(
-      before === undefined
-        ? { kind: 'joined', ...entry, isFirst: ofId.size === 0 }
-        : { kind: 'updated', ...entry, previous: before.meta },
+  changes$(topic: string, skipCurrent: boolean): Observable<PresenceChange<M>> {
+    return this.#batches$(topic).pipe(
+      skip(Number(skipCurrent)),
+      concatMap(({ changes }) => (Array.isArray(changes) ? changes : slices$(changes, this.scheduler).pipe(mergeAll()))),
     )
   }
 
-  remove(entry: PresenceEntry<M>): void {
-    const { topic, id, ref } = entry
+  /** Adds an entry, or replaces the one with the same ref. Throws if its key is malformed. */
+  put(entry: Listed<M>): void {
+    const { topic, id } = parseKey(entry.key)
     const entries = this.#entriesOf(topic)
-    const others = entries.get(id)?.without(ref) ?? SortedMap.empty()
+    const ofId = entries.get(id)
+    const before = ofId && byRef(ofId).get(refOf(entry))
+    const isOnly = ofId === undefined || ofId === before
+    this.#entries.set(topic, entries.with(id, isOnly ? entry : byRef(ofId).with(refOf(entry), entry)))
+    this.#pendingOf(topic)?.push(
+      before === undefined
+        ? { kind: 'joined', ...entryOf(entry), isFirst: isOnly }
+        : { kind: 'updated', ...entryOf(entry), previous: before.meta },
+    )
+  }
+
+  /** The entry must be listed. */
+  remove(entry: Listed<M>): void {
+    const { topic, id } = parseKey(entry.key)
+    const entries = this.#entriesOf(topic)
+    const ofId = entries.get(id)
+    const others = ofId instanceof SortedMap ? ofId.without(refOf(entry)) : SortedMap.empty<Listed<M>>()
     const isLast = others.size === 0
     const rest = isLast ? entries.without(id) : entries.with(id, others)
     if (rest.size === 0) this.#entries.delete(topic)
     else this.#entries.set(topic, rest)
-    this.#pendingOf(topic)?.push({ kind: 'left', ...entry, isLast })
+    this.#pendingOf(topic)?.push({ kind: 'left', ...entryOf(entry), isLast })
   }
 
   emit(): void {
@@ -129,14 +141,19 @@ export class Topics<M> {
   }
 }
 
+const byRef = <M>(ofId: OfId<M>): SortedMap<Listed<M>> =>
+  ofId instanceof SortedMap ? ofId : SortedMap.empty<Listed<M>>().with(refOf(ofId), ofId)
+
+const entriesOf = <M>(ofId: OfId<M>): Iterable<Listed<M>> => (ofId instanceof SortedMap ? ofId.values() : [ofId])
+
 function* joinsOf<M>(entries: Entries<M>): Generator<PresenceChange<M>> {
   for (const ofId of entries.values()) {
     let isFirst = true
-    for (const entry of ofId.values()) {
-      yield { kind: 'joined', ...entry, isFirst }
+    for (const entry of entriesOf(ofId)) {
+      yield { kind: 'joined', ...entryOf(entry), isFirst }
       isFirst = false
     }
   }
 }
 
-const metasOf = <M>(ofId: SortedMap<PresenceEntry<M>>): M[] => Array.from(ofId.values(), ({ meta }) => meta)
+const metasOf = <M>(ofId: OfId<M>): M[] => Array.from(entriesOf(ofId), ({ meta }) => meta)

@@ -95,8 +95,11 @@ export interface Presence<M = Json> extends AsyncDisposable {
    * leave or return in one list, although `list` and `changes$` show a thousand in each turn of the event loop.
    */
   list$(topic: string): Observable<PresenceList<M>>
-  /** The changes of a topic. A new subscriber first gets `joined` for each current entry. */
-  changes$(topic: string): Observable<PresenceChange<M>>
+  /**
+   * The changes of a topic. A new subscriber first gets `joined` for each current entry, unless `skipCurrent` is set: a thousand at
+   * once, and a thousand in each further turn of the event loop. Its later changes wait for these.
+   */
+  changes$(topic: string, options?: { readonly skipCurrent?: boolean }): Observable<PresenceChange<M>>
   /**
    * Resolves when the lists are complete: the node has joined and lists the current entries of its live peers. If other nodes still
    * list the entries of a server that went before this node joined, it also waits for the end of their `graceMs`. It gives up on a peer

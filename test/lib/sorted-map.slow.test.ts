@@ -23,9 +23,26 @@ describe('SortedMap', () => {
     )
   })
 
-  test.each([1, -1])('20,000 keys in order %i do not overflow the stack, because the tree stays balanced', (step) => {
-    let sorted = SortedMap.empty<number>()
-    for (let i = 0; i < 20_000; i++) sorted = sorted.with(String(500_000 + step * i), i)
-    expect(sorted.size).toBe(20_000)
+  test('a tree of several levels equals a Map while it grows, shrinks and grows again', () => {
+    const phase = fc.tuple(fc.boolean(), fc.nat(3000), fc.nat(3000), fc.constantFrom(1, -1, 7, 1009))
+    fc.assert(
+      fc.property(fc.array(phase, { minLength: 4 }), (phases) => {
+        const model = new Map<string, number>()
+        let sorted = SortedMap.empty<number>()
+        for (const [isAdding, first, count, step] of phases) {
+          const [before, entriesBefore] = [sorted, String([...sorted])]
+          for (let i = 0; i < count; i++) {
+            const key = String(13_000 + ((first + i * step) % 3000))
+            sorted = isAdding ? sorted.with(key, i) : sorted.without(key)
+            if (isAdding) model.set(key, i)
+            else model.delete(key)
+          }
+          expect(String([...sorted])).toBe(String([...model].sort(([x], [y]) => (x < y ? -1 : 1))))
+          expect([sorted.size, [...model].every(([key, i]) => sorted.get(key) === i)]).toEqual([model.size, true])
+          expect(String([...before])).toBe(entriesBefore)
+        }
+      }),
+      { numRuns: 30 },
+    )
   })
 })
