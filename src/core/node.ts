@@ -45,6 +45,8 @@ export class GossipNode implements WatchedNode {
   readonly #inputs = new KeyedSubject<Input>()
   readonly #delays = new Subject<Delay>()
   readonly #steps = new Subject<void>()
+  /** When more values have expired than one step takes, the rest wait for `wake`, because one turn may bring many other inputs. */
+  #mayExpire = true
   #error: { readonly cause: unknown } | undefined
 
   constructor(
@@ -73,6 +75,7 @@ export class GossipNode implements WatchedNode {
   step(input: Input, now: Instant): readonly Effect[] {
     const state = this.#state
     if (state.claim.hasYielded) return []
+    if (input.kind === 'wake') this.#mayExpire = true
     this.#moveTo(now)
     // Timers run on `wake` only. An overloaded process thus reads the acks that arrived before it decides that they are overdue.
     if (input.kind === 'wake') this.#scheduler.runDue()
@@ -154,7 +157,11 @@ export class GossipNode implements WatchedNode {
     const lostMs = this.#scheduler.moveTo(now)
     const suspendedMs = this.#suspendedTime.take(now)
     if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
-    expireDue(this.#state)
+    const { deadlines } = this.#state
+    if (this.#mayExpire && deadlines.earliestMs <= now.monotonicMs) {
+      expireDue(this.#state)
+      this.#mayExpire = deadlines.earliestMs > now.monotonicMs
+    }
     if (lostMs > 0 || suspendedMs > 0) this.#delays.next({ lostMs, idleMs, suspendedMs })
   }
 }

@@ -45,7 +45,7 @@ import { pulls } from './replication/pulls.js'
 import { pushes } from './replication/pushes.js'
 import { requestedExchanges } from './replication/requested-exchanges.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
-import { upkeep } from './replication/upkeep.js'
+import { resyncMerges, upkeep } from './replication/upkeep.js'
 import { askThrough, type Exchange, exchangeOver, type Outcome, type Request } from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import { heartbeatTicks } from './rounds/heartbeat-ticks.js'
@@ -122,7 +122,9 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
   const initiators$ = merged$.pipe(
     filterMap(({ message }) => (message.type === 'digest' ? message.sender.name : undefined)),
   )
-  const rounds$ = gossipRounds({ prompts$: joiningCluster.prompts$, initiators$ }, exchange, state, scheduler)
+  // The parts that wait for a copy, such as `joining`, look at it after each message. The round brings one.
+  const prompts$ = merge(joiningCluster.prompts$, resyncMerges(sources.steps$, state, scheduler))
+  const rounds$ = gossipRounds({ prompts$, initiators$ }, exchange, state, scheduler)
   const requests$ = merge(asked, replicating.requests$, detecting.requests$, joiningCluster.requests$)
   const unanswered$ = merge(requests$.pipe(mergeMap(exchange)), rounds$).pipe(
     tap((outcome) => outcomes.next(outcome)),
@@ -225,12 +227,12 @@ const membership = (streams: Streams, failures$: Observable<unknown>, state: Nod
 
 /** The protocol of a node that only watches the cluster. */
 export const observerProtocol = (
-  { inputs }: Sources,
+  { inputs, steps$ }: Sources,
   state: NodeState,
   scheduler: SchedulerLike,
 ): Observable<Effect> => {
   const { exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
-  const rounds$ = merge(roundTimes(state, scheduler), newSeeds$.pipe(filter(() => state.peers.size === 0)))
+  const rounds$ = merge(roundTimes(state, scheduler), newSeeds$.pipe(filter(() => state.peers.size === 0)), resyncMerges(steps$, state, scheduler))
   const unreachable$ = inputs('unreachable').pipe(
     map(({ address, detail }): Diagnostic => ({
       kind: 'unreachable',

@@ -8,7 +8,7 @@ import type { Replica } from '../state/peers/replica.js'
 import { recover } from '../state/peers/status-changes.js'
 import { indirectTimeouts } from '../state/tuning.js'
 
-type EvidenceState = State<'peers' | 'lossRate' | 'roundTrips'>
+type EvidenceState = State<'peers' | 'deadlines' | 'lossRate' | 'roundTrips'>
 
 /**
  * Records the outcome of each exchange as evidence about its peer. Emits the live peers that there is a new reason to doubt: they have

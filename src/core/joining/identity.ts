@@ -137,7 +137,7 @@ const raiseAbove = (state: State<'own' | 'claim'>, generation: number): Yielded 
   if (raisesMs.length >= maxRaisesPerMinute)
     return generation > own.generation ? yieldName(state, own.address) : undefined
   claim.raisesMs = [...raisesMs, now.monotonicMs]
-  own.reissue(generationAfter(generation, now.wallMs, random), now.monotonicMs)
+  own.reissue(generationAfter(generation, now.wallMs, random))
   const message =
     `another process named ${own.name} looks newer than this one, which takes a later generation: an earlier process whose clock was ahead, ` +
     'or another node that advertises the same address; if it is frequent, look at the clock and at the option "advertise"'

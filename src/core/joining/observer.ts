@@ -77,7 +77,7 @@ export const observe = (
 
     const reading$ = rounds$.pipe(mergeMap(candidates), mergeMap(page$), expand(mergeAndContinue$), ignoreElements())
     return merge(merges, reading$).pipe(
-      filter(({ next }) => next === undefined && !joining.hasJoined),
+      filter(({ next }) => next === undefined && peers.merging.size === 0 && !joining.hasJoined),
       tap(() => (joining.hasJoined = true)),
       map(() => ({ kind: 'joined' as const })),
     )

@@ -1,101 +1,59 @@
-/** A binary min-heap. Equal elements come out in any order. */
-export class Heap<T> {
+/** With more than two, obsolete items go faster than a push and the obsolescence of another item can add them. */
+const checksPerPush = 3
+
+/**
+ * A binary min-heap for items that may become obsolete before they reach the top. Equal items come out in any order.
+ *
+ * To find one item of a heap is slow. So each push checks a few items in turn, and removes the obsolete ones.
+ */
+export class LazyDeletionHeap<T> {
   readonly #items: T[] = []
-  readonly #before: (a: T, b: T) => boolean
+  #checkIndex = 0
 
-  constructor(before: (a: T, b: T) => boolean) {
-    this.#before = before
-  }
+  /** @param isCurrent Whether an item is not obsolete. */
+  constructor(
+    private readonly before: (a: T, b: T) => boolean,
+    private readonly isCurrent: (item: T) => boolean,
+  ) {}
 
-  get size(): number {
-    return this.#items.length
-  }
-
+  /** The first item, which may be obsolete. */
   peek(): T | undefined {
     return this.#items[0]
   }
 
   push(item: T): void {
     const items = this.#items
-    let hole = items.length
-    items.push(item)
-    while (hole > 0) {
-      const parent = (hole - 1) >>> 1
-      const above = items[parent] as T
-      if (!this.#before(item, above)) break
-      items[hole] = above
-      hole = parent
+    for (let checks = Math.min(checksPerPush, items.length); checks > 0; checks--) {
+      if (this.#checkIndex >= items.length) this.#checkIndex = 0
+      if (this.isCurrent(items[this.#checkIndex] as T)) this.#checkIndex += 1
+      else this.#removeAt(this.#checkIndex)
     }
-    items[hole] = item
-  }
-
-  pop(): T | undefined {
-    const items = this.#items
-    const top = items[0]
-    const last = items.pop()
-    if (items.length > 0) this.#sink(last as T)
-    return top
-  }
-
-  #sink(item: T): void {
-    const items = this.#items
-    let hole = 0
-    for (;;) {
-      let child = 2 * hole + 1
-      if (child >= items.length) break
-      if (child + 1 < items.length && this.#before(items[child + 1] as T, items[child] as T)) child++
-      if (!this.#before(items[child] as T, item)) break
-      items[hole] = items[child] as T
-      hole = child
-    }
-    items[hole] = item
-  }
-}
-
-/** The size at which the heap is cleaned, when `size` items remained after the last time. */
-const cleanAt = (size: number): number => Math.max(1024, 2 * size)
-
-/**
- * A min-heap for items that may become obsolete before they reach the top.
- *
- * To find and remove one item of a heap is slow. So obsolete items stay until they reach the top, or until they may be more than
- * half of the heap: then all of them are removed at once.
- */
-export class LazyDeletionHeap<T> {
-  #heap: Heap<T>
-  #cleanAt = cleanAt(0)
-
-  /** @param isCurrent Whether an item is not obsolete. */
-  constructor(
-    private readonly before: (a: T, b: T) => boolean,
-    private readonly isCurrent: (item: T) => boolean,
-  ) {
-    this.#heap = new Heap(before)
-  }
-
-  /** The first item, which may be obsolete. */
-  peek(): T | undefined {
-    return this.#heap.peek()
-  }
-
-  push(item: T): void {
-    if (this.#heap.size >= this.#cleanAt) this.#clean()
-    this.#heap.push(item)
+    this.#place(item, items.push(item) - 1)
   }
 
   /** Removes and returns the first item, which may be obsolete. */
   pop(): T | undefined {
-    const first = this.#heap.pop()
-    this.#cleanAt = Math.min(this.#cleanAt, cleanAt(this.#heap.size))
+    const first = this.#items[0]
+    this.#removeAt(0)
     return first
   }
 
-  #clean(): void {
-    const kept = new Heap(this.before)
-    for (let item = this.#heap.pop(); item !== undefined; item = this.#heap.pop()) {
-      if (this.isCurrent(item)) kept.push(item)
+  #removeAt(index: number): void {
+    const last = this.#items.pop() as T
+    if (index < this.#items.length) this.#place(last, index)
+  }
+
+  /** Moves a hole up or down until the item fits into it. */
+  #place(item: T, hole: number): void {
+    const items = this.#items
+    for (let parent; hole > 0 && this.before(item, items[(parent = (hole - 1) >>> 1)] as T); hole = parent) {
+      items[hole] = items[parent] as T
     }
-    this.#heap = kept
-    this.#cleanAt = cleanAt(kept.size)
+    for (let child; (child = 2 * hole + 1) < items.length; hole = child) {
+      if (child + 1 < items.length && this.before(items[child + 1] as T, items[child] as T)) child += 1
+      if (!this.before(items[child] as T, item)) break
+      items[hole] = items[child] as T
+    }
+    items[hole] = item
   }
 }

@@ -5,11 +5,11 @@ import { maxEntriesPerPeer } from '../state/maps/tombstones.js'
 import type { Delta } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { emitUpdates, evictGone } from '../state/peers/status-changes.js'
+import { evictGone, takeApplied } from '../state/peers/status-changes.js'
 
 /** Applies the entries of a delta to a replica, and returns the changes. A peer whose state exceeds the limits is reported and declined. */
 export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica, delta: Delta): readonly Change[] => {
-  const { peers, deadlines, settings, now, journal } = state
+  const { peers, settings, now, journal } = state
   const { name, maxVersion } = replica
   const nowMs = now.monotonicMs
   const decline = (kind: 'state-full' | 'too-many-keys', message: string): void => {
@@ -25,8 +25,8 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
     decline('state-full', message)
     return []
   }
-  for (const entry of applied.expiring) deadlines.watch(name, replica.entries, entry)
-  emitUpdates(state, replica, applied.changes)
+  takeApplied(state, replica, applied)
+  if (replica.resync?.isDone === true) peers.merging.add(replica)
   if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
   if (applied.overKeyLimit) {
     const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`

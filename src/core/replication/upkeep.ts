@@ -1,8 +1,11 @@
+import { filter, map, type Observable, type SchedulerLike } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
 import { formatDuration } from '../lib/clock.js'
+import { paced } from '../lib/operators.js'
 import type { State } from '../state/node-state.js'
-import { emitUpdates, forgetGone } from '../state/peers/status-changes.js'
-import { maxLagRounds } from '../state/tuning.js'
+import type { Replica } from '../state/peers/replica.js'
+import { emitUpdates, forgetGone, mergeResync } from '../state/peers/status-changes.js'
+import { entriesPerTurn, maxLagRounds } from '../state/tuning.js'
 
 /** The work that is due about once a second. It runs with the heartbeat, because a timer of its own would wake an idle process. */
 export const upkeep = (state: State<'own' | 'peers' | 'writes'>): void => {
@@ -28,11 +31,26 @@ const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => 
   }
 }
 
-/** Replaces all expired entries by their tombstones. Each node does this for its own copies. */
+/** Merges the complete copies that are too large for one step, one slice in each turn. Emits when a copy is done. */
+export const resyncMerges = (
+  steps$: Observable<unknown>,
+  state: State<'peers' | 'deadlines'>,
+  scheduler: SchedulerLike,
+): Observable<unknown> => {
+  const { merging } = state.peers
+  const hasWork = (): boolean => merging.size > 0
+  return steps$.pipe(
+    filter(hasWork),
+    paced({ delayMs: 1, pauseMs: () => 1, hasWork }, scheduler),
+    map(() => merging.values().next().value as Replica),
+    filter((replica) => mergeResync(state, replica)),
+  )
+}
+
+/** Replaces a slice of the expired entries by their tombstones. Each node does this for its own copies. Reads hide the others already. */
 export const expireDue = (state: State<'own' | 'peers' | 'writes' | 'deadlines'>): void => {
   const { own, peers, writes, deadlines, now } = state
-  for (let due = deadlines.takeDue(now.monotonicMs); due !== undefined; due = deadlines.takeDue(now.monotonicMs)) {
-    const { owner, map, entry } = due
+  for (const { owner, map, entry } of deadlines.takeDue(now.monotonicMs, entriesPerTurn)) {
     const replica = peers.get(owner)
     if (map === own.entries) writes.expire(entry)
     else if (replica?.entries === map) {

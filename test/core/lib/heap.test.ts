@@ -1,44 +1,57 @@
 import fc from 'fast-check'
-import { Heap } from '../../../src/core/lib/heap.js'
+import { LazyDeletionHeap } from '../../../src/core/lib/heap.js'
 
-const smallest = (a: number, b: number): boolean => a < b
+interface Item {
+  readonly rank: number
+  isCurrent: boolean
+}
+
+const create = (isCurrent = (item: Item) => item.isCurrent) =>
+  new LazyDeletionHeap<Item>((a, b) => a.rank < b.rank, isCurrent)
 
 describe('a heap', () => {
-  it('is empty at first', () => {
-    const heap = new Heap(smallest)
-    expect(heap.size).toBe(0)
-    expect(heap.peek()).toBeUndefined()
-    expect(heap.pop()).toBeUndefined()
-  })
-
-  it('pops its items in ascending order', () => {
+  it('gives its current items in ascending order under any mixture of pushes, pops and obsolete items', () => {
+    const step = fc.tuple(fc.constantFrom('push', 'push', 'push', 'pop', 'obsolete'), fc.nat(50))
     fc.assert(
-      fc.property(fc.array(fc.integer({ min: -5, max: 5 })), (numbers) => {
-        const heap = new Heap(smallest)
-        for (const number of numbers) heap.push(number)
-        const popped = numbers.map(() => heap.pop())
-        expect(popped).toEqual([...numbers].sort((a, b) => a - b))
-        expect(heap.size).toBe(0)
-      }),
-    )
-  })
-
-  it('behaves like a sorted list under any mixture of pushes and pops', () => {
-    fc.assert(
-      fc.property(fc.array(fc.option(fc.nat(20))), (steps) => {
-        const heap = new Heap(smallest)
-        const model: number[] = []
-        for (const step of steps) {
-          if (step === null) expect(heap.pop()).toBe(model.shift())
-          else {
-            heap.push(step)
-            model.push(step)
-            model.sort((a, b) => a - b)
-          }
-          expect(heap.peek()).toBe(model[0])
-          expect(heap.size).toBe(model.length)
+      fc.property(fc.array(step, { size: 'medium' }), (steps) => {
+        const heap = create()
+        const model = new Set<Item>()
+        const popCurrent = (): void => {
+          while (heap.peek()?.isCurrent === false) heap.pop()
+          const first = heap.pop()
+          expect(first?.rank ?? Infinity).toBe(Math.min(...Array.from(model, ({ rank }) => rank)))
+          model.delete(first as Item)
         }
+        for (const [kind, rank] of steps) {
+          const item = kind === 'push' ? { rank, isCurrent: true } : [...model][rank % model.size]
+          if (kind === 'pop' || item === undefined) popCurrent()
+          else if (kind === 'push') {
+            heap.push(item)
+            model.add(item)
+          } else {
+            item.isCurrent = false
+            model.delete(item)
+          }
+        }
+        for (let left = model.size; left >= 0; left--) popCurrent()
       }),
     )
+  })
+
+  it('checks three items with each push, and so keeps fewer obsolete items than current ones', () => {
+    const isCurrent = jest.fn((item: Item) => item.isCurrent)
+    const heap = create(isCurrent)
+    const current: Item[] = []
+    let mostChecks = 0
+    for (let rank = 0; rank < 10_000; rank++) {
+      if (rank >= 500) current[rank % 500]!.isCurrent = false
+      heap.push((current[rank % 500] = { rank, isCurrent: true }))
+      mostChecks = Math.max(mostChecks, isCurrent.mock.calls.length)
+      isCurrent.mockClear()
+    }
+    let size = 0
+    while (heap.pop() !== undefined) size += 1
+    expect(mostChecks).toBe(3)
+    expect(size).toBeLessThan(1000)
   })
 })

@@ -23,13 +23,11 @@ export class Deadlines {
     return this.#heap.peek()?.entry.deadlineMs ?? Infinity
   }
 
-  /** Removes and returns the next entry that has expired; `undefined` if there is none. */
-  takeDue(nowMs: number): Deadline | undefined {
-    while (this.earliestMs <= nowMs) {
-      const due = this.#heap.pop() as Deadline
-      if (isCurrent(due)) return due
-    }
-    return undefined
+  /** Removes and returns the first entries that have expired. Obsolete ones count towards `maxCount`, too. */
+  takeDue(nowMs: number, maxCount: number): Deadline[] {
+    const due: Deadline[] = []
+    while (due.length < maxCount && this.earliestMs <= nowMs) due.push(this.#heap.pop() as Deadline)
+    return due.filter(isCurrent)
   }
 }
 

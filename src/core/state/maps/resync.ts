@@ -1,25 +1,38 @@
+import type { Environment } from '../environment.js'
 import type { Delta } from '../messages/message.js'
-import type { Sizes } from '../messages/sizes.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from './entry.js'
+import type { PeerState } from './peer-state.js'
 import { VersionedMap } from './versioned-map.js'
+
+/** What the merge of a resync has done with one entry. */
+export interface MergeStep {
+  readonly change?: Change | undefined
+  /** The entry that the visible copy has got. */
+  readonly stored?: Entry
+}
 
 /**
  * A resync: this node lacks tombstones that were collected, so it builds its copy of a peer's map again.
  *
  * Subscribers see the old copy until the new one is complete. It is complete at the goal, the max version of the node that started the
- * resync. The goal does not move: otherwise a resync would never end while the peer deletes keys.
+ * resync. The goal does not move: otherwise a resync would never end while the peer deletes keys. A complete copy takes no further
+ * delta, and is merged into the old one in slices.
  */
 export class Resync {
   readonly goal: number
-  readonly entries = new VersionedMap()
   maxVersion = 0
   gcVersion: number
   /** Whether the limit of keys stopped the resync. Then it cannot end. */
   overKeyLimit = false
 
-  constructor(first: Delta) {
+  constructor(first: Pick<Delta, 'senderMaxVersion' | 'gcVersion'>, readonly entries = new VersionedMap()) {
     this.goal = first.senderMaxVersion
     this.gcVersion = first.gcVersion
+  }
+
+  /** A resync whose new copy is this state. */
+  static completeAs({ entries, maxVersion, gcVersion }: PeerState): Resync {
+    return Object.assign(new Resync({ senderMaxVersion: maxVersion, gcVersion }, entries), { maxVersion })
   }
 
   /** Whether a delta starts a resync of a copy at `maxVersion`. */
@@ -64,55 +77,55 @@ export class Resync {
     return advanced
   }
 
-  /** Merges the new copy with the visible one, which is complete up to `visibleMax`. Returns the result and what changes for subscribers. */
-  swap(
+  /**
+   * Turns the visible copy, which is complete up to `visibleMax`, into the new one. Yields for each entry, so that the caller can pause.
+   * The changes come by version. A value that is gone without a tombstone was deleted at the gc version or before.
+   */
+  *mergeInto(
     visible: VersionedMap,
     visibleMax: number,
-    nowMs: number,
-    sizes: Sizes,
-  ): { map: VersionedMap; changes: Change[] } {
-    const merged: Entry[] = []
-    for (const copied of this.entries) {
-      const entry = copied.deadlineMs <= nowMs ? expired(copied, sizes) : copied
-      const newest = entry.version > visibleMax ? entry : mergeOld(entry, visible.get(entry.key))
-      if (newest !== undefined && !this.#isCollected(newest)) merged.push(newest)
+    { now, sizes }: Pick<Environment, 'now' | 'sizes'>,
+  ): Generator<MergeStep> {
+    const { entries, gcVersion } = this
+    const current = (entry: Entry): Entry => (entry.deadlineMs <= now.monotonicMs ? expired(entry, sizes) : entry)
+
+    // Subscribers must not see a value again that was deleted or had expired, so an old version is never added.
+    const add = (copied: Entry): MergeStep => {
+      const stored = current(copied)
+      if (stored.version <= visibleMax || (stored.kind !== 'set' && stored.version <= gcVersion)) return {}
+      return { change: changeBetween(visible.put(stored), stored), stored }
     }
-    const map = new VersionedMap()
-    for (const entry of merged.sort(byVersion)) map.put(entry)
-    return { map, changes: changesBetween(visible, map, this.gcVersion) }
-  }
 
-  #isCollected(entry: Entry): boolean {
-    return entry.kind !== 'set' && entry.version <= this.gcVersion
+    const check = (old: Entry): MergeStep => {
+      const { key, version, value } = old
+      const copied = entries.get(key)
+      if (old.kind === 'set' && copied !== undefined) {
+        const isValue = current(copied).kind === 'set'
+        if (copied.version === version && isValue && copied.deadlineMs < old.deadlineMs) {
+          const stored = { ...old, deadlineMs: copied.deadlineMs }
+          visible.replace(old, stored)
+          return { stored }
+        }
+        if (copied.version > gcVersion || copied.version < version || (isValue && copied.version <= visibleMax)) return {}
+      }
+      visible.drop(old)
+      if (old.kind !== 'set') return {}
+      return { change: { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity } }
+    }
+
+    function* checkAll(): Generator<MergeStep> {
+      for (const { key, version } of visible) {
+        if (version > visibleMax) return
+        const old = visible.get(key) // it may have expired during a pause
+        yield old === undefined ? {} : check(old)
+      }
+    }
+
+    const checks = checkAll()
+    for (const copied of entries) {
+      if (copied.version > gcVersion) yield* checks
+      yield add(copied)
+    }
+    yield* checks
   }
 }
-
-/**
- * Merges a copied entry with the visible one, when the visible map already covers its version. Subscribers must not see a value again that
- * was deleted or had expired, so the copied entry wins only if it is a newer tombstone.
- */
-const mergeOld = (copied: Entry, visible: Entry | undefined): Entry | undefined => {
-  if (visible === undefined) return copied.kind === 'set' ? undefined : copied
-  if (visible.version !== copied.version) {
-    return copied.kind === 'set' || visible.version > copied.version ? visible : copied
-  }
-  if (visible.kind !== 'set') return visible
-  if (copied.kind !== 'set') return copied
-  return copied.deadlineMs < visible.deadlineMs ? { ...visible, deadlineMs: copied.deadlineMs } : visible
-}
-
-/** The changes by version. A value that is gone without a tombstone was deleted at the gc version or before. */
-const changesBetween = (before: VersionedMap, after: VersionedMap, gcVersion: number): Change[] => {
-  const changes: Change[] = []
-  for (const entry of after) {
-    const change = changeBetween(before.get(entry.key), entry)
-    if (change !== undefined) changes.push(change)
-  }
-  for (const { kind, key, value } of before) {
-    if (kind !== 'set' || after.get(key) !== undefined) continue
-    changes.push({ key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity })
-  }
-  return changes.sort(byVersion)
-}
-
-const byVersion = (a: { version: number }, b: { version: number }): number => a.version - b.version

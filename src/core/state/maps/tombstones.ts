@@ -27,6 +27,7 @@ export class TombstoneQueue {
   /** The tombstones from `#head` on, the oldest first. Some may have been overwritten or dropped since. */
   #queue: { readonly entry: Entry; readonly sinceMs: number }[] = []
   #head = 0
+  #addedCount = 0
   /** The tombstones that were written up to this time go together, because the oldest of them has had its grace time. */
   #batchEndMs = -Infinity
 
@@ -42,7 +43,15 @@ export class TombstoneQueue {
 
   add(entry: Entry, sinceMs: number): void {
     this.#queue.push({ entry, sinceMs })
+    this.#addedCount += 1
     this.#compact()
+  }
+
+  /** How many tombstones were added since the last call. */
+  takeAddedCount(): number {
+    const count = this.#addedCount
+    this.#addedCount = 0
+    return count
   }
 
   /** Whether the map has more tombstones than peers accept. */

@@ -6,6 +6,7 @@ import type { Sizes } from '../messages/sizes.js'
 import type { Deadlines } from '../maps/deadlines.js'
 import { type Entry, expired } from '../maps/entry.js'
 import type { PeerState } from '../maps/peer-state.js'
+import { entriesPerTurn } from '../tuning.js'
 import { TombstoneQueue, type TombstoneSettings } from '../maps/tombstones.js'
 import { VersionedMap } from '../maps/versioned-map.js'
 
@@ -34,12 +35,12 @@ export class OwnPeer implements PeerState {
   statusSinceMs = 0
   maxVersion = 0
   gcVersion = 0
-  entries = new VersionedMap()
+  readonly entries = new VersionedMap()
   /** When this node last wrote or moved, on the monotonic clock. */
   writtenMs = -Infinity
   /** The max version at the last push. */
   pushedVersion = 0
-  #tombstones: TombstoneQueue
+  readonly #tombstones: TombstoneQueue
   /** The values up to this version may expire here sooner than on other nodes; see `shortenLeases`. */
   #shortenedVersion = 0
 
@@ -91,7 +92,7 @@ export class OwnPeer implements PeerState {
     this.entries.replace(entry, tombstone)
     if (entry.version <= this.gcVersion) return this.entries.drop(tombstone)
     this.#tombstones.add(tombstone, nowMs)
-    if (this.#tombstones.isOverLimit) this.collect(nowMs)
+    if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
   }
 
   /**
@@ -110,27 +111,17 @@ export class OwnPeer implements PeerState {
 
   /**
    * Collects the tombstones that are due, and raises the gc version, which tells other nodes to drop them as well. Only the owner decides
-   * when they go, so all copies stay equal.
+   * when they go, so all copies stay equal. Each call takes as many as were added since the last one, and a slice of the backlog.
    */
   collect(nowMs: number): void {
-    for (let due = this.#tombstones.takeDue(nowMs); due !== undefined; due = this.#tombstones.takeDue(nowMs)) {
-      this.entries.dropTombstones(this.gcVersion, due.version)
-      this.gcVersion = due.version
-    }
+    this.#collect(nowMs, this.#tombstones.takeAddedCount() + entriesPerTurn)
   }
 
-  /** Continues as a later generation of the same name. The live entries get new versions from 1 on. */
-  reissue(generation: Generation, nowMs: number): void {
-    const live = [...this.entries].filter(({ kind, deadlineMs }) => kind === 'set' && deadlineMs > nowMs)
+  /** Continues as a later generation of the same name. The entries keep their versions, and peers copy them again. */
+  reissue(generation: Generation): void {
     this.generation = generation
     this.heartbeat += 1
-    this.maxVersion = this.pushedVersion = 0
-    this.gcVersion = 0
-    this.entries.clear()
-    this.entries = new VersionedMap()
-    this.#tombstones = new TombstoneQueue(this.entries, this.settings)
-    this.#shortenedVersion = 0
-    for (const entry of live) this.#append({ ...entry, version: this.maxVersion + 1 }, nowMs)
+    this.pushedVersion = 0
   }
 
   /** A move takes a version that has no entry, so that gossip spreads the address. */
@@ -147,13 +138,20 @@ export class OwnPeer implements PeerState {
     this.statusSinceMs = nowMs
   }
 
+  #collect(nowMs: number, maxCount: number): void {
+    for (let count = 0, due; count < maxCount && (due = this.#tombstones.takeDue(nowMs)) !== undefined; count++) {
+      this.entries.dropTombstones(this.gcVersion, due.version)
+      this.gcVersion = due.version
+    }
+  }
+
   #append(entry: Entry, nowMs: number): Entry {
     this.maxVersion = entry.version
     this.writtenMs = nowMs
     this.entries.put(entry)
     if (entry.kind === 'set') this.deadlines.watch(this.name, this.entries, entry)
     else this.#tombstones.add(entry, nowMs)
-    if (this.#tombstones.isOverLimit) this.collect(nowMs)
+    if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
     return entry
   }
 }

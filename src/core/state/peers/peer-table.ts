@@ -59,6 +59,8 @@ export class PeerTable {
   readonly live = new PeerGroup()
   readonly failed = new PeerGroup()
   readonly left = new PeerGroup()
+  /** The peers whose resync is complete, and is being merged into the visible copy. */
+  readonly merging = new Set<Replica>()
   readonly forgotten: ForgottenPeers
   readonly backPressure: BackPressure
   readonly discovery: DiscoveryPolicy
@@ -159,6 +161,7 @@ export class PeerTable {
     this.#bytes -= replica.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
+    this.merging.delete(replica)
     replica.entries.clear()
     this.backPressure.accept(name)
     this.discovery.forget(name)

@@ -4,7 +4,7 @@ import type { Delta, Status, SuspicionReport } from '../messages/message.js'
 import { type Change, changeBetween, type Entry, entryOf, expired } from '../maps/entry.js'
 import type { Failure } from '../events.js'
 import { Lag } from './lag.js'
-import { Resync } from '../maps/resync.js'
+import { type MergeStep, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/heartbeat-intervals.js'
 import type { Address } from '../../lib/address.js'
 import type { Backoff } from '../../lib/pacing.js'
@@ -13,13 +13,18 @@ import type { Generation } from '../generation.js'
 import type { Congestion } from './congestion.js'
 import type { PeerState } from '../maps/peer-state.js'
 import { VersionedMap } from '../maps/versioned-map.js'
+import { entriesPerTurn } from '../tuning.js'
 
-/** The result of applying a delta. */
-export interface Applied {
+/** What has changed in the visible copy. */
+export interface Shown {
   /** The changes that subscribers see, by ascending version. */
   readonly changes: readonly Change[]
   /** New entries that will expire. */
   readonly expiring: readonly Entry[]
+}
+
+/** The result of applying a delta. */
+export interface Applied extends Shown {
   /** Whether the copy advanced. */
   readonly advanced: boolean
   /** Whether the limit of keys cut the delta. */
@@ -82,6 +87,7 @@ export class Replica implements PeerState {
    */
   catchUp: { version: number } | undefined
   pushed: Pushed | undefined
+  #merge: Iterator<MergeStep> | undefined
 
   constructor(
     first: Delta,
@@ -150,6 +156,7 @@ export class Replica implements PeerState {
   /** Whether a delta continues the copy, or starts a resync. */
   canApply(delta: Delta): boolean {
     const { resync } = this
+    if (resync?.isDone === true) return false
     if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) return true
     return resync?.isContinuedBy(delta) ?? this.#continues(delta)
   }
@@ -157,6 +164,7 @@ export class Replica implements PeerState {
   /** Applies a delta for the same generation. One that is old, repeated, or does not continue the copy changes nothing. */
   apply(delta: Delta, maxEntries: number, nowMs: number): Applied {
     const { resync } = this
+    if (resync?.isDone === true) return nothing
     if (Resync.isStartedBy(delta, resync?.goal ?? this.maxVersion)) {
       const begun = (this.resync = new Resync(delta))
       return this.#advance(begun, delta, maxEntries, nowMs)
@@ -166,11 +174,42 @@ export class Replica implements PeerState {
       : this.#advance(resync, delta, maxEntries, nowMs)
   }
 
+  /** Merges the next slice of a complete resync into the visible copy. The last slice ends the resync. */
+  mergeResync(): Shown {
+    const { resync } = this
+    if (resync?.isDone !== true) return nothing
+    const changes: Change[] = []
+    const expiring: Entry[] = []
+    const steps = (this.#merge ??= resync.mergeInto(this.entries, this.maxVersion, this.environment))
+    for (let count = 0; count < entriesPerTurn; count++) {
+      const step = steps.next()
+      if (step.done === true) {
+        this.resync = this.#merge = undefined
+        this.maxVersion = resync.maxVersion
+        this.gcVersion = resync.gcVersion
+        break
+      }
+      const { change, stored } = step.value
+      if (change !== undefined) changes.push(change)
+      if (stored !== undefined && stored.deadlineMs !== Infinity) expiring.push(stored)
+    }
+    return { changes, expiring }
+  }
+
+  /** Subscribers have seen no value of a hidden peer. So its copy becomes a complete resync of an empty one. */
+  reveal(): void {
+    this.resync ??= Resync.completeAs(this)
+    this.entries = new VersionedMap()
+    this.maxVersion = this.gcVersion = 0
+    this.#merge = undefined
+  }
+
   /** Replaces an expired entry by its tombstone. */
   expire(entry: Entry): Change | undefined {
     const tombstone = expired(entry, this.environment.sizes)
     this.entries.replace(entry, tombstone)
-    if (entry.version <= this.gcVersion) this.entries.drop(tombstone)
+    const { gcVersion } = this.resync?.isDone === true ? this.resync : this
+    if (entry.version <= gcVersion) this.entries.drop(tombstone)
     return changeBetween(entry, tombstone)
   }
 
@@ -217,13 +256,6 @@ export class Replica implements PeerState {
   #advance(resync: Resync, delta: Delta, maxEntries: number, nowMs: number): Applied {
     const advanced = resync.apply(delta, maxEntries, nowMs)
     if (advanced) this.changedMs = nowMs
-    if (!resync.isDone) return { ...nothing, advanced, overKeyLimit: resync.overKeyLimit }
-    const { map, changes } = resync.swap(this.entries, this.maxVersion, nowMs, this.environment.sizes)
-    this.entries.clear()
-    this.entries = map
-    this.resync = undefined
-    this.maxVersion = resync.maxVersion
-    this.gcVersion = resync.gcVersion
-    return { ...nothing, changes, advanced, expiring: [...map].filter((entry) => entry.deadlineMs !== Infinity) }
+    return { ...this.mergeResync(), advanced, overKeyLimit: resync.overKeyLimit && !resync.isDone }
   }
 }

@@ -2,12 +2,14 @@ import { wallTimeOf } from '../../lib/clock.js'
 import type { Environment } from '../environment.js'
 import type { MembershipEvent } from '../events.js'
 import { phi } from '../evidence/phi.js'
-import { type Change, changeBetween } from '../maps/entry.js'
+import type { Change } from '../maps/entry.js'
+import { isStarting } from '../maps/member-entries.js'
+import { digestMaxVersion } from '../maps/peer-state.js'
 import type { Delta, PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
 import { graceMs } from './forgotten-peers.js'
 import { failedProbesOf, phiOf } from './phi-of-peer.js'
-import type { Replica } from './replica.js'
+import type { Replica, Shown } from './replica.js'
 
 /** Tells subscribers that a peer joined, recovered, left, restarted or was forgotten. */
 const emitMembership = (
@@ -27,6 +29,24 @@ export const emitUpdates = ({ now, journal }: Environment, replica: Replica, cha
   }
 }
 
+/** Tells subscribers of the new entries of a copy, and watches their deadlines. */
+export const takeApplied = (state: State<'deadlines'>, replica: Replica, { changes, expiring }: Shown): void => {
+  for (const entry of expiring) state.deadlines.watch(replica.name, replica.entries, entry)
+  emitUpdates(state, replica, changes)
+}
+
+/** Shows the next slice of a complete resync. Returns whether it was the last one. */
+export const mergeResync = (state: State<'peers' | 'deadlines'>, replica: Replica): boolean => {
+  const { peers, journal, now } = state
+  const [wasStarting, version] = [isStarting(replica), digestMaxVersion(replica)]
+  takeApplied(state, replica, peers.trackBytes(replica, () => replica.mergeResync()))
+  replica.heardOf(version, now.monotonicMs)
+  if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
+  if (replica.resync?.isDone === true) peers.merging.add(replica)
+  else peers.merging.delete(replica)
+  return replica.resync === undefined
+}
+
 /** Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. */
 export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Delta, sender: PeerName): Replica => {
   const { peers, random, now } = state
@@ -44,13 +64,13 @@ export const introduce = (state: State<'own' | 'peers' | 'lossRate'>, delta: Del
 }
 
 /** A failed peer is alive again. */
-export const recover = (state: State<'peers'>, replica: Replica): void => {
+export const recover = (state: State<'peers' | 'deadlines'>, replica: Replica): void => {
   state.peers.setStatus(replica, 'alive')
   if (replica.announced) return emitMembership(state, 'recovered', replica)
   replica.announced = true
   emitMembership(state, 'joined', replica)
-  const values = [...replica.entries].flatMap((entry) => changeBetween(undefined, entry) ?? [])
-  emitUpdates(state, replica, values)
+  state.peers.trackBytes(replica, () => replica.reveal())
+  mergeResync(state, replica)
 }
 
 /** Marks a peer as left. This is not a failure, and it is final for the generation. */

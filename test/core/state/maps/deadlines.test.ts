@@ -17,20 +17,15 @@ const entry = (version: number, key: string, deadlineMs: number): Entry => ({
   bytes: 1,
 })
 
-const dueAt = (deadlines: Deadlines, nowMs: number): number[] => {
-  const versions: number[] = []
-  for (let due = deadlines.takeDue(nowMs); due !== undefined; due = deadlines.takeDue(nowMs)) {
-    versions.push(due.entry.version)
-  }
-  return versions
-}
+const dueAt = (deadlines: Deadlines, nowMs: number, maxCount = Infinity): number[] =>
+  deadlines.takeDue(nowMs, maxCount).map(({ entry }) => entry.version)
 
 describe('deadlines', () => {
   it('ignore entries that never expire', () => {
     const deadlines = new Deadlines()
     deadlines.watch('p', new VersionedMap(), entry(1, 'a', Infinity))
     expect(deadlines.earliestMs).toBe(Infinity)
-    expect(deadlines.takeDue(1e12)).toBeUndefined()
+    expect(dueAt(deadlines, 1e12)).toEqual([])
   })
 
   it('return each expired entry once, soonest first', () => {
@@ -56,6 +51,18 @@ describe('deadlines', () => {
     }
     expect(dueAt(deadlines, 20)).toEqual([])
     expect(dueAt(deadlines, 50)).toEqual([2])
+  })
+
+  it('take a limited number of entries, also of a map that is gone', () => {
+    const deadlines = new Deadlines()
+    const map = new VersionedMap()
+    for (const each of [1, 2, 3, 4, 5].map((i) => entry(i, `k${i}`, i))) {
+      map.put(each)
+      deadlines.watch('p', map, each)
+    }
+    expect(dueAt(deadlines, 10, 2)).toEqual([1, 2])
+    map.clear()
+    expect([dueAt(deadlines, 10, 2), deadlines.earliestMs]).toEqual([[], 5])
   })
 
   it('release most overwritten entries, even after 20,000 others have expired', async () => {

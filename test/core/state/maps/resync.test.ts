@@ -1,5 +1,8 @@
 import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
+import { Replica } from '../../../../src/core/state/peers/replica.js'
+import { jsonSizes } from '../../../../src/network/wire/sizes.js'
+import { settings } from '../../support/settings.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
 
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
@@ -190,7 +193,7 @@ describe('the end of a resync', () => {
     const { replica, applied } = swapWith(here, there, false)
     expect(replica.entries.get('k')?.deadlineMs).toBe(100)
     expect(told(applied.changes)).toEqual(['deleted d@6', 'set e@10'])
-    expect(applied.expiring.map(({ key }) => key)).toEqual(['k'])
+    expect(applied.expiring.map(({ key }) => key)).toEqual(there < here ? ['k'] : []) // the old entry is watched already
   })
 
   it.each([100, 900])('keeps the visible value if a delta has another one for the same version (%i ms)', (forMs) => {
@@ -202,7 +205,8 @@ describe('the end of a resync', () => {
   })
 
   it('expires values whose time ran out during the resync', () => {
-    const replica = behind()
+    const now = { monotonicMs: 60, wallMs: 60, awakeMs: 60 }
+    const replica = new Replica(delta(), { settings, sizes: jsonSizes, now })
     replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
     const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
     expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })

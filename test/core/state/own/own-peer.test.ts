@@ -17,7 +17,7 @@ const make = (changed: Partial<TombstoneSettings> = {}) => {
   const write = (key: string, value: Json, deadlineMs = Infinity, nowMs = 0) =>
     own.set({ key, value, deadlineMs, bytes: 10 }, nowMs)
   const expireUntil = (nowMs: number): void => {
-    for (let due = deadlines.takeDue(nowMs); due !== undefined; due = deadlines.takeDue(nowMs)) {
+    for (const due of deadlines.takeDue(nowMs, Infinity)) {
       if (due.map === own.entries) own.expire(due.entry, nowMs)
     }
   }
@@ -141,7 +141,7 @@ describe('the collection of tombstones by their owner', () => {
     for (let i = 0; i < 3000; i++) own.delete(`k${i}`, 5, 0)
     own.collect(10 * settings.roundIntervalMs - 1)
     expect(own.entries.tombstoneCount).toBe(3000)
-    own.collect(10 * settings.roundIntervalMs)
+    for (const round of [10, 11, 12]) own.collect(round * settings.roundIntervalMs)
     expect([own.entries.valueCount, own.entries.tombstoneCount]).toEqual([values, tombstones])
   })
 
@@ -178,6 +178,21 @@ describe('the collection of tombstones by their owner', () => {
     expect(own.gcVersion).toBe(0)
   })
 
+  it('collects a backlog a thousand at a time, and keeps up with new tombstones', () => {
+    const { own, write } = make()
+    const addTombstones = (prefix: string, count: number, nowMs: number) => {
+      for (let i = 0; i < count; i++) write(`${prefix}${i}`, 1)
+      for (let i = 0; i < count; i++) own.delete(`${prefix}${i}`, 5, nowMs)
+    }
+    addTombstones('old', 5000, 0)
+    own.collect(0)
+    own.collect(graceMs)
+    expect(own.entries.size).toBe(4000)
+    addTombstones('new', 2000, graceMs)
+    own.collect(graceMs)
+    expect(own.entries.size).toBe(3000)
+  })
+
   it('handles 150,000 tombstones without a stack overflow', () => {
     const { own, write } = make()
     for (let i = 0; i < 150_000; i++) {
@@ -191,7 +206,7 @@ describe('the collection of tombstones by their owner', () => {
 })
 
 describe('this node', () => {
-  it('renumbers its live entries from 1 in a new generation, and drops the others', () => {
+  it('keeps its entries and their versions in a new generation, so that the change takes no time', () => {
     const { own, write, expireUntil } = make()
     write('a', 1)
     write('b', 2)
@@ -201,10 +216,8 @@ describe('this node', () => {
     write('long', 5, 1000)
     write('b', 6)
     const heartbeat = own.heartbeat
-    own.reissue(2048, 10)
-    expect(liveMap(own.entries)).toEqual({ a: 1, long: 5, b: 6 })
-    expect([...own.entries].map(({ version }) => version)).toEqual([1, 2, 3])
-    expect([own.generation, own.maxVersion, own.gcVersion]).toEqual([2048, 3, 0])
+    own.reissue(2048)
+    expect([own.generation, own.maxVersion, own.pushedVersion]).toEqual([2048, 7, 0])
     expect(own.heartbeat).toBeGreaterThan(heartbeat)
     expireUntil(1000)
     expect(liveMap(own.entries)).toEqual({ a: 1, b: 6 })
@@ -214,11 +227,11 @@ describe('this node', () => {
     const { own, write } = make()
     write('a', 1)
     own.delete('a', 5, 0)
-    own.reissue(2048, 0)
+    own.reissue(2048)
     write('b', 1)
     own.delete('b', 5, 0)
     own.collect(graceMs)
-    expect(own.gcVersion).toBe(2)
+    expect(own.gcVersion).toBe(4)
   })
 
   it('says goodbye with a raised heartbeat', () => {

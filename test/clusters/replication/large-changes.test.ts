@@ -1,0 +1,85 @@
+import { delta, set } from '../../core/support/make.js'
+import { countPerTurn } from '../../support/turns.js'
+import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
+import { hosts } from '../support.js'
+
+const keys = hosts(3500, 'k')
+const valuesOf = (node: RecordedNode, peer: string) => Object.fromEntries(node.gossip.entries(peer))
+
+/** An owner that has collected a tombstone, so that a copy from before that time needs a resync. */
+const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
+  owner.gossip.set('collected', true)
+  owner.gossip.delete('collected')
+  cluster.until(() => owner.state.own.gcVersion === owner.state.own.maxVersion, 20_000)
+}
+
+describe('no turn of the event loop emits more than a thousand updates', () => {
+  test('when a node joins a peer that has collected tombstones, and it has all values when it has joined', async () => {
+    const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
+    const [owner] = cluster.join('owner')
+    for (const key of keys) owner.gossip.set(key, 1)
+    collect(cluster, owner)
+    const late = cluster.add('late')
+    const turns = countPerTurn(late.gossip.updates$)
+    expect(await cluster.runUntilAsync(() => late.gossip.status.kind === 'ready', 5000, 1)).toBeLessThan(300)
+    expect(turns).toEqual([1000, 1000, 1000, 500])
+  })
+
+  test('when a resync replaces, deletes and keeps many values, while the owner goes on writing', async () => {
+    const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
+    const [owner, behind] = cluster.join('owner', 'behind')
+    for (const key of keys) owner.gossip.set(key, 1)
+    cluster.until(() => behind.updates.length === keys.length, 3000)
+    cluster.network.partition(['behind'])
+    cluster.resetConnections('behind')
+    for (const key of keys.slice(0, 1200)) owner.gossip.set(key, 2)
+    for (const key of keys.slice(1200, 2400)) owner.gossip.delete(key)
+    collect(cluster, owner)
+    const turns = countPerTurn(behind.gossip.updates$)
+    cluster.network.heal()
+    await cluster.runUntilAsync(() => turns.length > 0, 10_000, 1)
+    owner.gossip.set('meanwhile', 3)
+    await cluster.advanceByAsync(200)
+    expect(Math.max(...turns)).toBeLessThanOrEqual(1000)
+    expect(valuesOf(behind, 'owner')).toEqual(valuesOf(owner, 'owner'))
+    const versions = behind.updates.map(({ version }) => version)
+    expect(versions).toHaveLength(keys.length + 2401)
+    expect(versions).toEqual(versions.toSorted((a, b) => a - b))
+  })
+
+  test('when a peer recovers that had failed before this node heard of it', async () => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    a.tell(delta({ status: 'failed', entries: keys.map((key, i) => set(i + 1, key, 1, 900)) }))
+    const turns = countPerTurn(a.gossip.updates$)
+    a.tell(delta({ heartbeat: 100, fromVersion: keys.length }))
+    await cluster.advanceByAsync(10)
+    expect([a.eventsOf('p'), turns]).toEqual([['joined'], [1000, 1000, 1000, 500]])
+    await cluster.advanceByAsync(900)
+    expect(a.updates.filter(({ kind }) => kind === 'expired')).toHaveLength(keys.length)
+  })
+
+  test('when many values expire at once, whatever else the turn brings, and reads hide all of them at once', async () => {
+    const cluster = new RecordedCluster()
+    const a = cluster.add('a')
+    a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key, 1, 100)) }))
+    const turns = countPerTurn(a.gossip.updates$)
+    const sizes = new Set<number>()
+    a.gossip.updates$.subscribe(({ version }) => {
+      a.gossip.set('expired', version)
+      if (version % 500 === 0) sizes.add(a.gossip.entries('p').size)
+    })
+    await cluster.advanceByAsync(200)
+    expect([turns, [...sizes]]).toEqual([[1000, 1000, 1000, 500], [0]])
+  })
+})
+
+test('a peer that restarts while its resync is merged leaves no value behind', () => {
+  const cluster = new RecordedCluster()
+  const a = cluster.add('a')
+  const first = delta({ gcVersion: 5, entries: keys.map((key, i) => set(i + 1, key)) })
+  a.tell(first)
+  a.tell(delta({ generation: first.generation + 1, entries: [set(1, 'new')] }))
+  cluster.advanceBy(50)
+  expect([a.updates.length, valuesOf(a, 'p')]).toEqual([1001, { new: 1 }])
+})
