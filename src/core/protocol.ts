@@ -232,7 +232,11 @@ export const observerProtocol = (
   scheduler: SchedulerLike,
 ): Observable<Effect> => {
   const { exchange, newSeeds$, basics$ } = connect(inputs, state, scheduler)
-  const rounds$ = merge(roundTimes(state, scheduler), newSeeds$.pipe(filter(() => state.peers.size === 0)), resyncMerges(steps$, state, scheduler))
+  const rounds$ = merge(
+    roundTimes(state, scheduler),
+    newSeeds$.pipe(filter(() => state.peers.size === 0)),
+    resyncMerges(steps$, state, scheduler),
+  )
   const unreachable$ = inputs('unreachable').pipe(
     map(({ address, detail }): Diagnostic => ({
       kind: 'unreachable',

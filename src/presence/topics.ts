@@ -59,7 +59,9 @@ export class Topics<M> {
   changes$(topic: string, skipCurrent: boolean): Observable<PresenceChange<M>> {
     return this.#batches$(topic).pipe(
       skip(Number(skipCurrent)),
-      concatMap(({ changes }) => (Array.isArray(changes) ? changes : slices$(changes, this.scheduler).pipe(mergeAll()))),
+      concatMap(({ changes }) =>
+        Array.isArray(changes) ? changes : slices$(changes, this.scheduler).pipe(mergeAll()),
+      ),
     )
   }
 

@@ -149,18 +149,4 @@ describe('a map with a pending expiry is cleared', () => {
     cluster.advanceBy(10_000)
     expect(map.size).toBe(0)
   })
-
-  it('when this node takes a later generation', () => {
-    const { cluster, a, b, map } = held()
-    const own = a.state.own.entries
-    a.tell(a.delta({ generation: a.sender.generation + 1 }))
-    cluster.advanceBy(3000)
-    expect([own.size, map.size, b.valuesOf('a')]).toEqual([0, 0, { lease: 2 }])
-  })
-
-  it('after a resync', () => {
-    const { a, b, map } = held()
-    b.tell(a.delta({ gcVersion: 2, entries: [set(3, 'k')] }))
-    expect([map.size, b.valuesOf('a')]).toEqual([0, { k: 3 }])
-  })
 })

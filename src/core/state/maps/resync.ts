@@ -25,7 +25,10 @@ export class Resync {
   /** Whether the limit of keys stopped the resync. Then it cannot end. */
   overKeyLimit = false
 
-  constructor(first: Pick<Delta, 'senderMaxVersion' | 'gcVersion'>, readonly entries = new VersionedMap()) {
+  constructor(
+    first: Pick<Delta, 'senderMaxVersion' | 'gcVersion'>,
+    readonly entries = new VersionedMap(),
+  ) {
     this.goal = first.senderMaxVersion
     this.gcVersion = first.gcVersion
   }
@@ -106,11 +109,14 @@ export class Resync {
           visible.replace(old, stored)
           return { stored }
         }
-        if (copied.version > gcVersion || copied.version < version || (isValue && copied.version <= visibleMax)) return {}
+        if (copied.version > gcVersion || copied.version < version || (isValue && copied.version <= visibleMax))
+          return {}
       }
       visible.drop(old)
       if (old.kind !== 'set') return {}
-      return { change: { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity } }
+      return {
+        change: { key, kind: 'deleted', version: gcVersion, value: null, previous: value, deadlineMs: Infinity },
+      }
     }
 
     function* checkAll(): Generator<MergeStep> {

@@ -184,6 +184,7 @@ export class Replica implements PeerState {
     for (let count = 0; count < entriesPerTurn; count++) {
       const step = steps.next()
       if (step.done === true) {
+        resync.entries.clear()
         this.resync = this.#merge = undefined
         this.maxVersion = resync.maxVersion
         this.gcVersion = resync.gcVersion
@@ -198,7 +199,8 @@ export class Replica implements PeerState {
 
   /** Subscribers have seen no value of a hidden peer. So its copy becomes a complete resync of an empty one. */
   reveal(): void {
-    this.resync ??= Resync.completeAs(this)
+    if (this.resync === undefined) this.resync = Resync.completeAs(this)
+    else this.entries.clear()
     this.entries = new VersionedMap()
     this.maxVersion = this.gcVersion = 0
     this.#merge = undefined

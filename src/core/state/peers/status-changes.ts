@@ -39,7 +39,11 @@ export const takeApplied = (state: State<'deadlines'>, replica: Replica, { chang
 export const mergeResync = (state: State<'peers' | 'deadlines'>, replica: Replica): boolean => {
   const { peers, journal, now } = state
   const [wasStarting, version] = [isStarting(replica), digestMaxVersion(replica)]
-  takeApplied(state, replica, peers.trackBytes(replica, () => replica.mergeResync()))
+  takeApplied(
+    state,
+    replica,
+    peers.trackBytes(replica, () => replica.mergeResync()),
+  )
   replica.heardOf(version, now.monotonicMs)
   if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
   if (replica.resync?.isDone === true) peers.merging.add(replica)

@@ -2,7 +2,7 @@ import { digestRowOf } from '../../../../src/core/state/maps/peer-state.js'
 import { Resync } from '../../../../src/core/state/maps/resync.js'
 import { Replica } from '../../../../src/core/state/peers/replica.js'
 import { jsonSizes } from '../../../../src/network/wire/sizes.js'
-import { settings } from '../../support/settings.js'
+import { at, testSettings } from '../../support/settings.js'
 import { deleted, delta, expired, liveMap, replicaOf, set } from '../../support/make.js'
 
 const told = (changes: readonly { kind: string; key: string; version: number }[]): string[] =>
@@ -205,8 +205,7 @@ describe('the end of a resync', () => {
   })
 
   it('expires values whose time ran out during the resync', () => {
-    const now = { monotonicMs: 60, wallMs: 60, awakeMs: 60 }
-    const replica = new Replica(delta(), { settings, sizes: jsonSizes, now })
+    const replica = new Replica(delta(), { settings: testSettings, sizes: jsonSizes, now: at(60) })
     replica.apply(delta({ gcVersion: 6, entries: [set(7, 'q', 1, 50)], toVersion: 7, senderMaxVersion: 10 }), 100, 0)
     const { changes } = replica.apply(delta({ fromVersion: 7, gcVersion: 6, entries: [set(10, 'e')] }), 100, 60)
     expect(replica.entries.get('q')).toMatchObject({ kind: 'expired', version: 7 })
