@@ -36,20 +36,14 @@ export const listenOnFirstFree = async <T>(
 
 /** Says what to change so that listening on `bind` can succeed. */
 export const bindError = (bind: Address, cause: NodeJS.ErrnoException): BindError =>
-  new BindError(`cannot listen on ${formatAddress(bind)}: ${advice(cause)}`, { cause })
+  new BindError(`cannot listen on ${formatAddress(bind)}: ${advice[cause.code ?? ''] ?? cause.message}`, { cause })
 
-const advice = (cause: NodeJS.ErrnoException): string => {
-  switch (cause.code) {
-    case 'EADDRINUSE':
-      return 'the port is in use; stop the process that uses it, choose another port, or port 0 for any free one'
-    case 'EADDRNOTAVAIL':
-      return "that is not an address of this machine; listen on one that is, or on '0.0.0.0' (IPv4) or '::' (all)"
-    case 'EACCES':
-      return 'permission denied; choose a port above 1023 or run with the privilege to use this one'
-    case 'ENOTFOUND':
-    case 'EAI_AGAIN':
-      return 'the host name does not resolve; correct it, or give an address of this machine'
-    default:
-      return cause.message
-  }
+const unresolved = 'the host name does not resolve; correct it, or give an address of this machine'
+
+const advice: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'the port is in use; stop the process that uses it, choose another port, or port 0 for any free one',
+  EADDRNOTAVAIL: "that is not an address of this machine; listen on one that is, or on '0.0.0.0' (IPv4) or '::' (all)",
+  EACCES: 'permission denied; choose a port above 1023 or run with the privilege to use this one',
+  ENOTFOUND: unresolved,
+  EAI_AGAIN: unresolved,
 }

@@ -117,18 +117,13 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
   // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
   steps.add(joined$.subscribe(() => node.joined((5 / 6) * goneGossipMs(gossip.config.settings))))
   steps.add(gossip.status$.subscribe({ complete: () => node.close(gossip.status.reason) }))
-  const closed = new Promise<void>((resolve) => {
-    const complete = (): void => {
-      steps.unsubscribe()
-      services.delete(settings.service)
-      // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
-      resolve(channels?.close())
-    }
-    node.closed$.subscribe({ complete })
-  })
+  steps.add(() => services.delete(settings.service))
+  // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+  steps.add(() => channels?.close())
+  node.closed$.subscribe({ complete: () => steps.unsubscribe() })
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
-    return closed
+    return node.closed$.forEach(() => undefined)
   }
 
   // The casts: only the caller knows what it expects to receive.

@@ -27,6 +27,6 @@ export const serveReaders$ = (gossip: AnyGossip, name: string, store: Store): Ob
       },
     })
     channels.listening.catch(() => undefined) // the messages of the map report it
-    return () => void channels.close()
+    return channels.close
   })
 }

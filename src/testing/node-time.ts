@@ -1,6 +1,6 @@
-import type { SchedulerAction, SchedulerLike, Subscription } from 'rxjs'
+import type { SchedulerLike, Subscription } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
-import { TimerAction, type Timers } from '../lib/timer-action.js'
+import { TimerAction, type Timers, type Work } from '../lib/timer-action.js'
 import type { SimulatedCore } from './simulated-core.js'
 
 /** The wall time, Unix ms, at which every simulation starts. */
@@ -16,7 +16,7 @@ export class NodeTime implements SchedulerLike {
   #monotonicMs: number
   #stepMs = 0
   #paused = false
-  #late: (() => void)[] = []
+  readonly #late: (() => void)[] = []
   readonly #timers: Timers<Subscription> = {
     start: (run, delayMs) => this.scheduler.schedule(() => this.whenRunning(run), this.toSimulated(delayMs)),
     cancel: (timer) => timer.unsubscribe(),
@@ -33,15 +33,18 @@ export class NodeTime implements SchedulerLike {
     this.#monotonicMs = originMs
   }
 
-  readonly clock: Clock = () => ({ monotonicMs: this.#monotonic(), wallMs: this.#wall() })
+  readonly clock: Clock = () => ({
+    monotonicMs: this.now(),
+    wallMs: simulationEpochMs + this.scheduler.now() + this.#stepMs,
+  })
 
   now(): number {
-    return this.#monotonic()
+    return this.#monotonicMs + (this.scheduler.now() - this.#baseMs) * this.#rate
   }
 
   /** Lets the clocks run at `rate` from now on: 1.01 is one per cent fast. */
   drift(rate: number): void {
-    this.#monotonicMs = this.#monotonic()
+    this.#monotonicMs = this.now()
     this.#baseMs = this.scheduler.now()
     this.#rate = rate
   }
@@ -63,9 +66,7 @@ export class NodeTime implements SchedulerLike {
   /** Resumes the process. All work that became due during the pause runs at once, in order. */
   resume(): void {
     this.#paused = false
-    const late = this.#late
-    this.#late = []
-    for (const work of late) this.whenRunning(work)
+    for (const work of this.#late.splice(0)) this.whenRunning(work)
   }
 
   /** Runs the work as soon as the process is not paused and its core is free. */
@@ -78,20 +79,12 @@ export class NodeTime implements SchedulerLike {
     else this.core.run(unlessPaused)
   }
 
-  schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
+  schedule<T>(work: Work<T>, delay = 0, state?: T): Subscription {
     return new TimerAction(this.#timers, work).schedule(state, delay)
   }
 
   /** @internal Converts a delay on this clock to simulation time. */
   toSimulated(delayMs: number): number {
     return delayMs / this.#rate
-  }
-
-  #monotonic(): number {
-    return this.#monotonicMs + (this.scheduler.now() - this.#baseMs) * this.#rate
-  }
-
-  #wall(): number {
-    return simulationEpochMs + this.scheduler.now() + this.#stepMs
   }
 }

@@ -57,7 +57,7 @@ const readMap$ = (gossip: Gossip, source: Source, name: string): Observable<Valu
   return concat(
     ...attempts,
     throwError(() => failure),
-  ).pipe(finalize(() => void channels.close()))
+  ).pipe(finalize(channels.close))
 }
 
 type Values = ReadonlyMap<string, Json>

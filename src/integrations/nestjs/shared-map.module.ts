@@ -26,11 +26,8 @@ export class SharedMapModule {
     const provide = sharedMapToken(name)
     const useFactory = (gossip: GossipService) => {
       const map = createSharedMap(gossip, name, options)
-      delayStart(
-        gossip,
-        `the shared map ${name}`,
-        defer(() => map.ready()),
-      )
+      const ready$ = defer(() => map.ready())
+      delayStart(gossip, `the shared map ${name}`, ready$)
       return map
     }
     const providers = [{ provide, inject: [GossipService], useFactory }]

@@ -1,5 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common'
 import { concat, defer, EMPTY, filter, map, merge, type Observable, type Subscription } from 'rxjs'
+import { filterMap } from '../../core/lib/operators.js'
 import type { AnyValues, Gossip, MembershipEvent, Update, Work } from '../../index.js'
 
 /** An event of `updates$` or `membership$`. */
@@ -54,14 +55,8 @@ export class Startup {
     this.#recording = this.#live$.subscribe((event) => this.#record(event))
 
     const earlier$ = defer(() => [...this.#earlier.values()])
-    const earlierUpdates$ = earlier$.pipe(
-      map(({ update }) => update),
-      filter(Boolean),
-    )
-    const earlierMembership$ = earlier$.pipe(
-      map(({ membership }) => membership),
-      filter(Boolean),
-    )
+    const earlierUpdates$ = earlier$.pipe(filterMap(({ update }) => update))
+    const earlierMembership$ = earlier$.pipe(filterMap(({ membership }) => membership))
     // The node itself gets the new streams, because the other entry points accept no wrapper.
     return Object.assign(gossip, {
       updates$: concat(earlierUpdates$, updates$),

@@ -36,16 +36,9 @@ export class Positions {
   /** Another server has sent the event with this id, or has named it as its last one. */
   advance(id: string): void {
     const sender = senderOf(id)
-    const position = this.#bySender.get(sender) ?? this.#add(sender)
-    position.number = Math.max(position.number, numberOf(id))
-    position.heardMs = this.nowMs()
-  }
-
-  #add(sender: string) {
-    const position = { number: 0, heardMs: 0 }
-    this.#forgetSilent()
-    this.#bySender.set(sender, position)
-    return position
+    const known = this.#bySender.get(sender)
+    if (known === undefined) this.#forgetSilent()
+    this.#bySender.set(sender, { number: Math.max(known?.number ?? 0, numberOf(id)), heardMs: this.nowMs() })
   }
 
   #forgetSilent(): void {

@@ -22,12 +22,12 @@ export interface Session {
   /** Shortened. */
   readonly namespace: string
   readonly rooms: Set<Room>
-  data: unknown
+  data?: unknown
   /** All events for the client after the one with the id `offset`, in the order of delivery. */
   events: StoredEvent[]
-  offset: string | undefined
+  offset?: string | undefined
   /** `undefined` while the client is away. */
-  socket: IoSocket | undefined
+  socket?: IoSocket | undefined
   /** Grows when the client connects to this server, and when the rooms change. */
   version: number
   /** `maxDisconnectionDuration` of Socket.IO. */
@@ -35,7 +35,7 @@ export interface Session {
   /** Counts while the client is away. */
   expiresMs: number
   /** While the session moves to this server: resolves when that has succeeded or failed. */
-  arrival: Promise<unknown> | undefined
+  arrival?: Promise<unknown> | undefined
 }
 
 const sweepIntervalMs = 5000
@@ -87,14 +87,10 @@ export class Sessions {
       sid,
       namespace,
       rooms: new Set(),
-      data: undefined,
       events: [],
-      offset: undefined,
-      socket: undefined,
       version: 0,
       lifetimeMs: Infinity,
       expiresMs: Infinity,
-      arrival: undefined,
     }
     this.#byPid.set(pid, session)
     this.#addToIndex(session, everyRoom)

@@ -36,7 +36,7 @@ const overheadBytes = 100
  */
 export class Queue {
   bytes = 0
-  #entries: Entry[] = []
+  readonly #entries: Entry[] = []
   #nextNumber = 0
   #messages = 0
   #broadcasts = 0
@@ -103,8 +103,7 @@ export class Queue {
   /** Empties the queue, and returns what it held. */
   dropAll(): Parcel[] {
     const parcels = this.#entries.flatMap(({ parcel }) => parcel ?? [])
-    for (const entry of this.#entries) this.drop(entry)
-    this.#entries = []
+    for (const entry of this.#entries.splice(0)) this.drop(entry)
     this.#writtenEntries = 0
     return parcels
   }

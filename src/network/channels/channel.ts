@@ -49,5 +49,5 @@ export interface Channels {
   /** Makes one attempt to reach a peer at its gossip address, or else through a tunnel. `opened` or `closed` follows within 5 s, or more on slow links. */
   readonly connect: (peer: PeerName, at: Address, events: DialledChannelEvents) => Channel
   /** Stops accepting, and ends the channels of this service without further events. */
-  readonly close: () => Promise<void>
+  readonly close: () => void
 }

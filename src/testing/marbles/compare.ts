@@ -1,9 +1,10 @@
 import { inspect } from 'node:util'
-import { type BothSides, drawBoth } from './draw.js'
 import { isSame, type Moment, time } from './moment.js'
 
 /** The expected and the received events of a stream. */
-export interface Comparison extends BothSides {
+export interface Comparison {
+  readonly expected: readonly Moment[]
+  readonly received: readonly Moment[]
   /** The name of the stream in error messages. */
   readonly label: string
   /** How late an event may be. */
@@ -45,4 +46,53 @@ const name = ({ kind, symbol, value }: Moment): string => {
 const brief = (value: unknown): string => {
   const whole = inspect(value, { breakLength: Infinity, depth: 2 })
   return whole.length > 60 ? `${whole.slice(0, 59)}…` : whole
+}
+
+/** Draws both diagrams with aligned columns, the times above them, and a legend below. */
+const drawBoth = ({ expected, received }: Comparison): string => {
+  const lettered = withLetters(received, expected)
+  const times = [...new Set([...expected, ...received].map(({ atMs }) => atMs))].sort((a, b) => a - b)
+  const columns = times.map((atMs) => [time(atMs), marblesAt(expected, atMs), marblesAt(lettered, atMs)] as const)
+  const row = (index: 0 | 1 | 2, filler: string): string =>
+    columns.map((cells) => cells[index].padEnd(Math.max(...cells.map(({ length }) => length)) + 2, filler)).join('')
+  return [
+    `              ${row(0, ' ')}`.trimEnd(),
+    `  expected  --${row(1, '-')}`,
+    `  received  --${row(2, '-')}`,
+    '',
+    ...legend('expected', expected),
+    ...legend('received', lettered),
+  ].join('\n')
+}
+
+const marblesAt = (moments: readonly Moment[], atMs: number): string => {
+  const symbols = moments.filter((moment) => moment.atMs === atMs).map(({ symbol = '?' }) => symbol)
+  return symbols.length > 1 ? `(${symbols.join('')})` : symbols.join('')
+}
+
+/** Gives each received value the letter of a matching expected value, or a new letter. */
+const withLetters = (received: readonly Moment[], expected: readonly Moment[]): Moment[] => {
+  const taken = new Set(expected.map(({ symbol }) => symbol))
+  const free = Array.from('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz').filter((letter) => !taken.has(letter))
+  const known = [...expected]
+  return received.map((moment, i) => {
+    if (moment.kind !== 'next') return { ...moment, symbol: moment.kind === 'complete' ? '|' : '#' }
+    // prefer the expected value at the same position, because several may match
+    const like = [expected[i], ...known].find((each) => each !== undefined && isSame(each, moment))
+    const lettered = { ...moment, symbol: like?.symbol ?? free.shift() ?? '?' }
+    if (like === undefined) known.push(lettered)
+    return lettered
+  })
+}
+
+const legend = (side: string, moments: readonly Moment[]): string[] => {
+  const shown = new Map<string, unknown>()
+  for (const { symbol = '?', kind, value } of moments) {
+    if (kind === 'complete' || shown.has(symbol) || value === symbol) continue
+    if (kind === 'next' || value !== undefined) shown.set(symbol, value)
+  }
+  return [...shown].map(([symbol, value]) => {
+    const text = inspect(value, { breakLength: 100, depth: 4 }).replaceAll('\n', '\n    ')
+    return `  ${side} ${symbol} = ${text}`
+  })
 }

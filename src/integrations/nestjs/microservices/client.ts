@@ -1,18 +1,7 @@
 import { Inject, Injectable, Logger } from '@nestjs/common'
 import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microservices'
-import {
-  distinctUntilChanged,
-  filter,
-  firstValueFrom,
-  from,
-  map,
-  type Observable,
-  startWith,
-  switchMap,
-  take,
-  throwError,
-  timeout,
-} from 'rxjs'
+import { distinctUntilChanged, filter, from, noop, type Observable, startWith, switchMap, take, timeout } from 'rxjs'
+import { filterMap } from '../../../core/lib/operators.js'
 import { LifecycleError } from '../../../index.js'
 import { messageOf } from '../../../lib/show.js'
 import { type Messages, RequestError } from '../../../messages/index.js'
@@ -114,10 +103,9 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   async #connect(): Promise<void> {
     const { messages, scheduler } = this.#link
     try {
-      await firstValueFrom(
-        from(messages.ready()).pipe(timeout({ first: connectTimeoutMs, scheduler, with: notJoined$ })),
-        { defaultValue: undefined },
-      )
+      await from(messages.ready())
+        .pipe(timeout({ first: connectTimeoutMs, scheduler, with: notJoined }))
+        .forEach(noop)
       this._status$.next('connected')
     } catch (cause) {
       this.#connected = undefined
@@ -142,8 +130,7 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
     const topic = findTopic()
     if (topic !== undefined) return replies$(topic)
     return routes.changes$.pipe(
-      map(findTopic),
-      filter((found) => found !== undefined),
+      filterMap(findTopic),
       take(1),
       startWith(subject),
       distinctUntilChanged(),
@@ -152,11 +139,9 @@ export class GossipClient extends ClientProxy<Record<GossipStatus, () => void>, 
   }
 }
 
-const notJoined$ = (): Observable<never> =>
-  throwError(
-    () =>
-      new LifecycleError(`the node has not joined its cluster within ${connectTimeoutMs / 1000} s: check its seeds`),
-  )
+const notJoined = (): never => {
+  throw new LifecycleError(`the node has not joined its cluster within ${connectTimeoutMs / 1000} s: check its seeds`)
+}
 
 /** What the exception filters of the handler's process have made of its error. */
 const rpcErrorOf = (error: unknown): unknown =>
