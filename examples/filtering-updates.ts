@@ -2,7 +2,7 @@
 //
 // Two workers publish a role and a few loads; a watcher filters and folds what it hears. On screen: the role of each worker,
 // an alarm for each load above 0.8, and how many loads each worker has published. Ends once both have said that they are done.
-import { createGossip } from 'grapevine-rx'
+import { createGossip, ofKey } from 'grapevine-rx'
 import * as t from 'io-ts'
 import { concatMap, delay, filter, from, map, of, scan, take } from 'rxjs'
 
@@ -15,12 +15,12 @@ const options = { cluster: 'filtering', schema, tuning: { roundIntervalMs: 100 }
 
 await using watcher = createGossip({ ...options, name: 'watcher' })
 
-// Testing `key` narrows the type of the value. Testing `kind` excludes deletions and expiries.
+// `ofKey` narrows the type of the value. Testing `kind` excludes deletions and expiries.
 const loads$ = watcher.updates$.pipe(
-  filter((update) => update.key === 'load'),
+  ofKey('load'),
   filter((update) => update.kind === 'set'),
 )
-const roles$ = watcher.updates$.pipe(filter((update) => update.key === 'role'))
+const roles$ = watcher.updates$.pipe(ofKey('role'))
 
 loads$
   .pipe(filter(({ value }) => value > 0.8))

@@ -1,9 +1,9 @@
 // Two nodes in one process meet and share a typed value.
 //
 // On screen: they meet, and bob learns ada's load; then ada leaves, and bob sees that she left, which is no failure.
-import { createGossip } from 'grapevine-rx'
+import { createGossip, ofKey } from 'grapevine-rx'
 import * as t from 'io-ts'
-import { filter, take, takeWhile } from 'rxjs'
+import { take, takeWhile } from 'rxjs'
 
 const schema = { load: t.number, role: t.string }
 
@@ -19,7 +19,7 @@ await using bob = createGossip({ cluster: 'quickstart', name: 'bob', seeds, sche
 const goodbye = bob.membership$
   .pipe(takeWhile(({ kind }) => kind !== 'left', true))
   .forEach(({ kind, peer }) => console.log(`bob: ${peer} ${kind}`))
-const loads$ = bob.updates$.pipe(filter((update) => update.key === 'load'))
+const loads$ = bob.updates$.pipe(ofKey('load'))
 const learnt = loads$.pipe(take(1)).forEach(({ peer, value }) => console.log(`bob: the load of ${peer} is ${value}`))
 await bob.start()
 

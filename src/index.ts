@@ -25,8 +25,12 @@ export type {
   Peer,
   PhiSample,
   SetUpdate,
+  Sink,
+  UnknownValues,
   Update,
+  ValuesOptions,
 } from './api/types.js'
+export { ofKey } from './api/of-key.js'
 export type { Stats } from './core/stats.js'
 export type { Traffic } from './api/traffic.js'
 export type {
@@ -38,7 +42,7 @@ export type {
   SeedList,
   Tuning,
 } from './api/options/options.js'
-export type { Schema, ValuesOf } from './api/options/schema.js'
+export type { InputsOf, Schema, ValuesOf } from './api/options/schema.js'
 export { defaults } from './api/options/defaults.js'
 export {
   BindError,

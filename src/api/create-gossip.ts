@@ -1,7 +1,7 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import type { GossipOptions } from './options/options.js'
 import { parseOptions } from './options/parse.js'
-import type { Schema, ValuesOf } from './options/schema.js'
+import type { InputsOf, Schema, ValuesOf } from './options/schema.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Overrides } from '../lib/options.js'
 import { completeEnvironment, type GossipEnvironment, misplacedPart } from './environment.js'
@@ -18,13 +18,13 @@ import type { AnyValues, Gossip } from './types.js'
  * const schema = { load: t.number }
  * const gossip = createGossip({ cluster: 'orders', host: '10.0.0.2', port: 9000, seeds: ['10.0.0.1:9000'], schema })
  * await gossip.start()
- * gossip.updates$.pipe(filter((u) => u.key === 'load')).subscribe((u) => console.log(u.peer, u.value))
+ * gossip.updates$.pipe(ofKey('load')).subscribe(({ peer, value }) => console.log(peer, value))
  * gossip.set('load', 0.3)
  */
 export function createGossip<S extends Schema>(
   options: GossipOptions<S> & { readonly schema: S },
   environment?: Overrides<GossipEnvironment>,
-): Gossip<ValuesOf<S>>
+): Gossip<ValuesOf<S>, InputsOf<S>>
 /**
  * Makes a node without a schema. The type argument only informs the compiler: nothing checks the values that peers publish.
  *

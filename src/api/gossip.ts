@@ -9,7 +9,6 @@ import {
   map,
   merge,
   type Observable,
-  type Observer,
   of,
   share,
   skipWhile,
@@ -30,14 +29,25 @@ import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
 import { NodeChannels } from './channels.js'
 import { Lifecycle } from './lifecycle.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
-import { createNamespace, isReserved } from './namespace.js'
+import { createNamespace, isReserved, unreserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
 import { Candidates, checkedRole } from './ownership.js'
-import { PeerViews, sameValues, valuesOf } from './peer-views.js'
+import { memberFilter, PeerViews, sameValues, valuesOf } from './peer-views.js'
 import { changes } from './states.js'
 import type { KeyChange } from './streams.js'
 import type { Traffic } from './traffic.js'
-import type { AnyValues, Expiry, Gossip, Namespace, OwnerOptions, Peer, PhiSample, Writable } from './types.js'
+import type {
+  AnyValues,
+  Expiry,
+  Gossip,
+  Namespace,
+  OwnerOptions,
+  Peer,
+  PhiSample,
+  Sink,
+  ValuesOptions,
+  Writable,
+} from './types.js'
 
 const ofApplication = <T extends KeyChange>() => filter<T>(({ key }) => !isReserved(key))
 
@@ -91,27 +101,24 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void {
-    if (this.isStopping) this.#reportLateWrite('set', key)
-    else this.own.set(key, value, expiry)
+    this.#set(unreserved(key), value, expiry)
   }
 
   delete(key: keyof V & string): void {
-    if (this.isStopping) this.#reportLateWrite('delete', key)
-    else this.own.delete(key)
+    this.#delete(unreserved(key))
   }
 
-  sink<K extends keyof V & string>(key: K): Observer<Writable<V[K]>> {
-    this.values.checkKey(key)
+  sink<K extends keyof V & string>(key: K): Sink<Writable<V[K]>> {
+    this.values.checkKey(unreserved(key))
     return sinkInto(key, (value) => this.set(key, value), this.driver.report)
   }
 
   get<K extends keyof V & string>(key: K): V[K] | undefined {
-    return this.own.get(key)
+    return this.own.get(unreserved(key))
   }
 
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined {
-    this.values.checkKey(key)
-    return this.#views.decoded(peer, key)?.value
+    return this.#value(peer, unreserved(key))
   }
 
   entries(peer: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
@@ -121,7 +128,13 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   namespace(name: string): Namespace {
     const gossip = this as unknown as GossipInstance<AnyValues> // `V` does not apply to reserved keys
     return createNamespace(name, {
-      gossip,
+      values: {
+        set: (key, value, expiry) => gossip.#set(key, value, expiry),
+        delete: (key) => gossip.#delete(key),
+        get: (key) => gossip.own.get(key),
+        value: (member, key) => gossip.#value(member, key),
+        values$: (key, options) => gossip.#values$(key, options),
+      },
       updates$: gossip.streams.events$('updates'),
       entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
       keys: (member, prefix) => this.#views.keys(member, prefix),
@@ -166,11 +179,8 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     return this.#views.members()
   }
 
-  values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>> {
-    this.values.checkKey(key)
-    return this.states
-      .follow$([key, changes.peers], () => this.#views.byPeer(key))
-      .pipe(distinctUntilChanged(sameValues), map(valuesOf))
+  values$<K extends keyof V & string>(key: K, options?: ValuesOptions): Observable<ReadonlyMap<PeerName, V[K]>> {
+    return this.#values$(unreserved(key), options)
   }
 
   /** Like `entries`, with each value as the JSON that travels. */
@@ -197,6 +207,31 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     const { config, environment, driver, trafficCounter } = this
     const { keyring } = this.keys
     return new NodeChannels({ gossip: this, node, config, environment, driver, bound, keyring, trafficCounter })
+  }
+
+  // These four also take reserved keys, so only a namespace may call them with a key of its choice.
+
+  #set(key: string, value: unknown, expiry?: Expiry): void {
+    if (this.isStopping) this.#reportLateWrite('set', key)
+    else this.own.set(key, value, expiry)
+  }
+
+  #delete(key: keyof V & string): void {
+    if (this.isStopping) this.#reportLateWrite('delete', key)
+    else this.own.delete(key)
+  }
+
+  #value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined {
+    this.values.checkKey(key)
+    return this.#views.decoded(peer, key)?.value
+  }
+
+  #values$<K extends keyof V & string>(key: K, options?: ValuesOptions): Observable<ReadonlyMap<PeerName, V[K]>> {
+    this.values.checkKey(key)
+    const counts = memberFilter(options)
+    return this.states
+      .follow$([key, changes.peers, changes.self], () => this.#views.byPeer(key, counts))
+      .pipe(distinctUntilChanged(sameValues), map(valuesOf))
   }
 
   #candidates(role: string | undefined): readonly PeerName[] {

@@ -2,11 +2,13 @@ import type { Clock } from '../core/lib/clock.js'
 import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import type { GossipNode } from '../core/node.js'
-import { isDraining, isReady, rolesOf } from '../core/state/maps/member-entries.js'
+import { isDraining, isReady, isStarting, rolesOf } from '../core/state/maps/member-entries.js'
 import type { PeerState } from '../core/state/maps/peer-state.js'
+import { ValueError } from '../lib/errors.js'
+import { show } from '../lib/show.js'
 import { isReserved } from './namespace.js'
 import type { TypedValues } from './typed-values.js'
-import type { Peer } from './types.js'
+import type { Peer, ValuesOptions } from './types.js'
 
 /** A decoded value and the JSON that it came from. */
 export interface Decoded<T> {
@@ -14,7 +16,7 @@ export interface Decoded<T> {
   readonly json: Json
 }
 
-/** The application's view of the cluster: the peers that `membership$` has announced, and their values that fit the schema. */
+/** The application's view of the cluster: the peers that `membership$` has announced, and their values that pass validation. */
 export class PeerViews<V extends object> {
   constructor(
     /** Returns `undefined` before the start. */
@@ -77,12 +79,15 @@ export class PeerViews<V extends object> {
     }
   }
 
-  /** The value of each live member that has this key, in the order of their names. */
-  byPeer<K extends keyof V & string>(key: K): ReadonlyMap<PeerName, Decoded<V[K]>> {
+  /** The value of each live member that counts and has this key, in the order of their names. */
+  byPeer<K extends keyof V & string>(
+    key: K,
+    counts: (member: PeerState) => boolean,
+  ): ReadonlyMap<PeerName, Decoded<V[K]>> {
     const node = this.node()
     const values: [PeerName, Decoded<V[K]>][] = []
     for (const state of node === undefined ? [] : [node.own, ...node.peers.live]) {
-      const decoded = this.#valueIn(state, key)
+      const decoded = counts(state) ? this.#valueIn(state, key) : undefined
       if (decoded !== undefined) values.push([state.name, decoded])
     }
     return new Map(values.sort(byName))
@@ -102,6 +107,19 @@ export class PeerViews<V extends object> {
     const replica = node?.peers.get(member)
     return replica?.announced === true ? replica : undefined
   }
+}
+
+/** The test for the members that count in `values$`. Throws for options that only JavaScript lets through. */
+export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) => boolean) => {
+  const { role, includeDraining = true, includeStarting = true, ...others } = { ...options }
+  const hasFlags = typeof includeDraining === 'boolean' && typeof includeStarting === 'boolean'
+  if (typeof options !== 'object' || typeof (role ?? '') !== 'string' || !hasFlags || Object.keys(others).length > 0) {
+    throw new ValueError(`values$ takes the options { role, includeDraining, includeStarting }, not ${show(options)}`)
+  }
+  return (member) =>
+    (role === undefined || rolesOf(member).includes(role)) &&
+    (includeDraining || !isDraining(member)) &&
+    (includeStarting || !isStarting(member))
 }
 
 const byName = ([one]: [PeerName, unknown], [other]: [PeerName, unknown]): number => (one < other ? -1 : 1)

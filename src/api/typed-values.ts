@@ -9,7 +9,7 @@ import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
 import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
 
-/** A value of a peer that fits the schema, or the diagnostic to report instead. */
+/** A value of a peer that passes validation, or the diagnostic to report instead. */
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }
 
 /** The update and the diagnostic that result from an update of the core. */
@@ -74,7 +74,7 @@ export class TypedValues<V extends object> {
     try {
       return { value: codec.decode(json) }
     } catch (cause) {
-      const message = `${peer} publishes under ${show(key)} a value that does not fit the schema (${reasonOf(cause)}): the value is hidden; use compatible schemas on all nodes`
+      const message = `${peer} publishes under ${show(key)} a value that fails validation (${reasonOf(cause)}): the value is hidden; use compatible schemas on all nodes`
       return { refused: { kind: 'value-refused', message, peer, key } }
     }
   }

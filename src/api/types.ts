@@ -40,17 +40,47 @@ export interface OwnerOptions {
   readonly role?: string | undefined
 }
 
+/** Restricts the members whose values `values$` shows. */
+export interface ValuesOptions {
+  /**
+   * Only members with this role count.
+   *
+   * @defaultValue Members with any roles.
+   */
+  readonly role?: string | undefined
+  /**
+   * Whether members count that drain. Set it to `false` when you choose a member for new work.
+   *
+   * @defaultValue `true`
+   */
+  readonly includeDraining?: boolean | undefined
+  /**
+   * Whether members count that still wait for `delayReady`.
+   *
+   * @defaultValue `true`
+   */
+  readonly includeStarting?: boolean | undefined
+}
+
 /** When a value expires: Unix ms, a `Date`, or the time from now on in milliseconds. */
 export type Expiry = number | Date | { readonly ttlMs?: number | undefined }
 
 /** The values of a node without a schema and without a type argument: any JSON under any key. */
 export type AnyValues = { readonly [key: string]: Json }
 
+/** The values of a node whose types the code does not know. */
+export type UnknownValues = { readonly [key: string]: unknown }
+
 /**
  * What `set` accepts for a value of type `T`. Where `T` is any JSON, this includes interfaces, which TypeScript does not assign to
  * `Json`. Dates and functions have the properties that are excluded here.
  */
 export type Writable<T> = T | (Json extends T ? object & { readonly toJSON?: never; readonly apply?: never } : never)
+
+/** An RxJS `Observer`. With `next` as a method, TypeScript lets a typed node stand for any node. */
+export interface Sink<T> extends Observer<T> {
+  next(value: T): void
+}
 
 interface UpdateBase<K> {
   /** The name of the peer that owns the key. */
@@ -87,7 +117,8 @@ export type Update<V extends object> = {
 export type PhiSample = ReadonlyMap<PeerName, number>
 
 /**
- * One node of a gossip cluster. `V` maps each key to the type of its values.
+ * One node of a gossip cluster. `V` maps each key to the type of its values, and `W` to the type that `set` takes, which differs if
+ * a schema transforms its input. Without type arguments, `Gossip` stands for any node, and its values are `unknown`.
  *
  * All streams are hot and never error. They complete when the node stops, except `diagnostics$`.
  *
@@ -102,7 +133,13 @@ export type PhiSample = ReadonlyMap<PeerName, number>
  *
  * The node freezes the values that it returns. To change one, `set` a copy.
  */
-export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
+export interface Gossip<V extends object = UnknownValues, W extends object = V> extends GossipLifecycle {
+  /**
+   * Absent at run time. A mapped type makes TypeScript compare two nodes member by member, so that each is assignable to `Gossip`.
+   *
+   * @hidden
+   */
+  readonly '~values'?: { readonly [K in keyof V]-?: V[K] }
   /** The name under which other nodes know this node. Throws a `LifecycleError` before `start`, unless the options set a name. */
   readonly name: PeerName
   /** The address at which other nodes reach this node. Throws a `LifecycleError` before `start`. */
@@ -119,11 +156,11 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
    * After the node has stopped, writes are ignored, and the first one is reported on `diagnostics$`.
    *
    * @param expiry When the value disappears, on all nodes. By default it stays.
-   * @throws `UnknownKeyError` or `ValueError`: the value does not fit the schema or JSON, is too large or too deep, exceeds the
+   * @throws `UnknownKeyError` or `ValueError`: the key is reserved, or the value fails validation, is not JSON, is too large or too deep, exceeds the
    *   writer's share of the limits, or its expiry is not in the future. Nothing is written then.
    * @example gossip.set('lease', 'me', { ttlMs: 10_000 })
    */
-  set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void
+  set<K extends keyof W & string>(key: K, value: Writable<W[K]>, expiry?: Expiry): void
   /** Removes a value from the cluster. Does nothing if there is none. Otherwise like `set`. */
   delete(key: keyof V & string): void
   /**
@@ -132,17 +169,18 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
    *
    * @throws `UnknownKeyError` or `ValueError` if the key cannot be used.
    */
-  sink<K extends keyof V & string>(key: K): Observer<Writable<V[K]>>
+  sink<K extends keyof W & string>(key: K): Sink<Writable<W[K]>>
 
   /**
    * This node's own value, or `undefined`.
    *
-   * @throws `UnknownKeyError` if the key is not in the schema, `ValueError` if it is too long. `value` and `values$` do the same.
+   * @throws `UnknownKeyError` if the key is not in the schema or begins with a NUL character, which marks the keys of namespaces;
+   *   `ValueError` if it is too long. `value` and `values$` do the same.
    */
   get<K extends keyof V & string>(key: K): V[K] | undefined
   /** A member's value as this node knows it; `get` is the same for this node's own values. Values of failed peers and of peers that left remain until the peer is forgotten. */
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined
-  /** All values of a member that fit the schema. Empty for an unknown name. */
+  /** All values of a member that pass validation. Empty for an unknown name. */
   entries(member: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]>
   /**
    * Separate keys for a library that builds on this node. They do not appear in `updates$` or `entries`, and work beside any schema.
@@ -200,8 +238,11 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
   /**
    * The values of this node and all live peers under a key, in the order of their names. A new subscriber gets the current map, then
    * one for each change. A write that flow control delays appears when it is published.
+   *
+   * @throws `ValueError` for invalid options.
+   * @example const urls$ = gossip.values$('url', { role: 'api', includeDraining: false })
    */
-  values$<K extends keyof V & string>(key: K): Observable<ReadonlyMap<PeerName, V[K]>>
+  values$<K extends keyof V & string>(key: K, options?: ValuesOptions): Observable<ReadonlyMap<PeerName, V[K]>>
   /**
    * Live peers whose option `encryptionKeys` differs from that of this node, with the ids of their keys, first the one that encrypts;
    * `'plain'` for no encryption. Once the map is empty, all have taken the current step of a key rotation. The current map to a new
@@ -232,7 +273,7 @@ export interface Gossip<V extends object = AnyValues> extends GossipLifecycle {
  * The application does not see these keys, and its schema does not apply to them. They have their own share of the node's limits.
  */
 export interface Namespace extends Pick<
-  Gossip,
+  Gossip<AnyValues>,
   'set' | 'delete' | 'get' | 'value' | 'entries' | 'values$' | 'updates$'
 > {
   /** Like that of the node, and always without replay. NestJS lets the node's own stream replay while the application starts. */

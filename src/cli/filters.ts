@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander'
-import { jsonEqual } from '../core/lib/json.js'
+import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { Gossip, Peer } from '../index.js'
 import { collect, parseAssignment } from './command.js'
 
@@ -57,6 +57,6 @@ export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFla
     (status === undefined || status === member.status || status === stateOf(member)) &&
     wanted.every(([key, value]) => {
       const actual = gossip.value(member.name, key)
-      return actual !== undefined && jsonEqual(actual, value)
+      return actual !== undefined && jsonEqual(actual as Json, value)
     })
 }

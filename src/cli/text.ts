@@ -1,4 +1,4 @@
-import type { AnyValues, MembershipEvent, Update } from '../index.js'
+import type { MembershipEvent, UnknownValues, Update } from '../index.js'
 
 /** Formats rows as lines with aligned columns. `rightAligned` lists the indexes of the columns that hold numbers. */
 export const columns = (
@@ -19,7 +19,7 @@ export const valueText = (value: unknown): string =>
 export const keyText = (key: string): string => valueText(key).slice(1, -1)
 
 /** One event as a line of text. */
-export const lineOf = (event: Update<AnyValues> | MembershipEvent, now: Date): string => {
+export const lineOf = (event: Update<UnknownValues> | MembershipEvent, now: Date): string => {
   const start = `${now.toTimeString().slice(0, 8)}  ${event.peer} ${event.kind}`
   if (!('key' in event)) return start
   return `${start} ${keyText(event.key)}${event.kind === 'set' ? ` = ${valueText(event.value)}` : ''}`

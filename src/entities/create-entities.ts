@@ -35,7 +35,6 @@ import { type Change, nameOf, type Protocol, shardOf, textOf } from './protocol.
 import type { Conflict, Entities, EntitiesOptions } from './types.js'
 
 /** A node with values of any type. */
-type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'status' | 'status$' | 'members$' | 'delayLeave'>
 
 const reportIntervalMs = 60_000
 /** After its owner has ended a stream of states, a subscriber asks again within this time. */
@@ -55,7 +54,7 @@ const maxRewatchMs = 500
  * const count = await counters.dispatch('visits', 1)
  */
 export const createEntities = <S, C, R = void>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   type: string,
   options: EntitiesOptions<S, C, R>,
 ): Entities<S, C, R> => {
@@ -167,7 +166,7 @@ const states$ = (id: string, { placement, messages, scheduler }: EntitiesContext
     map(([, text]) => text),
   )
 
-const openMessages = (gossip: AnyGossip, type: string): TypedMessages<Protocol> => {
+const openMessages = (gossip: Gossip, type: string): TypedMessages<Protocol> => {
   if (gossip.namespace('entities').get(`process/${type}`) !== undefined)
     throw new LifecycleError(`this node has the entities ${show(type)} already: share them, or close them first`)
   return createMessages<Protocol>(gossip, { namespace: `entities:${type}`, maxPayloadBytes: maxEnvelopeBytes })

@@ -34,13 +34,13 @@ export class JobError extends GossipError {
  * Lets this node run scheduled and one-time jobs together with its peers. Jobs may be registered before the node starts, and end when
  * it stops. A starting or draining node begins no run, and `leave` waits for those that it has begun.
  *
- * @throws `ConfigError` for an invalid option; `LifecycleError` if this node has jobs already.
+ * @throws `ConfigError` for an invalid option; `LifecycleError` if this node has jobs already or has stopped.
  * @see docs/guides/scheduled-jobs.md
  * @example
  * const jobs = createJobs(gossip)
  * jobs.schedule('report', '0 3 * * *', sendReport, { timezone: 'Europe/Berlin', role: 'worker' })
  */
-export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOptions = {}): Jobs => {
+export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
   checkOptions('createJobs', options, { file: aText })
   const replica = new Replica(gossip, 'grapevine-rx:jobs', { file: options.file, order: byProgress })
@@ -69,7 +69,7 @@ export const createJobs = <V extends object>(gossip: Gossip<V>, options: JobsOpt
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, timetable)
-    if (jobs.has(job.key)) throw new ConfigError(`this node has a job ${show(name)} already`)
+    if (jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(name)} already`)
     jobs.set(job.key, job)
     job.add(() => jobs.delete(job.key))
     const search$ = () => claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))

@@ -8,8 +8,8 @@ export interface Jobs extends AsyncDisposable {
    *
    * @param name Identifies the job in the cluster.
    * @param expression Five fields, or six with seconds first, in the syntax of croner.
-   * @throws `ConfigError` for an invalid expression, time zone or option, or if this node has scheduled the name already;
-   *   `LifecycleError` after `close`.
+   * @throws `ConfigError` for an invalid expression, time zone or option; `LifecycleError` if this node has scheduled the name
+   *   already, and after `close`.
    * @example jobs.schedule('report', '0 3 * * *', ({ scheduledAt }) => sendReport(scheduledAt), { timezone: 'Europe/Berlin' })
    */
   schedule(name: string, expression: string, work: JobWork, options?: ScheduleOptions): Unsubscribable

@@ -1,14 +1,17 @@
 // Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 import { types } from 'node:util'
 import * as t from 'io-ts'
-import { ConfigError } from './errors.js'
+import { ConfigError, LifecycleError } from './errors.js'
 import { nearest } from './options.js'
 import { show } from './show.js'
 
-/** Throws a `ConfigError` unless the first argument of `caller` is a node. */
-export const checkNode = (caller: string, gossip: unknown): void => {
-  if (hasMethod(gossip, 'namespace')) return
-  throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
+/** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
+export const checkNode = (caller: string, gossip: { readonly status: { kind: string; reason?: Error } }): void => {
+  if (!hasMethod(gossip, 'namespace')) {
+    throw new ConfigError(`the first argument of ${caller} must be the result of createGossip, not ${describe(gossip)}`)
+  }
+  const { kind, reason } = gossip.status
+  if (kind === 'stopped') throw new LifecycleError(`${caller} needs a node that has not stopped`, { cause: reason })
 }
 
 export const hasMethod = (value: unknown, name: string): boolean =>

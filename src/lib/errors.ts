@@ -39,7 +39,7 @@ export class ValueError extends GossipError {
   }
 }
 
-/** The key is not in the schema, or is not a string. */
+/** The key is not in the schema, is reserved, or is not a string. */
 export class UnknownKeyError extends GossipError {
   readonly code = 'UNKNOWN_KEY'
 }
@@ -57,7 +57,7 @@ export class NameConflictError extends GossipError {
   }
 }
 
-/** The call needs a node that is running, or one that has not been stopped. */
+/** The call needs a node that is running or has not been stopped, or it would create something that the node has already. */
 export class LifecycleError extends GossipError {
   readonly code = 'LIFECYCLE'
 }

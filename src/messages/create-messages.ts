@@ -39,11 +39,8 @@ export interface MessagesOptions {
   readonly maxUnconfirmedBytes?: number | undefined
 }
 
-/** A node with values of any type. */
-type AnyGossip = Pick<Gossip, 'namespace' | 'status$'>
-
 /** The services of each gossip node that are open. */
-const inUse = new WeakMap<AnyGossip, Set<string>>()
+const inUse = new WeakMap<Gossip, Set<string>>()
 
 /**
  * Messages, requests and remote Observables between the nodes of a cluster. They begin to work when the gossip node has joined.
@@ -57,18 +54,17 @@ const inUse = new WeakMap<AnyGossip, Set<string>>()
  * messages.broadcast('chat', 'hello')
  */
 export function createMessages<const S extends MessageSchema>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   options: MessagesOptions & { readonly schema: S },
-): TypedMessages<TopicsOf<S>>
+): TypedMessages<TopicsOf<S>, TopicsOf<S, 'input'>>
 export function createMessages<T extends object = never>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   options?: MessagesOptions,
 ): [T] extends [never] ? Messages : TypedMessages<T>
-export function createMessages(gossip: AnyGossip, options: MessagesOptions = {}): object {
+export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
   checkNode('createMessages', gossip)
   const settings = readOptions(options)
   const instance = gossip as GossipInstance<AnyValues>
-  if (instance.status.kind === 'stopped') throw new LifecycleError('this node has been stopped')
   const services = inUse.get(gossip) ?? new Set()
   if (services.has(settings.service)) {
     const what = options.namespace === undefined ? 'messages' : show(options.namespace)

@@ -1,12 +1,12 @@
 import type { Observable, Subscription } from 'rxjs'
+import type { TypeOf } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
-import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError, type ValuesOf } from '../index.js'
+import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { type Payload, payloadOf } from './delivery/payload.js'
 import type * as Plain from './types.js'
 
 type Entry = Schema[string]
-type ValueOf<E> = E extends Entry ? ValuesOf<{ readonly value: E }>['value'] : never
 
 /** The topic of a request or a stream. Any other type is that of a message. */
 interface Call<Q = unknown, R = unknown> {
@@ -20,36 +20,40 @@ export type TopicSchema = Entry | Call<Entry, Entry>
 /** What the values about each topic must be. */
 export type MessageSchema = { readonly [topic: string]: TopicSchema }
 
-/** The types of the topics that a schema describes. */
-export type TopicsOf<S extends MessageSchema> = {
-  readonly [K in keyof S]: S[K] extends Call<infer Q, infer R> ? Call<ValueOf<Q>, ValueOf<R>> : ValueOf<S[K]>
+/** The types of the topics that a schema describes: as receivers get them, or with `'input'` as senders pass them. */
+export type TopicsOf<S extends MessageSchema, Side extends 'input' | 'output' = 'output'> = {
+  readonly [K in keyof S]: S[K] extends Call<infer Q, infer R>
+    ? Call<TypeOf<Q, Side>, TypeOf<R, Side>>
+    : TypeOf<S[K], Side>
 }
 
 type CallTopic<T> = { [K in keyof T]: T[K] extends Call ? K : never }[keyof T] & string
 type MessageTopic<T> = Exclude<keyof T, CallTopic<T>> & string
 type RequestOf<C> = C extends Call<infer Q> ? Q : never
 type ResponseOf<C> = C extends Call<unknown, infer R> ? R : never
+type Sent<W, K> = W[K & keyof W]
 type Args<V, Options> = undefined extends V ? [value?: V, options?: Options] : [value: V, options?: Options]
 type CallArgs<C, Options = Plain.SendOptions> = Args<RequestOf<C>, Options>
 
 /**
- * {@link Messages} whose topics have types.
+ * {@link Messages} whose topics have types. Receivers get those in `T`, and senders pass those in `W`, which differ if a schema
+ * transforms its input.
  *
  * @example createMessages<{ chat: string; price: { request: string; response: number } }>(gossip)
  */
 // prettier-ignore
-export interface TypedMessages<T> extends AsyncDisposable, Pick<Plain.Messages, 'peers$' | 'lost$' | 'gaps$' | 'ready' | 'close'> {
+export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Messages, 'peers$' | 'lost$' | 'gaps$' | 'ready' | 'close'> {
   of$<K extends MessageTopic<T>>(topic: K): Observable<Plain.ReceivedMessage<T[K]>>
-  send<K extends MessageTopic<T>>(peer: PeerName | readonly PeerName[], topic: K, ...args: Args<T[K], Plain.SendOptions>): void
-  broadcast<K extends MessageTopic<T>>(topic: K, ...args: Args<T[K], Plain.BroadcastOptions>): void
-  sendPaced<K extends MessageTopic<T>>(peer: PeerName, topic: K, ...args: Args<T[K], Plain.SendOptions>): Promise<void>
-  broadcastPaced<K extends MessageTopic<T>>(topic: K, ...args: Args<T[K], Plain.BroadcastOptions>): Promise<void>
-  request<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<T[K], Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
-  requestAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<T[K], Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
-  answer<K extends CallTopic<T>>(topic: K, handler: Plain.RequestHandler<RequestOf<T[K]>, ResponseOf<T[K]>>): Subscription
-  stream<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<T[K]>): Observable<ResponseOf<T[K]>>
-  streamAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<T[K]>): Observable<ResponseOf<T[K]>>
-  answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<T[K]>>): Subscription
+  send<K extends MessageTopic<T>>(peer: PeerName | readonly PeerName[], topic: K, ...args: Args<Sent<W, K>, Plain.SendOptions>): void
+  broadcast<K extends MessageTopic<T>>(topic: K, ...args: Args<Sent<W, K>, Plain.BroadcastOptions>): void
+  sendPaced<K extends MessageTopic<T>>(peer: PeerName, topic: K, ...args: Args<Sent<W, K>, Plain.SendOptions>): Promise<void>
+  broadcastPaced<K extends MessageTopic<T>>(topic: K, ...args: Args<Sent<W, K>, Plain.BroadcastOptions>): Promise<void>
+  request<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<Sent<W, K>, Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  requestAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<Sent<W, K>, Plain.RequestOptions>): Observable<ResponseOf<T[K]>>
+  answer<K extends CallTopic<T>>(topic: K, handler: Plain.RequestHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
+  stream<K extends CallTopic<T>>(peer: PeerName | undefined, topic: K, ...args: CallArgs<Sent<W, K>>): Observable<ResponseOf<T[K]>>
+  streamAny<K extends CallTopic<T>>(topic: K, ...args: CallArgs<Sent<W, K>>): Observable<ResponseOf<T[K]>>
+  answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
 }
 
 /** A node that leaves asks its peers about this topic. No schema applies to it. */

@@ -11,35 +11,35 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
-import { isCodec } from '../api/options/schema.js'
+import { isCodec, type TypeOf } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import {
+  type Gossip,
   type Json,
   LifecycleError,
   type Namespace,
   type PeerName,
   type Schema,
   ValueError,
-  type ValuesOf,
 } from '../index.js'
 import { checkNode, checkOptions, numberIn, where } from '../lib/arguments.js'
 import type { PresenceList } from '../lib/presence-list.js'
 import { reasonOf, show } from '../lib/show.js'
 import { keyOf } from './entry.js'
 import { Members } from './members.js'
-import { type AnyGossip, followPeers$ } from './peers.js'
+import { followPeers$ } from './peers.js'
 import { Topics } from './topics.js'
 import type { Presence, PresenceChange, PresenceOptions, Tracked } from './types.js'
 
 const maxGraceMs = 86_400_000
 
 /** A second presence on a node would write the same keys as the first. */
-const inUse = new WeakSet<AnyGossip>()
+const inUse = new WeakSet<Gossip>()
 
 /**
  * Who is online in which room, on all nodes. Call it once for a node, before or after its start.
  *
- * @throws `ConfigError` if an option is invalid, `LifecycleError` if the node has an open presence already.
+ * @throws `ConfigError` if an option is invalid, `LifecycleError` if the node has an open presence already or has stopped.
  * @see docs/guides/presence.md
  * @example
  * const presence = createPresence(gossip, { schema: z.object({ typing: z.boolean() }) })
@@ -47,11 +47,11 @@ const inUse = new WeakSet<AnyGossip>()
  * presence.list$('room:1').subscribe((list) => console.log(`${list.size} online`))
  */
 export function createPresence<S extends Schema[string]>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   options: PresenceOptions & { readonly schema: S },
-): Presence<ValuesOf<{ meta: S }>['meta']>
-export function createPresence<M = Json>(gossip: AnyGossip, options?: PresenceOptions): Presence<M>
-export function createPresence(gossip: AnyGossip, options: PresenceOptions = {}): Presence<unknown> {
+): Presence<TypeOf<S, 'output'>, TypeOf<S, 'input'>>
+export function createPresence<M = Json>(gossip: Gossip, options?: PresenceOptions): Presence<M>
+export function createPresence(gossip: Gossip, options: PresenceOptions = {}): Presence<unknown> {
   checkNode('createPresence', gossip)
   const aSchema = where('one io-ts codec or Standard Schema validator for the whole metadata', isCodec)
   checkOptions('createPresence', options, { schema: aSchema, graceMs: numberIn(0, maxGraceMs) })
@@ -79,7 +79,7 @@ class NodePresence<M> implements Presence<M> {
   #closing: Promise<void> | undefined
 
   constructor(
-    private readonly gossip: AnyGossip,
+    private readonly gossip: Gossip,
     private readonly codec: ValueCodec,
     private readonly graceMs: number,
   ) {

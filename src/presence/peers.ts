@@ -22,9 +22,6 @@ import type { Gossip, PeerName } from '../index.js'
 import { messageOf } from '../lib/show.js'
 import type { Members } from './members.js'
 
-/** A node with any schema. */
-export type AnyGossip = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'members$' | 'status$'>
-
 /** A copy that cannot catch up, because this node is full or cannot reach the peer, holds back the lists of the others this long. */
 const maxLagMs = 20_000
 
@@ -34,7 +31,7 @@ const maxLagMs = 20_000
  * Emits once, when the lists are complete. A new node cannot get the entries of a peer that went before it joined. So each node that
  * still lists such entries publishes a flag, and the new node waits for these flags to expire.
  */
-export const followPeers$ = <M>(gossip: AnyGossip, members: Members<M>, graceMs: number): Observable<unknown> => {
+export const followPeers$ = <M>(gossip: Gossip, members: Members<M>, graceMs: number): Observable<unknown> => {
   const [keys, flags] = [gossip.namespace('presence'), gossip.namespace('presence:grace')]
   const grace$ = graceMs === 0 ? of(0) : timer(graceMs, keys.scheduler)
   const raiseFlag = (): void => {

@@ -63,14 +63,15 @@ export interface Tracked<M> extends Unsubscribable {
 }
 
 /**
- * The entries of this node and of all live peers, by topic. `M` is the type of their metadata.
+ * The entries of this node and of all live peers, by topic. `M` is the type of their metadata. `track` takes a `W`, which differs
+ * if the schema transforms its input.
  *
  * The entries of a peer leave `graceMs` after it fails, leaves or restarts. They join only when this node's copy of the peer is current.
  *
  * The streams never error, and complete on `close` and when the node stops. A subscriber may call any method: it gets the resulting change after
  * all subscribers have received the current one.
  */
-export interface Presence<M = Json> extends AsyncDisposable {
+export interface Presence<M = Json, W = M> extends AsyncDisposable {
   /**
    * Adds an entry. This node lists it at once, or from its start on if it has not started yet. After `close` or the node's stop, the
    * call does nothing.
@@ -83,7 +84,7 @@ export interface Presence<M = Json> extends AsyncDisposable {
    * const tracked = presence.track('room:1', user.id, { typing: false })
    * socket.on('close', () => tracked.unsubscribe())
    */
-  track(topic: string, id: string, meta: Writable<M>): Tracked<M>
+  track(topic: string, id: string, meta: Writable<W>): Tracked<W>
   /**
    * The current list of a topic. The call copies nothing, so `list(topic).has(id)` is fast in a topic of any size.
    *

@@ -23,10 +23,9 @@ import {
 } from 'rxjs'
 import type { Instant } from '../core/lib/clock.js'
 import { exhaustMapBy, filterMap } from '../core/lib/operators.js'
-import type { Namespace } from '../index.js'
+import type { Gossip, Namespace } from '../index.js'
 import type { Exchange } from './exchange.js'
 import type { Holder, Holders } from './holders.js'
-import type { AnyGossip } from './types.js'
 
 const tickMs = 1000
 /** A longer time between two ticks is a pause. Peers report a node as failed only after a longer one. */
@@ -45,7 +44,7 @@ export class CatchUp {
 
   /** @param loaded$ Completes when the store has the entries of the file. */
   constructor(
-    private readonly gossip: AnyGossip,
+    private readonly gossip: Gossip,
     private readonly space: Namespace,
     private readonly holders: Holders,
     private readonly exchange: Exchange,

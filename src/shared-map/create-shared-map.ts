@@ -11,14 +11,23 @@ import {
   throwIfEmpty,
   timeout,
 } from 'rxjs'
-import { isCodec } from '../api/options/schema.js'
+import { isCodec, type TypeOf } from '../api/options/schema.js'
 import { expiresInMs } from '../api/own-values.js'
-import { type AnyValues, GossipError, LifecycleError, type Schema, ValueError, type ValuesOf } from '../index.js'
+import {
+  type AnyValues,
+  type Gossip,
+  GossipError,
+  type InputsOf,
+  LifecycleError,
+  type Schema,
+  ValueError,
+  type ValuesOf,
+} from '../index.js'
 import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
 import { messageOf, show } from '../lib/show.js'
 import type { Holder } from './holders.js'
 import { Replica } from './replica.js'
-import type { AnyGossip, ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
+import type { ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
 import { Values } from './values.js'
 
 /** `replicated` could not confirm the writes. They are not undone, and may still spread. */
@@ -31,7 +40,7 @@ export class ReplicationError extends GossipError {
  * It does not start the node. The map takes writes before the start, and closes with the node.
  *
  * @param name Tells the maps of a cluster apart. 1 to 64 characters, without a slash.
- * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already.
+ * @throws `ConfigError` if the name or an option is invalid or the file cannot be read, `LifecycleError` if this node has that map already or has stopped.
  * @example
  * const flags = createSharedMap(gossip, 'flags', { schema: { beta: z.boolean() } })
  * await gossip.start()
@@ -40,31 +49,31 @@ export class ReplicationError extends GossipError {
  * await flags.replicated()
  */
 export function createSharedMap<S extends Schema>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   name: string,
   options: SharedMapOptions & { readonly schema: S },
-): SharedMap<ValuesOf<S>>
+): SharedMap<ValuesOf<S>, InputsOf<S>>
 /**
  * Creates a map with any keys, and one validator for all values.
  *
  * @example const limits = createSharedMap(gossip, 'limits', { schema: z.number() })
  */
 export function createSharedMap<S extends Schema[string]>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   name: string,
   options: SharedMapOptions & { readonly schema: S },
-): SharedMap<Record<string, ValuesOf<{ readonly value: S }>['value']>>
+): SharedMap<Record<string, TypeOf<S, 'output'>>, Record<string, TypeOf<S, 'input'>>>
 /**
  * Creates a map without a schema. The type argument only informs the compiler: nothing checks the values that peers write.
  *
  * @example const limits = createSharedMap<Record<string, number>>(gossip, 'limits')
  */
 export function createSharedMap<V extends object = AnyValues>(
-  gossip: AnyGossip,
+  gossip: Gossip,
   name: string,
   options?: SharedMapOptions,
 ): SharedMap<V>
-export function createSharedMap(gossip: AnyGossip, name: string, options: SharedMapOptions = {}): SharedMap {
+export function createSharedMap(gossip: Gossip, name: string, options: SharedMapOptions = {}): SharedMap {
   checkNode('createSharedMap', gossip)
   checkValue('the name of a shared map', name, aName)
   checkOptions('createSharedMap', options, optionRules)

@@ -16,12 +16,11 @@ import {
   type Observable,
   tap,
 } from 'rxjs'
-import type { Namespace, PeerName } from '../index.js'
+import type { Gossip, Namespace, PeerName } from '../index.js'
 import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
 import { entriesCodec, type Entry, takeSlice } from './entry.js'
 import type { Holder, Holders } from './holders.js'
 import { bucketCount, bucketOf, buckets, type Store } from './store.js'
-import type { AnyGossip } from './types.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
@@ -71,7 +70,7 @@ export class Exchange {
 
   /** @param merge Merges entries into the store. Returns those of the store that win over them. */
   constructor(
-    gossip: AnyGossip,
+    gossip: Gossip,
     name: string,
     private readonly space: Namespace,
     private readonly store: Store,

@@ -19,9 +19,8 @@ import {
   timer,
 } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import type { Namespace, PeerName } from '../index.js'
+import type { Gossip, Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
-import type { AnyGossip } from './types.js'
 
 /** A process that has the map. The id is random, and tells the processes of one name apart. */
 export interface Holder {
@@ -29,7 +28,7 @@ export interface Holder {
   readonly id: number
 }
 
-export const spaceOf = (gossip: AnyGossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
+export const spaceOf = (gossip: Gossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
 /** The only key that a holder publishes. */
 export const idKey = 'id'
 
@@ -50,7 +49,7 @@ export class Holders {
 
   constructor(
     readonly ownId: number,
-    private readonly gossip: AnyGossip,
+    private readonly gossip: Gossip,
     private readonly space: Namespace,
     private readonly closed$: Observable<unknown>,
   ) {

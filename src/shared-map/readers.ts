@@ -1,10 +1,9 @@
 import { Observable } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
-import { type AnyValues, ConfigError } from '../index.js'
+import { type AnyValues, ConfigError, type Gossip } from '../index.js'
 import { takeSlice, textOf } from './entry.js'
 import type { Store } from './store.js'
-import type { AnyGossip } from './types.js'
 
 export const readerService = (name: string): string => `map-reader:${name}`
 
@@ -12,7 +11,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  * Lets an observer read the store, while the result is subscribed to. No member can connect to an observer, so it cannot use messages.
  * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
  */
-export const serveReaders$ = (gossip: AnyGossip, name: string, store: Store): Observable<never> => {
+export const serveReaders$ = (gossip: Gossip, name: string, store: Store): Observable<never> => {
   const node = gossip as GossipInstance<AnyValues>
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')

@@ -18,7 +18,7 @@ import {
   timer,
 } from 'rxjs'
 import { copyJson, deepFreeze } from '../core/lib/json.js'
-import { type Namespace, type PeerName, ValueError } from '../index.js'
+import { type Gossip, type Namespace, type PeerName, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { CatchUp } from './catch-up.js'
 import { bytesOf, type Entry, entryOf, maxDepth, valueAt } from './entry.js'
@@ -28,7 +28,7 @@ import { MapFile } from './map-file.js'
 import { OwnWrites } from './own-writes.js'
 import { serveReaders$ } from './readers.js'
 import { Store } from './store.js'
-import type { AnyGossip, SharedMapOptions } from './types.js'
+import type { SharedMapOptions } from './types.js'
 
 export type { Entry }
 
@@ -72,7 +72,7 @@ export class Replica {
   readonly progress$: Observable<unknown>
 
   constructor(
-    gossip: AnyGossip,
+    gossip: Gossip,
     private readonly name: string,
     private readonly options: ReplicaOptions = {},
   ) {

@@ -1,9 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { Writable } from '../api/types.js'
-import type { AnyValues, Expiry, Gossip, Schema } from '../index.js'
-
-/** A node with any schema. */
-export type AnyGossip = Pick<Gossip, 'namespace' | 'status' | 'status$' | 'peers' | 'delayLeave'>
+import type { AnyValues, Expiry, Schema } from '../index.js'
 
 /** The options of `createSharedMap`. */
 export interface SharedMapOptions {
@@ -52,14 +49,18 @@ export type SharedMapChange<V extends object = AnyValues> = {
   )
 }[keyof V & string]
 
+/** `undefined`, unless the validator of the key takes that as its input: then its output covers the absent key. */
+type Absent<W, K> = unknown extends W[K & keyof W] ? undefined : undefined extends W[K & keyof W] ? never : undefined
+
 /**
- * A map that every node may write and that every node holds in memory. `V` maps each key to the type of its values.
+ * A map that every node may write and that every node holds in memory. `V` maps each key to the type of its values, and `W` to
+ * the type that `set` takes, which differs if the schema has a transform or a default.
  *
  * The last write of a key wins. Of two concurrent writes, one is lost: there is no transaction and no compare-and-set.
  *
  * The streams emit nothing before the map is ready, never error, and complete when it closes. The map freezes the values that it returns.
  */
-export interface SharedMap<V extends object = AnyValues> extends AsyncDisposable {
+export interface SharedMap<V extends object = AnyValues, W extends object = V> extends AsyncDisposable {
   /**
    * Resolves when every live peer with this map has answered, so that this node has each write that `replicated` has confirmed. Before
    * that, reads may miss values. After a pause, or when a failed peer has recovered, it waits again. Rejects if the map
@@ -79,7 +80,7 @@ export interface SharedMap<V extends object = AnyValues> extends AsyncDisposable
    *   full map. Nothing is written then.
    * @example flags.set('maintenance', true, { ttlMs: 3_600_000 })
    */
-  set<K extends keyof V & string>(key: K, value: Writable<V[K]>, expiry?: Expiry): void
+  set<K extends keyof W & string>(key: K, value: Writable<W[K]>, expiry?: Expiry): void
   /** Deletes a key, also if this node has not seen its value yet. Otherwise like `set`. */
   delete(key: keyof V & string): void
   /**
@@ -94,15 +95,15 @@ export interface SharedMap<V extends object = AnyValues> extends AsyncDisposable
   replicated(options?: ReplicatedOptions): Promise<number>
 
   /**
-   * The value of a key, or `undefined`.
+   * The value of a key. For an absent key, it is the default of the key's validator, as in `z.boolean().default(false)`, or `undefined`.
    *
    * @throws `UnknownKeyError` if the key is not in the schema. `value$` does the same.
    */
-  get<K extends keyof V & string>(key: K): V[K] | undefined
-  /** A copy of all keys and values. */
+  get<K extends keyof V & string>(key: K): V[K] | Absent<W, K>
+  /** A copy of all keys that have been written, with their values. Defaults are not among them. */
   entries(): ReadonlyMap<keyof V & string, V[keyof V & string]>
   /** `get`: the current result to a new subscriber, then each change. */
-  value$<K extends keyof V & string>(key: K): Observable<V[K] | undefined>
+  value$<K extends keyof V & string>(key: K): Observable<V[K] | Absent<W, K>>
   /** `entries`: the current ones to a new subscriber, then an immutable map after each change. Only the first one is a copy. */
   readonly entries$: Observable<ReadonlyMap<keyof V & string, V[keyof V & string]>>
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */

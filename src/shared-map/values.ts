@@ -2,6 +2,7 @@ import {
   distinctUntilChanged,
   EMPTY,
   filter,
+  map,
   merge,
   type Observable,
   of,
@@ -94,9 +95,9 @@ export class Values {
   }
 
   get(key: string): Json | undefined {
-    this.codecOf(key)
     const entry = this.replica.get(key)
-    return valueAt(entry, this.replica.space.clock().wallMs) === undefined ? undefined : this.#valueOf(entry)
+    const isAbsent = valueAt(entry, this.replica.space.clock().wallMs) === undefined
+    return this.#orDefault(key, isAbsent ? undefined : this.#valueOf(entry))
   }
 
   entries(): Map<string, Json> {
@@ -112,6 +113,7 @@ export class Values {
     this.codecOf(key)
     return this.#ready$.pipe(
       switchMap(() => merge(this.#byKey.of$(key), of(this.get(key)))),
+      map((value) => this.#orDefault(key, value)),
       inOrder(),
       distinctUntilChanged(),
     )
@@ -123,6 +125,11 @@ export class Values {
       scan((all, { key, value }) => (value === undefined ? all.without(key) : all.with(key, value)), first),
     )
     return merge(changed$, of(first))
+  }
+
+  #orDefault(key: string, value: Json | undefined): Json | undefined {
+    const codec = this.codecOf(key)
+    return value === undefined ? (codec.fallback?.() as Json | undefined) : value
   }
 
   #valueOf(entry: Entry | undefined): Json | undefined {

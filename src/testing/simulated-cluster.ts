@@ -1,4 +1,4 @@
-import type { SchedulerLike, Subscription } from 'rxjs'
+import { firstValueFrom, isObservable, type Observable, type SchedulerLike, type Subscription } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../api/options/parse.js'
 import type { Schema } from '../api/options/schema.js'
@@ -8,10 +8,9 @@ import { BindError, ConfigError, GossipError } from '../lib/errors.js'
 import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { NodeStatus } from '../api/lifecycle-types.js'
-import type { Gossip } from '../api/types.js'
 import { seededRandom } from '../lib/random.js'
 import { NodeTime } from './node-time.js'
-import type { NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
+import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
 import { SimulatedCore } from './simulated-core.js'
 import { SimulatedNetwork } from './simulated-network.js'
 import type { SimulatedTransport } from './simulated-transport.js'
@@ -40,8 +39,8 @@ const settleWithinMs = 120_000
 export const simulatedPort = 7000
 
 /**
- * A whole cluster in one process and in virtual time: real nodes over a simulated network. Time moves only by `advanceBy`
- * and `runUntil`, or with a marble test. The type argument is that of `createGossip`.
+ * A whole cluster in one process and in virtual time: real nodes over a simulated network. Time moves only when the test
+ * asks for it, as with `advanceBy`, `settle` or a marble test. The type argument is that of `createGossip`.
  *
  * A method finds a node by the name given to `start`, and by the name under which its peers know it.
  *
@@ -79,8 +78,8 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   /** The node of that name; throws if it does not run. */
-  gossip(name: string): Gossip<ValuesFor<S>> {
-    return this.#process(name).gossip
+  gossip(name: string): NodeFor<S> {
+    return this.#process(name).gossip as NodeFor<S>
   }
 
   /** @internal The core of a running node, with its state. */
@@ -103,7 +102,7 @@ export class SimulatedCluster<S extends object = Schema> {
   /**
    * Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them.
    */
-  prepare(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesFor<S>> {
+  prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
     const { clockOffsetMs = 0 } = nodeOptions
     const time = new NodeTime(this.scheduler, Math.floor(this.random() * 1e9), this.core)
@@ -128,7 +127,7 @@ export class SimulatedCluster<S extends object = Schema> {
     const ended = (): void => this.#ended(process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
-    return gossip
+    return gossip as NodeFor<S>
   }
 
   /** Starts a prepared node. If that fails, the node is removed. */
@@ -149,7 +148,7 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   /** Starts a node: its first round follows at once. */
-  start(name: string, nodeOptions: NodeOptions<S> = {}): Gossip<ValuesFor<S>> {
+  start(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     const gossip = this.prepare(name, nodeOptions)
     this.run(name)
     return gossip
@@ -159,9 +158,9 @@ export class SimulatedCluster<S extends object = Schema> {
   startMany<const N extends readonly string[]>(
     names: N,
     nodeOptions: NodeOptions<S> = {},
-  ): { -readonly [I in keyof N]: Gossip<ValuesFor<S>> } {
+  ): { -readonly [I in keyof N]: NodeFor<S> } {
     const gossips = names.map((name) => this.start(name, nodeOptions))
-    return gossips as { -readonly [I in keyof N]: Gossip<ValuesFor<S>> }
+    return gossips as { -readonly [I in keyof N]: NodeFor<S> }
   }
 
   /** Advances time until all running nodes know each other. Throws if they do not after two minutes. */
@@ -186,7 +185,7 @@ export class SimulatedCluster<S extends object = Schema> {
   }
 
   /** Starts a node again under its name, as a new generation with an empty map. `clockOffsetMs`: how its wall clock is off now. */
-  restart(name: string, clockOffsetMs = 0): Gossip<ValuesFor<S>> {
+  restart(name: string, clockOffsetMs = 0): NodeFor<S> {
     const given = this.#givenName(name)
     if (this.#running.has(given)) this.crash(given)
     return this.start(given, { ...(this.#known.get(given)?.nodeOptions as NodeOptions<S> | undefined), clockOffsetMs })
@@ -231,6 +230,36 @@ export class SimulatedCluster<S extends object = Schema> {
       await this.scheduler.advanceByAsync(Math.min(stepMs, leftMs))
     }
     return this.scheduler.now() - startMs
+  }
+
+  /**
+   * Advances time until a promise settles or an Observable emits, and returns that result. An `await` alone would wait forever, because
+   * virtual time stands still meanwhile.
+   *
+   * Rejects with the error of the work, and with an explanation after `withinMs` of virtual time. That time passes in an instant, so use
+   * `autoAdvance` for work that also waits for a real socket, file or timer.
+   *
+   * @example const price = await cluster.settle(messages.requestAny('price', 'tea'))
+   */
+  async settle<T>(work: PromiseLike<T> | Observable<T>, withinMs = settleWithinMs): Promise<T> {
+    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream must fail the test
+    const result = isObservable(work) ? firstValueFrom(work) : Promise.resolve(work)
+    let isSettled = false
+    const end = (): void => void (isSettled = true)
+    result.then(end, end)
+    if (await this.scheduler.advanceUntil(() => isSettled, withinMs)) return result
+    throw new Error(
+      `the work has not settled after ${withinMs} ms of virtual time: check that its nodes run and reach each other; ` +
+        'if it waits for real I/O or timers, call cluster.autoAdvance() and await it',
+    )
+  }
+
+  /**
+   * Lets virtual time follow real time until you unsubscribe, so that a test can await anything, such as a real HTTP request that
+   * uses the cluster. `advanceBy` and `settle` still skip ahead. The run is no longer reproducible, and keeps the process alive.
+   */
+  autoAdvance(): Subscription {
+    return this.scheduler.autoAdvance()
   }
 
   /**

@@ -1,7 +1,13 @@
-import { setImmediate } from 'node:timers/promises'
-import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import * as timers from 'node:timers/promises'
+import { defer, filter, repeat, type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { TimerAction, type Timers } from '../lib/timer-action.js'
+
+// The mock timers of test runners replace the exports of this module later. None of them replaces `scheduler.yield`.
+const { scheduler: eventLoop, setTimeout: realDelay } = timers
+
+/** The step of `autoAdvance`. */
+const autoStepMs = 5
 
 /**
  * A virtual-time scheduler for whole clusters. Work that is due at the same time runs in the order of scheduling.
@@ -23,6 +29,8 @@ export class VirtualScheduler implements SchedulerLike {
   #nowMs = 0
   #enqueued = 0
   #leader: Leader | undefined
+  /** How many calls of `advanceUntil` run. */
+  #advancing = 0
 
   /** Milliseconds since the scheduler was made. */
   now(): number {
@@ -48,10 +56,33 @@ export class VirtualScheduler implements SchedulerLike {
 
   /** Like `advanceBy`, but lets promises settle before each timer and after the last one. */
   async advanceByAsync(ms: number): Promise<void> {
+    await this.advanceUntil(() => false, ms)
+  }
+
+  /** Like `advanceByAsync`, but stops as soon as the condition holds. Returns whether it does. */
+  async advanceUntil(condition: () => boolean, withinMs: number): Promise<boolean> {
     this.#refuseWhileFollowing()
-    const endMs = this.#nowMs + ms
-    do await setImmediate()
-    while (this.#runNext(endMs))
+    const endMs = this.#nowMs + withinMs
+    this.#advancing += 1
+    try {
+      do {
+        await eventLoop.yield()
+        if (condition()) return true
+      } while (this.#runNext(endMs))
+      return false
+    } finally {
+      this.#advancing -= 1
+    }
+  }
+
+  /** Follows real time while nothing else advances this scheduler, until the result is unsubscribed. */
+  autoAdvance(): Subscription {
+    return defer(() => realDelay(autoStepMs))
+      .pipe(
+        repeat(),
+        filter(() => this.#advancing === 0 && this.#leader === undefined),
+      )
+      .subscribe(() => void this.advanceByAsync(autoStepMs))
   }
 
   /**

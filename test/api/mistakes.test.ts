@@ -143,7 +143,7 @@ describe('an invalid expiry', () => {
   })
 })
 
-describe('a value that does not fit the schema', () => {
+describe('a value that fails validation', () => {
   const schema = { load: t.number, role: t.union([t.literal('api'), t.literal('worker')], 'Role') }
 
   test.each<[string, string, unknown, string]>([

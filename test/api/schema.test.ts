@@ -69,14 +69,14 @@ const disagreeing = async () => {
   return { a, b }
 }
 
-describe("a peer's value that does not fit the schema", () => {
+describe("a peer's value that fails validation", () => {
   test('appears only as a diagnostic', async () => {
     const { a, b } = await disagreeing()
     const [updates, diagnostics, values] = [record(a.updates$), record(a.diagnostics$), record(a.values$('load'))]
     b.set('load', 'high')
     cluster.run(5000)
     const message =
-      'b publishes under "load" a value that does not fit the schema (it is not number): the value is hidden; use compatible schemas on all nodes'
+      'b publishes under "load" a value that fails validation (it is not number): the value is hidden; use compatible schemas on all nodes'
     expect(diagnostics).toMatchObject([{ kind: 'value-refused', message, peer: 'b', key: 'load' }])
     expect(updates).toEqual([])
     expect(a.value('b', 'load')).toBeUndefined()

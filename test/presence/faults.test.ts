@@ -208,11 +208,13 @@ describe('with graceMs', () => {
       cluster.advanceBy(1000)
       let [page, shown] = [emptyState, [] as string[]]
       const connect = (node: Gossip, from: Presence) =>
-        clusterFeed(node, { presence: { from, url: '/?topic=room', allow: () => true } }).subscribe((message) => {
-          page = applyMessage(page, message)
-          const ids = [...(page.presence.get('room')?.keys() ?? [])].join()
-          if (ids !== shown.at(-1)) shown = [...shown, ids]
-        })
+        clusterFeed(node, { presence: { from, url: '/?topic=room', allow: () => true, select: 'all' } }).subscribe(
+          (message) => {
+            page = applyMessage(page, message)
+            const ids = [...(page.presence.get('room')?.keys() ?? [])].join()
+            if (ids !== shown.at(-1)) shown = [...shown, ids]
+          },
+        )
       connect(cluster.gossip('c'), c)
       const told = announcements(a)
 

@@ -260,7 +260,7 @@ describe('the entries of a shared map', () => {
 
   it('reach a feed that began before the map was ready', async () => {
     cluster.join('a').set('first', 1)
-    const maps = { flags: { from: cluster.open('b') } }
+    const maps = { flags: { from: cluster.open('b'), keys: 'all' as const } }
     const messages: unknown[] = []
     clusterFeed(cluster.gossip('b'), { maps }).subscribe((message) => messages.push(message.maps?.[0]?.set))
     await cluster.advanceByAsync(1000)

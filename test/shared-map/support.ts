@@ -47,15 +47,6 @@ export class MapCluster extends SimulatedCluster {
     if (this.runUntil(condition, withinMs, 1) === undefined) throw new Error(`never true: ${String(condition)}`)
   }
 
-  /** Lets time pass until the promise has settled. */
-  async settle<T>(promise: PromiseLike<T>): Promise<T> {
-    let isSettled = false
-    const done = (): void => void (isSettled = true)
-    promise.then(done, done)
-    await this.runUntilAsync(() => isSettled, 60_000, 5)
-    return promise
-  }
-
   reported(kind: Diagnostic['kind']): MapCluster['diagnostics'] {
     return this.diagnostics.filter((diagnostic) => diagnostic.kind === kind)
   }

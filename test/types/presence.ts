@@ -19,7 +19,7 @@ export type Checks = [
   Expect<Equal<typeof untyped, Presence>>,
 ]
 
-// @ts-expect-error the metadata does not fit the schema
+// @ts-expect-error the metadata fails validation
 withZod.track('room', 'ada', { typing: 'yes' })
 // @ts-expect-error the same for an update
 withZod.track('room', 'ada', { typing: true }).update({})

@@ -31,7 +31,7 @@ flags.changes$.subscribe((change): string | undefined =>
   change.key === 'banner' && change.kind === 'set' ? change.value.trim() : undefined,
 )
 
-// @ts-expect-error the value does not fit the schema
+// @ts-expect-error the value fails validation
 flags.set('beta', 'yes')
 // @ts-expect-error the key is not in the schema
 flags.get('gamma')

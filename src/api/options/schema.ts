@@ -3,7 +3,7 @@ import type { Json } from '../../core/lib/json.js'
 
 /**
  * A validator of any library that implements Standard Schema (https://standardschema.dev), for example Zod, Valibot or ArkType. It
- * must answer synchronously, and what it returns must be JSON that it accepts itself.
+ * must answer synchronously. A writer passes its input, which must be JSON, and each reader gets its output.
  */
 export interface StandardSchema<T = unknown> {
   readonly '~standard': {
@@ -30,13 +30,19 @@ export const isCodec = (input: unknown): boolean =>
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- any codec will do: the value's type is inferred from it
 export type Schema = { readonly [key: string]: t.Type<any, any> | StandardSchema }
 
-type ValueOf<S> = S extends StandardSchema
-  ? NonNullable<S['~standard']['types']>['output']
-  : S extends t.Any
-    ? t.TypeOf<S>
+/** What one validator takes from a writer (`input`), or gives to a reader (`output`). An io-ts codec encodes what it has decoded. */
+export type TypeOf<E, Side extends 'input' | 'output'> = E extends StandardSchema
+  ? NonNullable<E['~standard']['types']>[Side]
+  : E extends t.Any
+    ? t.TypeOf<E>
     : never
 
-/** The values that a schema describes, by key. Without a schema: any JSON under any key. */
-export type ValuesOf<S extends Schema> = string extends keyof S
+type TypesOf<S extends Schema, Side extends 'input' | 'output'> = string extends keyof S
   ? { readonly [key: string]: Json }
-  : { readonly [K in keyof S]: ValueOf<S[K]> }
+  : { readonly [K in keyof S]: TypeOf<S[K], Side> }
+
+/** The values that readers get, by key. Without a schema: any JSON under any key. */
+export type ValuesOf<S extends Schema> = TypesOf<S, 'output'>
+
+/** The values that writers pass, by key. They differ from {@link ValuesOf} where the schema has a transform or a default. */
+export type InputsOf<S extends Schema> = TypesOf<S, 'input'>

@@ -6,7 +6,6 @@ import type { Channels } from '../../network/channels/channel.js'
 import { entriesOf, valueAt } from '../../shared-map/entry.js'
 import { idKey, spaceOf } from '../../shared-map/holders.js'
 import { readerService } from '../../shared-map/readers.js'
-import type { AnyGossip } from '../../shared-map/types.js'
 import { clusterCommand, type ClusterFlags, observe, type Source } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
 
@@ -49,7 +48,7 @@ const readMap$ = (gossip: Gossip, source: Source, name: string): Observable<Valu
     throw new Error('an observer accepts no channels')
   }
   const options = { service: readerService(name), maxFrameBytes: 2 ** 22, accept: refuse }
-  const channels = openChannels(gossip as AnyGossip as GossipInstance<AnyValues>, options)
+  const channels = openChannels(gossip as GossipInstance<AnyValues>, options)
   const failure = new Error(
     `no member has sent the shared map "${name}"; try again, or name a --seed whose map is ready`,
   )

@@ -74,7 +74,7 @@ const faultAt = (path: Path, fault: string): Error =>
   )
 
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
-const isPlain = (object: object): boolean => {
+export const isPlain = (object: object): boolean => {
   const prototype = Object.getPrototypeOf(object) as object | null
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }

@@ -85,7 +85,7 @@ export interface Diagnostic {
     | 'large-entry' // a peer has an entry above `maxEntryBytes`; it is kept and relayed
     | 'state-full' // the state of all peers exceeds `maxStateBytes`
     | 'write-pressure' // writes wait, because no peer takes them as fast
-    | 'value-refused' // a peer's value does not fit the schema
+    | 'value-refused' // a peer's value fails validation
     | 'relayed' // this node cannot connect to a live peer, so its messages take another way
     | 'messages-unavailable' // the messages of `grapevine-rx/messages` could not open
     | 'messages-delayed' // a live peer confirms no messages of `grapevine-rx/messages`

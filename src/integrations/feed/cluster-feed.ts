@@ -12,20 +12,17 @@ import {
   takeUntil,
 } from 'rxjs'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { ConfigError } from '../../lib/errors.js'
 import type { Gossip } from '../../api/types.js'
+import { checkFeed } from './checks.js'
 import { type MapFeedOptions, mapsPart } from './maps.js'
 import { membersPart, type Source } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
 import type { FeedPart } from './part.js'
 import { type PresenceFeedOptions, presencePart$ } from './presence.js'
 
-/**
- * What one browser may see. A feed contains only the parts that you name: `keys`, `maps` and `presence`. If you name none, it
- * contains all members with all their values, which suits a dashboard for operators.
- */
+/** What one browser may see. A feed contains only what you name here. A part that is missing or `undefined` sends nothing. */
 export interface ClusterFeedOptions<V extends object, M = unknown> {
-  /** Sends the members with their addresses and events, and their values under these keys, or under all. */
+  /** Sends the members with their addresses and events, and their values under these keys, or with `'all'` under all keys. */
   readonly keys?: readonly (keyof V & string)[] | 'all' | undefined
   /** Sends shared maps, under the names that the browser uses. */
   readonly maps?: Readonly<Record<string, MapFeedOptions>> | undefined
@@ -50,31 +47,28 @@ const collectMs = 100
  * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events. The subscriber
  * and the functions in the options run in the `AsyncLocalStorage` context of the subscription.
  *
- * @throws `ConfigError` if `presence` has no `allow`.
+ * @throws `ConfigError` for an unknown option, and for a filter that is missing, is async or has the wrong type;
+ *   `UnknownKeyError` for a key that is reserved or not in the schema.
  * @see docs/guides/browsers.md
  * @example
  * const feed$ = clusterFeed(gossip, {
  *   maps: { flags: { from: flags, keys: ['beta'] } },
- *   presence: { from: presence, url: request.url, allow: (room) => user.rooms.includes(room) },
+ *   presence: { from: presence, url: request.url, allow: (room) => user.rooms.includes(room), select: 'all' },
  * })
  */
 export function clusterFeed<V extends object, M = unknown>(
-  gossip: Gossip<V>,
-  options: ClusterFeedOptions<V, M> = {},
+  gossip: Gossip<V, object>,
+  options: ClusterFeedOptions<V, M>,
 ): Observable<ClusterFeedMessage> {
+  checkFeed(gossip, options)
   const { keys, maps, presence, endsAt = 'draining' } = options
-  if (presence !== undefined && typeof presence.allow !== 'function') {
-    throw new ConfigError('option "presence.allow" must be a function that says whether this browser may see a topic')
-  }
-  // `{ presence: mayChat ? ... : undefined }` names a part, too. It must not reveal the members.
-  const hasMembers = keys !== undefined || !('maps' in options || 'presence' in options)
   const { scheduler } = gossip.namespace('feed')
   const end$ = gossip.status$.pipe(filter(({ kind }) => kind === endsAt || kind === 'stopped'))
   return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence)))
     .pipe(
       switchMap((presencePart) => {
         const parts = [
-          hasMembers ? membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys) : undefined,
+          keys && membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys),
           maps && mapsPart(maps),
           presencePart,
         ]

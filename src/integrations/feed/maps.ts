@@ -14,12 +14,15 @@ export interface MapFeedOptions {
     readonly changes$: Observable<{ readonly key: string }>
   }
   /**
-   * The keys that this browser may see, as a list or as a test. It learns nothing about other keys.
-   *
-   * @defaultValue All keys.
+   * The keys that this browser may see: a list, `'all'`, or a synchronous test that returns `true` for them. It learns nothing about
+   * other keys.
    */
-  readonly keys?: readonly string[] | ((key: string) => boolean) | undefined
+  readonly keys: readonly string[] | 'all' | ((key: string) => boolean)
 }
+
+/** Only `true` from a test permits a key: JavaScript may return anything, such as a promise. */
+export const permits = (keys: MapFeedOptions['keys'], key: string): boolean =>
+  keys === 'all' || (typeof keys === 'function' ? (keys(key) as unknown) === true : keys.includes(key))
 
 /** The visible entries of some shared maps, under the names that the browser uses. */
 export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): FeedPart => {
@@ -50,14 +53,14 @@ interface VisibleMap {
 }
 
 /** With a list of keys, neither the snapshot nor a change of the map does any work for other keys. */
-const visibleMap = ({ from, keys = () => true }: MapFeedOptions): VisibleMap =>
-  typeof keys === 'function'
+const visibleMap = ({ from, keys }: MapFeedOptions): VisibleMap =>
+  typeof keys !== 'object'
     ? {
-        entries: () => [...from.entries()].filter(([key]) => keys(key)),
+        entries: () => [...from.entries()].filter(([key]) => permits(keys, key)),
         changes$: from.changes$.pipe(
           inContextOfSubscriber(),
           map(({ key }) => key),
-          filter((key) => keys(key)),
+          filter((key) => permits(keys, key)),
         ),
       }
     : {

@@ -1,3 +1,4 @@
+import { types } from 'node:util'
 import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, take, tap } from 'rxjs'
 import type { PresenceList } from '../../lib/presence-list.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
@@ -25,12 +26,10 @@ export interface PresenceFeedOptions<M> {
   /** Whether this browser may see a topic. Called once for each requested topic. If it throws or rejects, the feed errors. */
   readonly allow: (topic: string) => boolean | PromiseLike<boolean>
   /**
-   * The JSON that this browser sees of an entry's metadata. `undefined` hides the entry. The same arguments must always give the
-   * same result.
-   *
-   * @defaultValue The whole metadata.
+   * The JSON that this browser sees of an entry's metadata, or `'all'` for the whole metadata. `undefined` from the function hides the
+   * entry. It must be synchronous, and the same arguments must always give the same result.
    */
-  readonly select?: ((meta: M, entry: { readonly topic: string; readonly id: string }) => unknown) | undefined
+  readonly select: 'all' | ((meta: M, entry: { readonly topic: string; readonly id: string }) => unknown)
 }
 
 /** Bounds the work that one request causes, such as database queries in `allow`. */
@@ -55,10 +54,15 @@ export const presencePart$ = <M>(options: PresenceFeedOptions<M>): Observable<Fe
 }
 
 const presencePart = <M>(
-  { from, select = (meta) => meta }: PresenceFeedOptions<M>,
+  options: PresenceFeedOptions<M>,
   topics: readonly string[],
   refusedTopics: string[],
 ): FeedPart => {
+  const { from } = options
+  const select = (meta: M, entry: { topic: string; id: string }): unknown => {
+    const visible = options.select === 'all' ? meta : options.select(meta, entry)
+    return types.isPromise(visible) ? undefined : visible
+  }
   const get = (topic: string, id: string): readonly unknown[] | undefined => {
     const metas = from.list(topic).get(id) ?? []
     const visible = metas.map((meta) => select(meta, { topic, id })).filter((meta) => meta !== undefined)

@@ -60,11 +60,7 @@ export const shutdownTimes = { delayMs: upToAnHour, timeoutMs: upToAnHour, event
  * @see docs/guides/deploys.md
  * @example void shutDownOnSignal(gossip, server)
  */
-export const shutDownOnSignal = (
-  gossip: Pick<Gossip, 'drain' | 'delayLeave' | 'leave'>,
-  server: HttpServer,
-  options: ShutdownOptions = {},
-): Promise<void> => {
+export const shutDownOnSignal = (gossip: Gossip, server: HttpServer, options: ShutdownOptions = {}): Promise<void> => {
   checkNode('shutDownOnSignal', gossip)
   checkOptions('shutDownOnSignal', options, { ...shutdownTimes, signals: anything, close: aFunction })
   const { delayMs, timeoutMs = 6000, eventStreamsMs = 1000 } = options

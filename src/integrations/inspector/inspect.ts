@@ -3,7 +3,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
 import { Subject, Subscription } from 'rxjs'
-import { type Gossip, LifecycleError, type NodeStatus } from '../../index.js'
+import type { Gossip } from '../../index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
@@ -45,39 +45,37 @@ const connectionLimits = { maxInboundConnections: 256, maxUnprovenConnections: 6
  *
  * @throws `ConfigError` without a token on an address that other machines reach, for invalid `maps` or `jobs`, or if the registry has these
  *   metrics already; `BindError` if the port is in use; `LifecycleError` if the node has stopped.
- * @example const inspector = await inspect(gossip, { port: 9100, jobs, maps: { flags: { from: flags } } })
+ * @example const inspector = await inspect(gossip, { port: 9100, jobs, maps: { flags: { from: flags, keys: 'all' } } })
  */
-export async function inspect<V extends object>(gossip: Gossip<V>, options: InspectorOptions = {}): Promise<Inspector> {
+export async function inspect(gossip: Gossip, options: InspectorOptions = {}): Promise<Inspector> {
   checkNode('inspect', gossip)
   checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
   const { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs } = options
   checkAccess(host, token)
   checkShown({ maps, jobs })
-  refuseStopped(gossip.status)
-  const node = gossip as unknown as Gossip
   const closing = new Subject<void>()
   const limits = new InboundLimits(connectionLimits)
-  const history = new History(node, { maps, jobs })
+  const history = new History(gossip, { maps, jobs })
   const server = createServer((request, response) => {
     if (accessOf(request, token) !== 'none') limits.prove(request.socket)
     // Otherwise the timeout could end the connection of a health check during a later request.
     else response.setHeader('connection', 'close')
-    void answer({ gossip: node, registry, token, maps, history, closing$: closing }, request, response)
+    void answer({ gossip, registry, token, maps, history, closing$: closing }, request, response)
   }).on('connection', (socket) => limits.add(socket))
-  const { metrics, close: stopCounting } = nodeMetrics(node)
+  const { metrics, close: stopCounting } = nodeMetrics(gossip)
   const ended = new Subscription(stopCounting)
   ended.add(() => history.close())
   try {
     ended.add(register(metrics, registry))
     await listen(server, port, host)
-    refuseStopped(gossip.status)
+    checkNode('inspect', gossip) // it may have stopped meanwhile
   } catch (cause) {
     ended.unsubscribe()
     await closeServer(server)
     throw cause
   }
   server.on('error', ({ message }) => {
-    node.namespace('inspector').report({
+    gossip.namespace('inspector').report({
       kind: 'transport',
       message: `the inspector cannot accept a connection (${message}); check the limit of open files`,
     })
@@ -93,10 +91,6 @@ export async function inspect<V extends object>(gossip: Gossip<V>, options: Insp
   ended.add(gossip.status$.subscribe({ complete: () => void close() }))
   const { address, port: bound } = server.address() as AddressInfo
   return { url: `http://${formatAddress({ host: address, port: bound })}/`, close, [Symbol.asyncDispose]: close }
-}
-
-const refuseStopped = ({ kind }: NodeStatus): void => {
-  if (kind === 'stopped') throw new LifecycleError('the node has stopped: there is nothing to inspect')
 }
 
 const listen = async (server: Server, port: number, host: string): Promise<void> => {

@@ -4,6 +4,7 @@ import type { Expiry, MapFeedOptions } from '../../index.js'
 import type { Jobs } from '../../jobs/index.js'
 import { ConfigError } from '../../lib/errors.js'
 import { isLoopback } from '../../lib/hosts.js'
+import { checkMaps } from '../feed/checks.js'
 
 /** Where the inspector listens, who may use it, and what it shows. */
 export interface InspectorOptions {
@@ -22,11 +23,11 @@ export interface InspectorOptions {
    */
   readonly registry?: Registry | undefined
   /**
-   * The shared maps to show, by name, as for `clusterFeed`. Requests with the token may also change them. `keys` limits both to some
-   * keys of a map.
+   * The shared maps to show, by name, as for `clusterFeed`. Requests with the token may also change them. Both apply only to the
+   * `keys` of a map.
    *
    * @defaultValue None, because a map may hold secrets.
-   * @example { flags: { from: flags }, settings: { from: settings, keys: ['region'] } }
+   * @example { flags: { from: flags, keys: 'all' }, settings: { from: settings, keys: ['region'] } }
    */
   readonly maps?: Readonly<Record<string, InspectedMap>> | undefined
   /**
@@ -67,11 +68,8 @@ export const checkAccess = (host: string, token: string | undefined): void => {
 }
 
 /** Throws a `ConfigError` now for what would otherwise fail when somebody opens the dashboard, which may be during an incident. */
-export const checkShown = ({ maps = {}, jobs }: Pick<InspectorOptions, 'maps' | 'jobs'>): void => {
-  for (const [name, map] of Object.entries<Partial<MapFeedOptions> | undefined>(maps)) {
-    if (isObservable(map?.from?.changes$)) continue
-    throw new ConfigError(`option "maps.${name}" must be { from: map }, with a result of createSharedMap`)
-  }
+export const checkShown = ({ maps, jobs }: Pick<InspectorOptions, 'maps' | 'jobs'>): void => {
+  checkMaps(maps)
   if (jobs !== undefined && !isObservable(jobs.statuses$)) {
     throw new ConfigError('option "jobs" must be the result of createJobs')
   }

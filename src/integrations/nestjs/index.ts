@@ -10,6 +10,7 @@ export type {
   GossipFeatureOptions,
   GossipModuleAsyncOptions,
   GossipModuleOptions,
+  GossipTestingOptions,
   ModuleMessagesOptions,
   ShutdownOptions,
 } from './options.js'

@@ -53,6 +53,17 @@ export interface GossipFeatureOptions {
   readonly shutdown?: ShutdownOptions | undefined
 }
 
+/** The options of `GossipTestingModule`. */
+export interface GossipTestingOptions extends GossipFeatureOptions {
+  /**
+   * Whether virtual time follows real time until the module closes. With `false`, a run is reproducible, and the test must pass what it
+   * awaits to `cluster.settle`.
+   *
+   * @defaultValue `true`
+   */
+  readonly autoAdvance?: boolean | undefined
+}
+
 /** The options of `createGossip`, and those of the parts around the node. */
 export type GossipModuleOptions<S extends Schema = Schema> = GossipOptions<S> &
   GossipFeatureOptions & {

@@ -17,18 +17,21 @@ const tokenFor = (name: string): abstract new () => never => {
  *
  * @example constructor(private readonly gossip: GossipService<{ load: number }>) {}
  */
-export type GossipService<V extends object = AnyValues> = Gossip<V>
+export type GossipService<V extends object = AnyValues, W extends object = V> = Gossip<V, W>
 /** The injection token of the node. */
-export const GossipService: abstract new () => Gossip = tokenFor('GossipService')
+export const GossipService: abstract new () => GossipService = tokenFor('GossipService')
 
 /**
- * The messages of the node: the object that `createMessages` returns. The type argument is the schema in the option `messages`.
+ * The messages of the node: the object that `createMessages` returns. The type argument has the types of the topics, as for
+ * `createMessages`, or is the type of the schema in the option `messages`.
  *
- * @example constructor(private readonly messages: MessagesService) {}
+ * @example constructor(private readonly messages: MessagesService<{ chat: string }>) {}
  */
-export type MessagesService<S extends MessageSchema | undefined = undefined> = S extends MessageSchema
-  ? TypedMessages<TopicsOf<S>>
-  : Messages
+export type MessagesService<T extends object | undefined = undefined> = T extends undefined
+  ? Messages
+  : T extends MessageSchema
+    ? TypedMessages<TopicsOf<T>, TopicsOf<T, 'input'>>
+    : TypedMessages<T>
 /** The injection token of the messages. */
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 
@@ -37,7 +40,7 @@ export const MessagesService: abstract new () => Messages = tokenFor('MessagesSe
  *
  * @example constructor(private readonly presence: PresenceService<{ typing: boolean }>) {}
  */
-export type PresenceService<M = Json> = Presence<M>
+export type PresenceService<M = Json, W = M> = Presence<M, W>
 /** The injection token of the presence. */
 export const PresenceService: abstract new () => Presence = tokenFor('PresenceService')
 

@@ -1,11 +1,11 @@
 import { Injectable, Logger } from '@nestjs/common'
-import { concat, defer, EMPTY, filter, map, merge, type Observable, type Subscription } from 'rxjs'
+import { concat, defer, EMPTY, filter, map, merge, type Observable, Subscription } from 'rxjs'
 import { filterMap } from '../../core/lib/operators.js'
-import type { AnyValues, Gossip, MembershipEvent, Update, Work } from '../../index.js'
+import type { Gossip, MembershipEvent, UnknownValues, Update, Work } from '../../index.js'
 
 /** An event of `updates$` or `membership$`. */
 export type ClusterEvent =
-  | { readonly update: Update<AnyValues>; readonly membership?: undefined }
+  | { readonly update: Update<UnknownValues>; readonly membership?: undefined }
   | { readonly update?: undefined; readonly membership: MembershipEvent }
 
 const logger = new Logger('Gossip')
@@ -39,6 +39,8 @@ export class Startup {
 
   /** Resolves when the application has started. */
   readonly #ended = new Promise<void>((resolve) => (this.#resolve = resolve))
+  /** Ends when the application has closed. */
+  readonly closed = new Subscription()
   /** Updates and membership events in their common order, beginning with the earlier ones. */
   readonly events$ = defer(() => concat([...this.#earlier.values()], this.#live$))
 

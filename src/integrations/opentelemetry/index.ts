@@ -16,8 +16,8 @@ export { withTracing } from './tracing.js'
  *
  * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
  */
-export function observe<V extends object>(gossip: Gossip<V>, meter: Meter): () => void {
-  const { metrics, close } = nodeMetrics(gossip as unknown as Gossip)
+export function observe(gossip: Gossip, meter: Meter): () => void {
+  const { metrics, close } = nodeMetrics(gossip)
   const instruments = new Map(metrics.map((metric) => [instrumentOf(metric, meter), metric]))
   let hasEnded = false
   const report: BatchObservableCallback = (result) => {

@@ -53,7 +53,7 @@ export interface AdapterFactory extends AsyncDisposable {
  * const io = new Server(httpServer, { adapter: createAdapter(gossip), connectionStateRecovery: {} })
  * await gossip.start()
  */
-export const createAdapter = <V extends object>(gossip: Gossip<V>, options: AdapterOptions = {}): AdapterFactory => {
+export const createAdapter = (gossip: Gossip, options: AdapterOptions = {}): AdapterFactory => {
   checkNode('createAdapter', gossip)
   checkOptions('createAdapter', options, {
     name: textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/),

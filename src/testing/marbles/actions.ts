@@ -1,7 +1,7 @@
 import type { Schema } from '../../api/options/schema.js'
 import type { LinkRule } from '../link.js'
 import type { SimulatedCluster } from '../simulated-cluster.js'
-import type { NodeOptions, ValuesFor } from '../simulated-cluster-options.js'
+import type { InputsFor, NodeOptions, ValuesFor } from '../simulated-cluster-options.js'
 
 /** An event on the timeline of a cluster. */
 export type Action<S extends object = Schema> = (cluster: SimulatedCluster<S>) => void
@@ -28,10 +28,10 @@ export interface Actions<S extends object = Schema> {
   readonly pause: (node: string) => Action<S>
   readonly resume: (node: string) => Action<S>
   /** A node publishes a value, for a while if `forMs` is given. */
-  readonly set: <K extends keyof ValuesFor<S> & string>(
+  readonly set: <K extends keyof InputsFor<S> & string>(
     node: string,
     key: K,
-    value: ValuesFor<S>[K],
+    value: InputsFor<S>[K],
     forMs?: number,
   ) => Action<S>
   /** A node withdraws a value. */

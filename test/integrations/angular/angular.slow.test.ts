@@ -113,7 +113,7 @@ it.each([
       return clusterFeed(ada, {
         keys: ['load'],
         maps: { flags: { from: flags, keys: ['beta'] } },
-        presence: { from: presence, url, allow: (topic) => Promise.resolve(topic !== 'staff') },
+        presence: { from: presence, url, allow: (topic) => Promise.resolve(topic !== 'staff'), select: 'all' },
       })
     }
 
@@ -200,7 +200,7 @@ it('a page keeps a user in the list while both move to a server that has just st
   let current = await startServer(survivor.seed)
   for (const user of ['ada', 'bob']) current.presence.track('lobby', user, {})
   const server = await serve({ html: '<body><script src=/page.js></script>', script: script!.text }, (url) =>
-    clusterFeed(current.gossip, { presence: { from: current.presence, url, allow: () => true } }),
+    clusterFeed(current.gossip, { presence: { from: current.presence, url, allow: () => true, select: 'all' } }),
   )
   const page = await browser.newPage()
   await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)

@@ -15,7 +15,7 @@ test('a feed gives a browser the state of its server after any writes, expiries,
     const cluster = new SimulatedCluster({ options: { tuning: { failedGraceMs: 5000 } } })
     const [a] = cluster.startMany(['a', 'b'])
     let state = emptyState
-    clusterFeed(a).subscribe((message) => {
+    clusterFeed(a, { keys: 'all' }).subscribe((message) => {
       state = applyMessage(state, JSON.parse(JSON.stringify(message)) as ClusterFeedMessage)
     })
     for (const [i, [kind, name, key, waitMs]] of steps.entries()) {

@@ -24,7 +24,7 @@ const twoNodes = () => {
 }
 
 /** The messages of a feed, as a browser gets them. */
-const follow = <V extends object, M>(gossip: Gossip<V>, options?: ClusterFeedOptions<V, M>) => {
+const follow = <V extends object, M>(gossip: Gossip<V>, options: ClusterFeedOptions<V, M> = { keys: 'all' }) => {
   const messages: ClusterFeedMessage[] = []
   const subscription = clusterFeed(gossip, options).subscribe((message) => {
     messages.push(JSON.parse(JSON.stringify(message)) as ClusterFeedMessage)
@@ -66,23 +66,26 @@ describe('the feed of members', () => {
     expect(messages.at(-1)).toMatchObject({ members: [{ status: 'left' }], events: [{ kind: 'left', peer: 'b:7000' }] })
   })
 
-  it.each([{}, { keys: ['load'] }])('with %j, sends and decodes one value for one change among 300', (options) => {
-    const validate = jest.fn((value: unknown) => ({ value }))
-    const counting = { '~standard': { version: 1 as const, vendor: 'test', validate } }
-    const keys = Array.from({ length: 300 }, (_, i) => `user-${i}`)
-    const schema = Object.fromEntries([...keys, 'load'].map((key) => [key, counting]))
-    const cluster = new SimulatedCluster({ options: { schema } })
-    const [a, b] = cluster.startMany(['a', 'b'])
-    for (const key of keys) a.set(key, 'x')
-    cluster.runUntil(() => b.stats.keys >= 300, 20_000)
-    const { messages } = follow(b, options)
-    for (const key of keys) b.values$(key).subscribe()
-    validate.mockClear()
-    a.set('load', 1)
-    cluster.advanceBy(2000)
-    expect(messages.slice(1)).toEqual([{ kind: 'changes', values: [changed('a:7000', { load: 1 })] }])
-    expect(validate).toHaveBeenCalledTimes(3) // the write, the update, and the feed
-  })
+  it.each([{ keys: 'all' as const }, { keys: ['load'] }])(
+    'with %j, sends and decodes one value for one change among 300',
+    (options) => {
+      const validate = jest.fn((value: unknown) => ({ value }))
+      const counting = { '~standard': { version: 1 as const, vendor: 'test', validate } }
+      const keys = Array.from({ length: 300 }, (_, i) => `user-${i}`)
+      const schema = Object.fromEntries([...keys, 'load'].map((key) => [key, counting]))
+      const cluster = new SimulatedCluster({ options: { schema } })
+      const [a, b] = cluster.startMany(['a', 'b'])
+      for (const key of keys) a.set(key, 'x')
+      cluster.runUntil(() => b.stats.keys >= 300, 20_000)
+      const { messages } = follow(b, options)
+      for (const key of keys) b.values$(key).subscribe()
+      validate.mockClear()
+      a.set('load', 1)
+      cluster.advanceBy(2000)
+      expect(messages.slice(1)).toEqual([{ kind: 'changes', values: [changed('a:7000', { load: 1 })] }])
+      expect(validate).toHaveBeenCalledTimes(3) // the write, the update, and the feed
+    },
+  )
 
   it('contains the JSON of each value that fits the schema, not the decoded value', () => {
     const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
@@ -158,7 +161,7 @@ describe('the feed of presence', () => {
     const [from, remote] = [createPresence<Meta>(a), createPresence<Meta>(b)]
     cluster.advanceBy(100) // until the lists are complete
     const options = (others: Partial<PresenceFeedOptions<Meta>>) => ({
-      presence: { from, url: '/feed?topic=lobby', allow: () => true, ...others },
+      presence: { from, url: '/feed?topic=lobby', allow: () => true, select: 'all' as const, ...others },
     })
     return { cluster, a, from, remote, options }
   }

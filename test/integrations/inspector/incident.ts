@@ -47,7 +47,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   own.flags.set('max-basket-items', 50)
   other.flags.set('banner', { text: 'Free shipping', regions: ['eu'] })
   own.secrets.set('payment-key', 'sk-live-1234')
-  const inspector = await inspect(gossip, { jobs: own.jobs, maps: { flags: { from: own.flags } } })
+  const inspector = await inspect(gossip, { jobs: own.jobs, maps: { flags: { from: own.flags, keys: 'all' } } })
 
   cluster.advanceBy(phaseMs)
   cluster.pause(hung)

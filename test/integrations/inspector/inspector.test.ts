@@ -222,7 +222,7 @@ describe('inspect refuses', () => {
   it('a shared map without "from", and jobs that are none', async () => {
     const gossip = create('ada')
     const flags = createSharedMap(gossip, 'flags')
-    await expect(inspect(gossip, { maps: { flags: flags as never } })).rejects.toThrow('must be { from: map }')
+    await expect(inspect(gossip, { maps: { flags: flags as never } })).rejects.toThrow('must be { from: map, keys }')
     await expect(inspect(gossip, { jobs: true as never })).rejects.toThrow('must be the result of createJobs')
   })
 

@@ -46,7 +46,12 @@ const play = async (build: (cluster: SimulatedCluster) => TestingModuleBuilder):
   printHealth()
 }
 
-await play((cluster) => Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)], providers }))
+await play((cluster) =>
+  Test.createTestingModule({
+    imports: [GossipTestingModule.forRoot(cluster, 'app', { autoAdvance: false })],
+    providers,
+  }),
+)
 await play((cluster) =>
   Test.createTestingModule({ imports: [GossipModule.forRoot({ cluster: 'real' })], providers })
     .overrideProvider(GossipService)

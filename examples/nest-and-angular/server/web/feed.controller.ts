@@ -19,8 +19,8 @@ export class FeedController {
   @Sse('feed')
   feed(@User() _user: string, @Req() { url }: { url: string }) {
     return clusterFeed(this.gossip, {
-      maps: { flags: { from: this.flags }, statistics: { from: this.statistics } },
-      presence: { from: this.presence, url, allow: (room) => rooms.includes(room) },
+      maps: { flags: { from: this.flags, keys: 'all' }, statistics: { from: this.statistics, keys: 'all' } },
+      presence: { from: this.presence, url, allow: (room) => rooms.includes(room), select: 'all' },
     }).pipe(map((data) => ({ data })))
   }
 }

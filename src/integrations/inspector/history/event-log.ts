@@ -55,7 +55,7 @@ type Harmless =
  * messages, or errors of the application. The log keeps a sentence of its own in their place.
  */
 const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
-  'value-refused': ({ peer = 'a peer' }) => `${peer} publishes a value that does not fit the schema of this node`,
+  'value-refused': ({ peer = 'a peer' }) => `${peer} publishes a value that fails validation on this node`,
   'unknown-key': ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
   'clock-ahead': ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
   'map-file': () => 'this node cannot read or write the file of a shared map',

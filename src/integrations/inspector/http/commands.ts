@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http'
 import { type Expiry, GossipError, UnknownKeyError, ValueError } from '../../../index.js'
 import { show } from '../../../lib/show.js'
+import { permits } from '../../feed/maps.js'
 import type { InspectedMap, InspectorOptions } from '../options.js'
 
 /** A request that the client has to change or to repeat. */
@@ -38,8 +39,8 @@ export const writableMap = (maps: InspectorOptions['maps'] = {}, name: string, k
     const known = Object.keys(maps).map(show).join(', ') || 'none'
     throw new RequestError(404, `the option "maps" of the inspector has no map ${show(name)}; it has ${known}`)
   }
-  const { from, keys = () => true } = map
-  if (!(typeof keys === 'function' ? keys(key) : keys.includes(key))) {
+  const { from, keys } = map
+  if (!permits(keys, key)) {
     throw new RequestError(403, `the option "maps.${name}.keys" of the inspector excludes ${show(key)}`)
   }
   // The write would lose against an entry with a later time that this node has not received yet.

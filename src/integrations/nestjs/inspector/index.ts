@@ -56,7 +56,7 @@ export class InspectorModule {
     useFactory,
     maps = [],
   }: InspectorModuleAsyncOptions): DynamicModule {
-    const shown = maps.map((map) => (typeof map === 'string' ? { name: map } : map))
+    const shown = maps.map((map) => (typeof map === 'string' ? { name: map, keys: 'all' as const } : map))
     const inspector: FactoryProvider = {
       provide: inspectorToken,
       inject: [optionsToken, GossipService, JobsService, ...shown.map(({ name }) => sharedMapToken(name))],

@@ -5,6 +5,7 @@ import { NestFactory } from '@nestjs/core'
 import { type ClientProxy, ClientProxyFactory, type MicroserviceOptions, Transport } from '@nestjs/microservices'
 import type { AddressInfo, Server } from 'node:net'
 import type { NatsConnection } from '@nats-io/transport-node'
+import type { Gossip } from 'grapevine-rx'
 import { GossipService } from 'grapevine-rx/nestjs'
 import { GossipClient, gossipTransport } from 'grapevine-rx/nestjs/microservices'
 import { behaviours, type Service, type Setup, type TransportName } from './behaviours.js'
@@ -62,8 +63,8 @@ const networks: Record<TransportName, () => Network | Promise<Network>> = {
       reach: (service) => {
         // Nest starts the transport after the last hook, so the node may be ready before it has published its handlers.
         const own = service.get(GossipService)
-        const keyCount = (node: GossipService): number => node.namespace('messages:nestjs').entries(own.name).size
-        const knows = (node: GossipService): boolean =>
+        const keyCount = (node: Gossip): number => node.namespace('messages:nestjs').entries(own.name).size
+        const knows = (node: Gossip): boolean =>
           node.peers.get(own.name)?.isReady === true && keyCount(node) === keyCount(own)
         return until(() => knowing.every(knows))
       },
