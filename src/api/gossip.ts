@@ -29,7 +29,7 @@ import { highestScoring, rankedByScore } from '../lib/rendezvous.js'
 import { NodeChannels } from './channels.js'
 import { Lifecycle } from './lifecycle.js'
 import type { DelayLeaveOptions, Work } from './lifecycle-types.js'
-import { createNamespace, isReserved, unreserved } from './namespace.js'
+import { isReserved, prefixOf, unreserved } from './namespace.js'
 import { sinkInto } from './own-values.js'
 import { Candidates, checkedRole } from './ownership.js'
 import { memberFilter, PeerViews, sameValues, valuesOf } from './peer-views.js'
@@ -122,31 +122,34 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   entries(peer: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]> {
-    return valuesOf(this.#views.entries(peer))
+    return valuesOf(this.#views.entries(peer)) as Map<keyof V & string, V[keyof V & string]>
   }
 
   namespace(name: string): Namespace {
     const gossip = this as unknown as GossipInstance<AnyValues> // `V` does not apply to reserved keys
-    return createNamespace(name, {
-      values: {
-        set: (key, value, expiry) => gossip.#set(key, value, expiry),
-        delete: (key) => gossip.#delete(key),
-        get: (key) => gossip.own.get(key),
-        value: (member, key) => gossip.#value(member, key),
-        values$: (key, options) => gossip.#values$(key, options),
-      },
-      updates$: gossip.streams.events$('updates'),
-      entries: (member, isWanted) => valuesOf(gossip.#views.entries(member, isWanted)),
-      keys: (member, prefix) => this.#views.keys(member, prefix),
+    const prefix = prefixOf(name)
+    const { scheduler, clock, random } = this.environment
+    return {
+      set: (key, value, expiry) => gossip.#set(prefix + key, value, expiry),
+      delete: (key) => gossip.#delete(prefix + key),
+      get: (key) => gossip.own.get(prefix + key),
+      value: (member, key) => gossip.#value(member, prefix + key),
+      values$: (key, options) => gossip.#values$(prefix + key, options),
+      entries: (member) => valuesOf(this.#views.entries(member, prefix)) as Map<string, Json>,
+      keys: (member) => this.#views.keys(member, prefix),
+      updates$: gossip.streams.events$('updates').pipe(
+        filter(({ key }) => key.startsWith(prefix)),
+        map((update) => ({ ...update, key: update.key.slice(prefix.length) })),
+      ),
       isCurrent$: (peer) => this.#isCurrent$(peer),
       membership$: this.streams.events$('membership'),
       membersKnown$: this.membersKnown$,
       exchange$: (peer) => this.#exchange$(peer),
       report: this.driver.report,
-      scheduler: this.environment.scheduler,
-      clock: this.environment.clock,
-      random: this.environment.random,
-    })
+      scheduler,
+      clock,
+      random,
+    }
   }
 
   get peers(): ReadonlyMap<PeerName, Peer> {

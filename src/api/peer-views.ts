@@ -55,19 +55,16 @@ export class PeerViews<V extends object> {
     return state === undefined ? undefined : this.#valueIn(state, key)
   }
 
-  /** The values of a member; by default those of the application. */
-  entries(
-    member: PeerName,
-    isWanted = (key: string) => !isReserved(key),
-  ): ReadonlyMap<keyof V & string, Decoded<V[keyof V & string]>> {
+  /** The values of a member under a prefix, without it. The keys of the application have none. */
+  entries(member: PeerName, prefix = ''): ReadonlyMap<string, Decoded<unknown>> {
     const { monotonicMs } = this.clock()
-    const values = new Map<keyof V & string, Decoded<V[keyof V & string]>>()
+    const values = new Map<string, Decoded<unknown>>()
     const entries = this.#stateOf(member)?.entries
     for (const { key } of entries ?? []) {
       const json = entries?.live(key, monotonicMs)?.value
-      if (json === undefined || !isWanted(key)) continue
+      if (json === undefined || (prefix === '' ? isReserved(key) : !key.startsWith(prefix))) continue
       const read = this.values.read(member, key, json)
-      if ('value' in read) values.set(key as keyof V & string, { value: read.value as V[keyof V & string], json })
+      if ('value' in read) values.set(key.slice(prefix.length), { value: read.value, json })
     }
     return values
   }
@@ -125,14 +122,8 @@ export const memberFilter = (options: ValuesOptions = {}): ((member: PeerState) 
 const byName = ([one]: [PeerName, unknown], [other]: [PeerName, unknown]): number => (one < other ? -1 : 1)
 
 /** Compares two results of `byPeer` by their JSON, because decoded values may have any type. */
-export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyMap<PeerName, Decoded<T>>): boolean => {
-  if (a.size !== b.size) return false
-  for (const [peer, { json }] of a) {
-    const other = b.get(peer)
-    if (other === undefined || !jsonEqual(json, other.json)) return false
-  }
-  return true
-}
+export const sameValues = <T>(a: ReadonlyMap<PeerName, Decoded<T>>, b: ReadonlyMap<PeerName, Decoded<T>>): boolean =>
+  a.size === b.size && [...a].every(([peer, { json }]) => b.has(peer) && jsonEqual(json, b.get(peer)?.json ?? null))
 
 /** Drops the JSON. */
 export const valuesOf = <K, T>(decoded: ReadonlyMap<K, Decoded<T>>): ReadonlyMap<K, T> =>

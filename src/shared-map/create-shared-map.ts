@@ -113,7 +113,7 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
         peers === undefined ? silent.length === 0 && replica.isCurrent : confirmed >= peers,
       ),
     )
-    const saved$ = defer(() => replica.save()).pipe(
+    const saved$ = defer(async () => file?.save()).pipe(
       catchError((cause: unknown) => fail(`cannot save ${options.file}: ${messageOf(cause)}`, cause)),
     )
     const timedOut = (): never => {

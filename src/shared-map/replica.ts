@@ -177,10 +177,6 @@ export class Replica {
     )
   }
 
-  async save(): Promise<void> {
-    await this.file?.save()
-  }
-
   /** Hands the entries over as `leave` does, and closes. */
   close(): Promise<void> {
     const handOver$ = this.#handOver$().pipe(

@@ -7,8 +7,6 @@ import { Positions, senderOf } from './positions.js'
 import { type Absence, Roster } from './roster.js'
 import { asJson } from './values.js'
 
-export type Node = Pick<Gossip, 'name' | 'namespace' | 'peers' | 'delayLeave'>
-
 /** What two servers tell each other in a sync. The digest stands for the live servers. */
 type Report = readonly [lastId: string, isLeaving: boolean, digest: number]
 /** It lists the live servers only if the caller knows others. */
@@ -40,7 +38,7 @@ export class Servers {
   #isConnected = false
 
   constructor(
-    readonly gossip: Node,
+    readonly gossip: Gossip,
     readonly messages: Messages,
   ) {
     this.keys = gossip.namespace('socket.io')
