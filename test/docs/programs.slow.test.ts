@@ -36,14 +36,14 @@ const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEn
   return {
     pid: child.pid,
     output: () => output$.value,
-    prints: (text: string) =>
+    prints: (text: string | RegExp) =>
       firstValueFrom(
         output$.pipe(
-          filter((output) => output.includes(text)),
+          filter((output) => (typeof text === 'string' ? output.includes(text) : text.test(output))),
           timeout(90_000),
         ),
       ).catch(() => {
-        throw new Error(`the program has not printed "${text}", but:\n${output$.value}`)
+        throw new Error(`the program has not printed "${String(text)}", but:\n${output$.value}`)
       }),
     /** Resolves with the exit code and the signal that ended the process. */
     end(signal: NodeJS.Signals) {
@@ -53,13 +53,19 @@ const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEn
   }
 }
 
-test('two processes of the README see each other and their values, and one reports the end of the other', async () => {
+test('two processes of the README see each other and their values, its command lists them, and one reports the end of the other', async () => {
   const port = await reservePorts()
-  const code = blockWith('README.md', 'failures$.subscribe').replaceAll('9000-9009', `${port}-${port + 9}`)
+  const ports = `${port}-${port + 9}`
+  const code = blockWith('README.md', 'failures$.subscribe').replaceAll('9000-9009', ports)
   const [first, second] = [start(code), start(code)]
   await first.prints(`set pid to ${second.pid}`)
   await second.prints(`set pid to ${first.pid}`)
   await first.prints(': alive')
+  await first.prints(new RegExp(`running: (${first.pid}, ${second.pid}|${second.pid}, ${first.pid})\n`))
+  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000-9009', ports).split(' ')
+  const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
+  const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
+  for (const { pid } of [first, second]) expect(stdout).toContain(`${pid}`)
   await second.end('SIGINT')
   await first.prints(' has failed')
 })
@@ -79,6 +85,23 @@ test('the first cluster prints joined and values, left after Ctrl-C, restarted, 
   expect(ada.output()).not.toContain('bob failed')
   await again.end('SIGKILL')
   await ada.prints('bob failed')
+})
+
+test('the client of the services guide balances over the workers, loses no request when one leaves, and drops one that crashes', async () => {
+  const port = await reservePorts()
+  const codeWith = (text: string) =>
+    blockWith('docs/guides/services.md', text).replaceAll('9000-9009', `${port}-${port + 3}`)
+  const startWorker = (httpPort: number) => start(codeWith('// worker.mjs'), [`${httpPort}`])
+  const [first, second] = [startWorker(port + 4), startWorker(port + 5)]
+  const client = start(codeWith('// client.mjs') + codeWith('all workers together'))
+  const served = (httpPort: number) => `served on port ${httpPort}\n`
+  await client.prints(served(port + 4) + served(port + 5))
+  await client.prints(/all workers together: [1-9]/)
+  expect(await first.end('SIGINT')).toEqual([0, null])
+  await client.prints(new RegExp(`(${served(port + 5)}(all workers.*\n)*){3}$`))
+  expect(client.output()).not.toContain('did not answer')
+  await second.end('SIGKILL')
+  await client.prints(/no worker is ready\n$/)
 })
 
 test('the server of the Docker guide becomes ready, names no member in its metrics, and loses no request at SIGTERM', async () => {

@@ -35,3 +35,17 @@ test.each([
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
   expect(() => void runInNewContext(code, { ...rxjs, ...testing, ...protocol, TestScheduler, expect })).not.toThrow()
 })
+
+test('the sum in docs/guides/services.md adds the values of all nodes, and drops that of a failed node', () => {
+  const cluster = new testing.SimulatedCluster()
+  const nodes = cluster.startMany(['a', 'b', 'c'])
+  nodes.forEach((node, index) => node.set('requestsPerSecond', 10 ** index))
+  const log = jest.fn()
+  const code = blockWith('docs/guides/services.md', 'all workers together')
+  runInNewContext(code, { ...rxjs, gossip: nodes[0], console: { log } })
+  cluster.advanceBy(5000)
+  expect(log).toHaveBeenLastCalledWith('all workers together: 111 requests per second')
+  cluster.crash('b')
+  cluster.advanceBy(5000)
+  expect(log).toHaveBeenLastCalledWith('all workers together: 101 requests per second')
+})
