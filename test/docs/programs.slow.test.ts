@@ -145,7 +145,7 @@ test('the server of the Docker guide becomes ready, names no member in its metri
 test('the server of the PM2 recipe loses no request in a reload, and its old processes leave', async () => {
   const port = await reservePorts()
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-pm2-'))
-  const code = blockWith('docs/guides/messages.md', '// app.mjs')
+  const code = blockWith('docs/guides/networks.md', '// app.mjs')
     .replaceAll('9000-9015', `${port + 1}-${port + 6}`)
     .replace('3000', `${port}`)
     .replace('${gossip.name}', '${process.pid}')
@@ -159,7 +159,7 @@ test('the server of the PM2 recipe loses no request in a reload, and its old pro
     [...peers.values()].filter(({ isReady }) => isReady).length === 2
   try {
     await peer.start()
-    const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/messages.md')) ?? []
+    const [, flags = ''] = /`pm2 start app.mjs -i 8 (.*?)`/.exec(read('docs/guides/networks.md')) ?? []
     await pm2('start', join(folder, 'app.mjs'), '-i', '2', ...flags.split(' '), `--node-args=${sourceFlags.join(' ')}`)
     await firstValueFrom(peer.peers$.pipe(filter(areReady)))
     const load = startLoad(port)

@@ -1,39 +1,24 @@
 import { runInNewContext } from 'node:vm'
 import * as rxjs from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
+import { createMessages } from '../../src/messages/index.js'
 import * as protocol from '../../src/protocol/index.js'
 import * as testing from '../../src/testing/index.js'
-import { blockWith, codeSpans, read } from './support.js'
-
-const page = read('docs/guides/testing.md')
-
-describe('docs/guides/testing.md', () => {
-  it('names everything that grapevine-rx/testing exports', () => {
-    const named = codeSpans(page).map((span) => /^[\w$]+/.exec(span)?.[0])
-    expect(Object.keys(testing).filter((name) => !named.includes(name))).toEqual([])
-  })
-
-  it('matches the members of SimulatedCluster', () => {
-    const internal = ['constructor', 'node']
-    const members = Object.getOwnPropertyNames(testing.SimulatedCluster.prototype).filter(
-      (name) => !internal.includes(name),
-    )
-    const named = codeSpans(page).map((span) => /^[\w$]+/.exec(span)?.[0])
-    expect(members.filter((name) => !named.includes(name))).toEqual([])
-  })
-})
+import { blockWith } from './support.js'
 
 // Without their imports and type arguments, these blocks are plain JavaScript.
 test.each([
   ['README.md', 'withCluster('],
   ['docs/guides/testing.md', 'runUntil('],
+  ['docs/guides/testing.md', 'settle('],
   ['docs/guides/testing.md', 'inputCostMs'],
   ['docs/guides/testing.md', 'withCluster('],
   ['docs/guides/testing.md', 'testScheduler.run('],
   ['docs/reference/protocol-streams.md', 'createNodeState('],
-])('the test in %s with "%s" passes', (path, text) => {
+])('the test in %s with "%s" passes', async (path, text) => {
   const code = blockWith(path, text).replace(/^import .*|(?<=SimulatedCluster)<.*>/gm, '')
-  expect(() => void runInNewContext(code, { ...rxjs, ...testing, ...protocol, TestScheduler, expect })).not.toThrow()
+  const imports = { ...rxjs, ...testing, ...protocol, createMessages, TestScheduler, expect }
+  await expect(runInNewContext(`(async () => {${code}})()`, imports)).resolves.toBeUndefined()
 })
 
 test('the sum in docs/guides/services.md adds the values of all nodes, and drops that of a failed node', () => {

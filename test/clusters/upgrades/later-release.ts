@@ -14,7 +14,7 @@ interface Parsed {
 const current = jsonCodec()
 
 /**
- * The codec of one connection of an imagined later release that follows docs/guides/upgrades.md. It makes each kind of change that the page allows:
+ * The codec of one connection of an imagined later release that follows docs/internals/protocol.md. It makes each kind of change that the page allows:
  *
  * - All its messages have a new property.
  * - Every third rumor has the new type `hint`.

@@ -1,7 +1,7 @@
 /** The lowest and the highest protocol version that a node speaks. It speaks all versions between them, too. */
 export type VersionRange = readonly [min: number, max: number]
 
-/** The versions that this release speaks, for gossip and for messages. Read docs/guides/upgrades.md before you change them. */
+/** The versions that this release speaks, for gossip and for messages. Read docs/internals/protocol.md before you change them. */
 export const protocolVersions: VersionRange = [1, 1]
 
 /**
