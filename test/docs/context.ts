@@ -28,7 +28,7 @@ export declare function show(peer: string, value: unknown): void
 export declare const AuthGuard: Type<CanActivate>
 export interface AuthenticatedRequest {
   readonly url: string
-  readonly user: { readonly rooms: readonly string[] }
+  readonly user: { readonly id: string; readonly rooms: readonly string[] }
 }
 export declare const App: Type
 export declare const Session: Type<{ token(): string }>
