@@ -1,7 +1,7 @@
 // Runs the whole programs of the pages as a reader would, each in a process of its own. Only their ports are replaced.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -22,6 +22,7 @@ const start = (code: string, args: readonly string[] = [], env: NodeJS.ProcessEn
   const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-docs-'))
   const file = join(folder, 'program.mts') // tsx resolves `grapevine-rx` to the sources only in TypeScript files
   writeFileSync(file, code)
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
   const child = spawn(process.execPath, [...sourceFlags, file, ...args], {
     cwd: root,
     env: { ...process.env, ...env },
