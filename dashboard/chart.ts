@@ -1,6 +1,7 @@
 import { Component, computed, inject, input } from '@angular/core'
 import type { Sample } from '../src/integrations/inspector/history/series.js'
-import { formatCount, formatMinute, formatSecond } from './format.js'
+import { formatCount } from '../src/lib/words.js'
+import { formatMinute, formatSecond } from './format.js'
 import { View } from './view.js'
 
 /** One figure over time. */

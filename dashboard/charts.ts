@@ -1,7 +1,7 @@
 import { Component, computed, inject } from '@angular/core'
-import { type ByPeer, highest, peersPerSample } from '../src/integrations/inspector/history/series.js'
+import { type ByPeer, type Counts, highest, peersPerSample } from '../src/integrations/inspector/history/series.js'
+import { formatDuration } from '../src/lib/words.js'
 import { Chart, type ChartOptions, type Line } from './chart.js'
-import { formatDuration } from './format.js'
 import { History } from './history.js'
 import { Nodes, notableLagMs } from './nodes.js'
 import { View } from './view.js'
@@ -9,12 +9,16 @@ import { View } from './view.js'
 /** The style sheet has this many colors for peers. */
 const maxNamedPeers = 4
 
+/** The number of requests that have failed. */
+export const errorsOf = (requests: Counts): number =>
+  Object.entries(requests).reduce((sum, [result, count]) => sum + (result === 'OK' ? 0 : count), 0)
+
 const members: ChartOptions = {
   title: 'Members',
   summary: 'now',
   minTop: 1,
   isZoomed: true,
-  lines: [{ label: 'alive', color: 'healthy', read: ({ alive }) => alive }],
+  lines: [{ label: 'alive', color: 'ready', read: ({ alive }) => alive }],
 }
 
 const ofThisNode: readonly ChartOptions[] = [
@@ -26,6 +30,26 @@ const ofThisNode: readonly ChartOptions[] = [
       { label: 'sent', color: 'color-0', read: ({ sent, durationMs }) => (1000 * sent) / durationMs },
       { label: 'received', color: 'color-2', read: ({ received, durationMs }) => (1000 * received) / durationMs },
     ],
+  },
+  {
+    title: 'Requests per second',
+    summary: 'now',
+    minTop: 10,
+    lines: [
+      { label: 'answered', color: 'color-0', read: ({ requests: { OK = 0 }, durationMs }) => (1000 * OK) / durationMs },
+    ],
+  },
+  {
+    title: 'Failed requests',
+    summary: 'sum',
+    minTop: 10,
+    lines: [{ label: 'errors', color: 'failed', hasBars: true, read: ({ requests }) => errorsOf(requests) }],
+  },
+  {
+    title: 'Relayed peers',
+    summary: 'peak',
+    minTop: 2,
+    lines: [{ label: 'peers', color: 'color-1', read: ({ relayed }) => relayed }],
   },
   {
     title: 'Lost messages',

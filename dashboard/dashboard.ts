@@ -9,6 +9,8 @@ import { Jobs } from './jobs.js'
 import { Members } from './members.js'
 import { NodeDetails } from './node-details.js'
 import { NodeMap } from './node-map.js'
+import { Ownership } from './ownership.js'
+import { EntityShards } from './shards.js'
 import { Summary } from './summary.js'
 import { SharedValues, ValueList } from './values.js'
 import { View } from './view.js'
@@ -17,6 +19,7 @@ const connectionTexts = {
   connecting: 'Connecting',
   open: 'Live',
   lost: 'Connection lost; trying again',
+  stopped: 'This node has left',
   denied: 'Access denied; reload to log in',
 }
 
@@ -26,7 +29,7 @@ const statusTexts = {
   starting: 'This node has joined, but its application has not started yet.',
   ready: '',
   draining: 'This node drains, and may stop soon. Its history ends with it.',
-  stopped: 'This node has stopped.',
+  stopped: '',
 }
 
 const spans: readonly { readonly span: Span; readonly label: string }[] = [
@@ -38,7 +41,19 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
 /** The whole page: the overview, or the page of one member. */
 @Component({
   selector: 'grapevine-dashboard',
-  imports: [Charts, Events, Jobs, Members, NodeDetails, NodeMap, SharedValues, Summary, ValueList],
+  imports: [
+    Charts,
+    EntityShards,
+    Events,
+    Jobs,
+    Members,
+    NodeDetails,
+    NodeMap,
+    Ownership,
+    SharedValues,
+    Summary,
+    ValueList,
+  ],
   template: `
     @let node = connection() === 'denied' ? undefined : history.latest();
     <header>
@@ -63,8 +78,22 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
     </header>
     @if (node) {
       <main>
-        @if (connection() === 'lost') {
-          <p class="note wide error">This page shows the state at {{ formatSecond(node.at) }}.</p>
+        @if (connection() === 'lost' || connection() === 'stopped') {
+          <div class="note wide error">
+            <p>
+              This page shows the state at {{ formatSecond(node.at) }}. It continues when a node answers at this address
+              again.
+            </p>
+            @if (node.otherInspectors.length > 0) {
+              <p class="peers">
+                Open the dashboard of another node:
+                @for (other of node.otherInspectors; track other.name) {
+                  <a [href]="other.url">{{ other.name }}</a>
+                }
+              </p>
+            }
+            <p class="quiet">If you reach this page through a forwarded port, forward it to another node.</p>
+          </div>
         } @else if (statusTexts[node.status]; as text) {
           <p class="note wide warning">{{ text }}</p>
         }
@@ -86,6 +115,10 @@ const spans: readonly { readonly span: Span; readonly label: string }[] = [
           <event-list class="panel" />
           <history-charts class="panel" />
           <div class="wide pair">
+            <entity-shards class="panel" />
+            <key-owners class="panel" />
+          </div>
+          <div class="wide pair">
             <job-table class="panel" />
             <shared-values class="panel" />
           </div>
@@ -105,9 +138,10 @@ export class Dashboard {
   readonly #cluster = injectCluster()
 
   /** The page is live only while both of its streams are. */
-  readonly connection = computed(() =>
-    this.history.connection() === 'open' ? this.#cluster.connection() : this.history.connection(),
-  )
+  readonly connection = computed(() => {
+    if (this.history.latest()?.status === 'stopped') return 'stopped'
+    return this.history.connection() === 'open' ? this.#cluster.connection() : this.history.connection()
+  })
   readonly entries = computed(() => this.#cluster.entries(this.view.peer() ?? '')())
 
   constructor() {

@@ -1,6 +1,7 @@
 import { Component, computed, inject, linkedSignal, signal } from '@angular/core'
 import type { LoggedEvent } from '../src/integrations/inspector/history/message.js'
-import { formatCount, formatTime } from './format.js'
+import { formatCount } from '../src/lib/words.js'
+import { formatTime } from './format.js'
 import { History } from './history.js'
 import { NodeLink } from './nodes.js'
 import { View } from './view.js'

@@ -1,13 +1,11 @@
 import { Component, computed, inject } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
 import type { LoggedRun } from '../src/integrations/inspector/history/message.js'
-import { byName, formatDistance, formatTime } from './format.js'
+import { formatAge, formatNextRun, overdueMs } from '../src/lib/words.js'
+import { byName, formatTime } from './format.js'
 import { History } from './history.js'
 import { NodeLink } from './nodes.js'
 import { View } from './view.js'
-
-/** A run normally starts within a second. */
-const overdueMs = 10_000
 
 /** The jobs with their last runs. On the page of a member, the runs that it made. */
 @Component({
@@ -32,7 +30,7 @@ const overdueMs = 10_000
                 <th scope="row">{{ job.name }}</th>
                 <td class="last">
                   @if (job.runs.at(-1); as run) {
-                    <span class="state" [class]="run.state">{{ run.state }}</span> {{ distanceOf(run.scheduledAt) }} on
+                    <span class="state" [class]="run.state">{{ run.state }}</span> {{ ageOf(run.scheduledAt) }} on
                     <node-link [name]="run.node" />{{ run.attempt > 1 ? ', attempt ' + run.attempt : '' }}
                   } @else {
                     <span class="quiet">none yet</span>
@@ -70,21 +68,21 @@ export class Jobs {
     const open = this.view.peer()
     const isShown = (run: LoggedRun | undefined): boolean => open === undefined || run?.node === open
     const rows = this.history.jobs().map(({ id, name, isScheduled, nextRunAt, runs, lastFailure }) => {
-      const isOverdue = (nextRunAt ?? Infinity) < this.history.node().at - overdueMs
+      const untilNextMs = (nextRunAt ?? Infinity) - this.history.node().at
       return {
         id,
         name,
         runs: runs.filter(isShown).map((run) => this.#withFateOfNode(run)),
         lastFailure: isShown(lastFailure) ? lastFailure : undefined,
-        isOverdue,
-        next: isScheduled ? `${isOverdue ? 'due ' : ''}${this.distanceOf(nextRunAt) || 'none'}` : 'runs once',
+        isOverdue: untilNextMs < -overdueMs,
+        next: !isScheduled ? 'runs once' : nextRunAt === undefined ? 'none' : formatNextRun(untilNextMs),
       }
     })
     return rows.filter(({ runs }) => open === undefined || runs.length > 0).sort(byName)
   })
 
-  distanceOf(at: number | undefined): string {
-    return at === undefined ? '' : formatDistance(at, this.history.node().at)
+  ageOf(at: number | undefined): string {
+    return at === undefined ? '' : formatAge(this.history.node().at - at)
   }
 
   timeOf(at: number | undefined): string {

@@ -1,6 +1,7 @@
 import { Component, computed, inject, input } from '@angular/core'
 import { explainFailure } from '../src/core/state/events.js'
-import { formatCount, formatDuration, formatTime } from './format.js'
+import { formatCount, formatDuration, stateOf } from '../src/lib/words.js'
+import { formatTime } from './format.js'
 import { History } from './history.js'
 import { Nodes } from './nodes.js'
 
@@ -43,15 +44,12 @@ export class NodeDetails {
   readonly facts = computed((): readonly (readonly [string, string])[] => {
     const node = this.node()
     if (node === undefined) return []
-    const { name, address, roles, status, since, isReady, isDraining, phi, lagMs } = node
+    const { name, address, roles, status, since, phi, lagMs } = node
     const lost = this.#history
       .events()
       .reduce((sum, { peer, lostMessages = 0 }) => sum + (peer === name ? lostMessages : 0), 0)
     const facts: (readonly [string, string])[] = [
-      [
-        'Status',
-        `${status} since ${this.timeOf(since)}${status !== 'alive' || isReady ? '' : isDraining ? ', draining' : ', starting'}`,
-      ],
+      ['Status', `${status} since ${this.timeOf(since)}${status === 'alive' ? `, ${stateOf(node)}` : ''}`],
       ['Address', address],
       ['Roles', roles.join(', ') || 'none'],
     ]

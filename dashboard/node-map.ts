@@ -28,7 +28,7 @@ const maxUrgentTiles = 8
             @for (node of tiles; track node.name) {
               <a [class]="node.condition" [href]="view.linkTo('node', node.name)" [title]="node.name">
                 <i class="mark"></i>{{ nodes.labelOf(node.name) }}
-                @if (node.summary !== 'healthy') {
+                @if (node.summary !== 'ready') {
                   <small>{{ node.summary }}</small>
                 }
               </a>
@@ -79,7 +79,7 @@ export class NodeMap {
       const nodes = present.filter((node) => titleOf(node) === title)
       return { title, nodes, tiles: isLarge ? undefined : nodes }
     })
-    const urgent = isLarge ? present.filter(({ condition }) => condition !== 'healthy').sort(byUrgency) : []
+    const urgent = isLarge ? present.filter(({ condition }) => condition !== 'ready').sort(byUrgency) : []
     if (urgent.length === 0) return byRoles
     return [{ title: 'attention', nodes: urgent, tiles: urgent.slice(0, maxUrgentTiles) }, ...byRoles]
   })

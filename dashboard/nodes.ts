@@ -1,6 +1,7 @@
 import { Component, computed, inject, Injectable, input } from '@angular/core'
 import { injectCluster, type MemberView } from '../src/integrations/angular/index.js'
-import { byName, formatDistance, formatDuration } from './format.js'
+import { formatAge, formatDuration, stateOf } from '../src/lib/words.js'
+import { byName } from './format.js'
 import { History } from './history.js'
 import { labelsOf } from './labels.js'
 import { View } from './view.js'
@@ -10,10 +11,11 @@ export const conditions = [
   'failed',
   'silent',
   'behind',
+  'relayed',
   'starting',
   'draining',
   'recovered',
-  'healthy',
+  'ready',
   'left',
 ] as const
 export type Condition = (typeof conditions)[number]
@@ -44,16 +46,16 @@ export class Nodes {
     const [phis, lags] = [new Map(measured.phi), new Map(measured.lagMs)]
     const { from } = this.#view.period()
     return this.#sorted().map((member): Node => {
-      const { name, status, since, isReady, isDraining, lastFailure } = member
+      const { name, status, since, isReady, lastFailure } = member
       const [phi, lagMs] = [status === 'alive' ? phis.get(name) : undefined, lags.get(name) ?? 0]
       const describe = (): [Condition, string] => {
-        if (status !== 'alive') return [status, `${status} ${formatDistance(since, now)}`]
+        if (status !== 'alive') return [status, `${status} ${formatAge(now - since)}`]
         if (phi !== undefined && phi >= suspectPhi) return ['silent', `silent, phi ${phi.toFixed(1)}`]
         if (lagMs >= notableLagMs) return ['behind', `${formatDuration(lagMs)} behind`]
-        if (isDraining) return ['draining', 'draining']
-        if (!isReady) return ['starting', 'starting']
-        if (lastFailure && lastFailure.at >= from) return ['recovered', `recovered ${formatDistance(since, now)}`]
-        return ['healthy', name === measured.name ? 'this node' : 'healthy']
+        if (measured.relayedPeers.includes(name)) return ['relayed', 'relayed']
+        if (!isReady) return [stateOf(member), stateOf(member)]
+        if (lastFailure && lastFailure.at >= from) return ['recovered', `recovered ${formatAge(now - since)}`]
+        return ['ready', name === measured.name ? 'this node' : 'ready']
       }
       const [condition, summary] = describe()
       return { ...member, condition, summary, phi, lagMs }

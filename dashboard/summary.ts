@@ -1,6 +1,9 @@
 import { Component, computed, inject } from '@angular/core'
+import { addCounts, type Counts } from '../src/integrations/inspector/history/series.js'
+import { formatAge, formatCount, formatDuration } from '../src/lib/words.js'
+import { errorsOf } from './charts.js'
 import { isProblem, lastAtOf } from './events.js'
-import { formatBytes, formatCount, formatDistance, formatDuration } from './format.js'
+import { formatBytes } from './format.js'
 import { History } from './history.js'
 import { type Node, Nodes, notableLagMs } from './nodes.js'
 import { View } from './view.js'
@@ -26,7 +29,7 @@ export class Summary {
   readonly #view = inject(View)
 
   readonly figures = computed(() => {
-    const { at: now, lagMs, keys, stateBytes, maxStateBytes, recordedSince } = this.#history.node()
+    const { at: now, lagMs, relayedPeers, keys, stateBytes, maxStateBytes, recordedSince } = this.#history.node()
     const { from } = this.#view.period()
     const inSpan = `in the last ${formatDuration(now - Math.max(from, recordedSince))}`
     const count = (isWanted: (node: Node) => boolean): number => this.#nodes.all().filter(isWanted).length
@@ -37,6 +40,10 @@ export class Summary {
     const hasErrors = diagnostics.some(({ severity }) => severity === 'error')
     const [slowest, longestLagMs] = lagMs.reduce((one, other) => (other[1] > one[1] ? other : one), ['', 0])
     const lost = this.#view.samples().reduce((sum, sample) => sum + sample.lost + sample.missed, 0)
+    const requests = this.#view.samples().reduce<Counts>((sum, sample) => addCounts(sum, sample.requests), {})
+    const errors = Object.entries(requests).filter(([result]) => result !== 'OK')
+    const errorTexts = errors.sort(([, a], [, b]) => b - a).map(([code, count]) => `${formatCount(count)} ${code}`)
+    const relayed = relayedPeers.slice(0, 2).map((name) => this.#nodes.labelOf(name))
     return [
       {
         name: 'Alive',
@@ -47,7 +54,7 @@ export class Summary {
       {
         name: 'Failed',
         value: failed,
-        note: lastFailureAt > 0 ? `last failure ${formatDistance(lastFailureAt, now)}` : 'no failure seen',
+        note: lastFailureAt > 0 ? `last failure ${formatAge(now - lastFailureAt)}` : 'no failure seen',
         mark: failed > 0 ? 'error' : '',
       },
       {
@@ -61,6 +68,19 @@ export class Summary {
         value: formatDuration(longestLagMs),
         note: longestLagMs > 0 ? `behind ${this.#nodes.labelOf(slowest)}` : 'no known write is missing',
         mark: warningIf(longestLagMs >= notableLagMs),
+      },
+      {
+        name: 'Failed requests',
+        value: `${formatCount(errorsOf(requests))} of ${formatCount(errorsOf(requests) + (requests.OK ?? 0))}`,
+        note: errorTexts.join(', ') || inSpan,
+        mark: warningIf(errors.length > 0),
+      },
+      {
+        name: 'Relayed peers',
+        value: relayedPeers.length,
+        note:
+          relayed.length === 0 ? 'all links are direct' : relayed.join(', ') + (relayedPeers.length > 2 ? ', …' : ''),
+        mark: warningIf(relayed.length > 0),
       },
       { name: 'Lost messages', value: formatCount(lost), note: inSpan, mark: warningIf(lost > 0) },
       {

@@ -32,7 +32,7 @@ export type {
 } from './api/types.js'
 export { ofKey } from './api/of-key.js'
 export type { Stats } from './core/stats.js'
-export type { Traffic } from './api/traffic.js'
+export type { RequestResult, Traffic } from './api/traffic.js'
 export type {
   Applicant,
   Bootstrap,

@@ -81,7 +81,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   get traffic(): Traffic {
-    return { ...this.trafficCounter.traffic, relayedPeers: this.channels?.relayedPeers ?? 0 }
+    return { ...this.trafficCounter.traffic, relayedPeers: this.channels?.relayedPeers ?? [] }
   }
 
   get stats(): Stats {

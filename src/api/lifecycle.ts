@@ -64,7 +64,7 @@ const transportOwners = new WeakMap<Transport, object>()
 export abstract class Lifecycle<V extends object> {
   readonly #queue = new SharedTaskQueue((cause) => this.#abort(cause))
   protected readonly states = new States(this.#queue)
-  protected readonly trafficCounter = new TrafficCounter()
+  readonly trafficCounter = new TrafficCounter()
   protected readonly values: TypedValues<V>
   protected readonly streams: Streams<V>
   protected readonly driver: Driver

@@ -1,6 +1,17 @@
 import type { Command } from 'commander'
 import { isRight } from 'fp-ts/lib/Either.js'
-import { filter, firstValueFrom, merge, type Observable, startWith, Subject, switchMap, tap, timer } from 'rxjs'
+import {
+  distinct,
+  filter,
+  firstValueFrom,
+  merge,
+  type Observable,
+  startWith,
+  Subject,
+  switchMap,
+  tap,
+  timer,
+} from 'rxjs'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import { createGossip, nssocketTransport } from '../index.js'
 import type { Address, Diagnostic, Gossip, PeerName, Transport } from '../index.js'
@@ -21,7 +32,7 @@ export const clusterCommand = (program: Command, nameAndArguments: string): Comm
     .requiredOption('-c, --cluster <name>', 'name of the cluster (required)')
     .option(
       '-s, --seed <host:port>',
-      'a node of the cluster; repeat it for several, or use srv:NAME for SRV records',
+      'a node of the cluster; repeat it for several, give a range of ports such as host:9000-9015, or use srv:NAME',
       collect,
     )
     .option('-k, --key <file>', "file with the cluster's keys, one per line (default: $GOSSIP_KEY)")
@@ -68,14 +79,19 @@ export const observe = async (
     { transport: source.transport },
   )
   const problems: Diagnostic[] = []
-  // A DNS name may stand for other nodes, which the next rounds try.
-  const areAddresses = seeds.every((seed) => /^(\[|[\d.]+:)/.test(seed))
+  // A list, a range of ports or a DNS name may stand for further nodes, which the observer goes on to try.
+  const isOneAddress = /^(\[[^,]*\]|[\d.]+):\d+$/.test(seeds.join())
   const allSeedsFailed$ = gossip.diagnostics$.pipe(
     filter(({ kind }) => kind in advice),
     tap((problem) => problems.push(problem)),
-    filter(({ kind }) => kind === 'seeds' || (areAddresses && problems.length >= seeds.length)),
+    filter(({ kind }) => kind === 'seeds' || isOneAddress),
   )
-  const silence$ = source.replies$.pipe(
+  // The search of a long range goes on for as long as it finds further closed ports.
+  const closedPorts$ = source.transport.problems$.pipe(
+    filter(({ refused }) => refused === true),
+    distinct(({ address }) => address),
+  )
+  const silence$ = merge(source.replies$, closedPorts$).pipe(
     startWith(undefined),
     switchMap(() => timer(replyTimeoutMs)),
   )

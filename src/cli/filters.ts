@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander'
 import { type Json, jsonEqual } from '../core/lib/json.js'
 import type { Gossip, Peer } from '../index.js'
+import { memberStates, stateOf } from '../lib/words.js'
 import { collect, parseAssignment } from './command.js'
 
 /** The flags that select members. A member must fit all of them. */
@@ -20,15 +21,7 @@ export const withIdentityFilters = (command: Command): Command =>
 /** Adds all `FilterFlags`. */
 export const withFilters = (command: Command): Command =>
   withIdentityFilters(command)
-    .addOption(
-      new Option('--status <status>', 'only members with this status').choices([
-        'alive',
-        'starting',
-        'draining',
-        'failed',
-        'left',
-      ]),
-    )
+    .addOption(new Option('--status <status>', 'only members with this status').choices(['alive', ...memberStates]))
     .option('--where <key=value>', 'only members with this value, as JSON or text; repeat it for several', collect)
 
 /** Returns a test for texts. In the pattern, `*` stands for any text. */
@@ -38,16 +31,10 @@ export const matching = (pattern: string): ((text: string) => boolean) => {
   return (text) => expression.test(text)
 }
 
-/** The status of a member, or the reason why it takes no work although it is alive. */
-export const stateOf = ({ status, isReady, isDraining }: Pick<Peer, 'status' | 'isReady' | 'isDraining'>): string => {
-  if (status !== 'alive' || isReady) return status
-  return isDraining ? 'draining' : 'starting'
-}
-
 /** Whether the flags select a member of this node. */
 export type MemberFilter = (member: Peer, gossip: Pick<Gossip, 'value'>) => boolean
 
-/** Throws a `UsageError` for an invalid flag, so call it before the command connects. A starting or draining member is alive, too. */
+/** Throws a `UsageError` for an invalid flag, so call it before the command connects. `alive` is starting, ready or draining. */
 export const memberFilter = ({ name = '*', role, status, where = [] }: FilterFlags): MemberFilter => {
   const hasName = matching(name)
   const wanted = where.map(parseAssignment)

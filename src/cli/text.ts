@@ -11,6 +11,18 @@ export const columns = (
   return rows.map((row) => row.map(pad).join(separator).trimEnd())
 }
 
+/** For each heading, the text of its cell in a row. */
+export type Table<Row> = Readonly<Record<string, (row: Row) => string | undefined>>
+
+/** The headings, then one line for each row. A column without any text is left out. */
+export const tableOf = <Row>(rows: readonly Row[], table: Table<Row>): string[] => {
+  const shown = Object.entries(table).filter(([, cellOf], i) => i === 0 || rows.some(cellOf))
+  return columns([
+    shown.map(([heading]) => heading),
+    ...rows.map((row) => shown.map(([, cellOf]) => cellOf(row) ?? '')),
+  ])
+}
+
 /** Values of other processes reach the terminal only as JSON, which has no control characters. */
 export const valueText = (value: unknown): string =>
   JSON.stringify(value).replace(/[\u007f-\u009f]/g, (character) => `\\u00${character.charCodeAt(0).toString(16)}`)

@@ -21,7 +21,7 @@ import { attempt$ } from './attempt.js'
 import { claims$, reportGaps, retryDelayMs } from './claims.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job, type JobContext } from './job.js'
-import { byProgress, hasEnded, Records, type RunRecord } from './records.js'
+import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
 import { Timetable } from './timetable.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
 
@@ -43,7 +43,7 @@ export class JobError extends GossipError {
 export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
   checkOptions('createJobs', options, { file: aText })
-  const replica = new Replica(gossip, 'grapevine-rx:jobs', { file: options.file, order: byProgress })
+  const replica = new Replica(gossip, recordsName, { file: options.file, order: byProgress })
   const node = gossip.namespace('jobs')
   const clock = new ClusterClock(node, replica)
   const records = new Records(replica, clock, node)

@@ -150,16 +150,22 @@ export class Records {
     return entry?.expiresAt !== undefined && entry.expiresAt <= this.clock.nowMs() ? undefined : recordOf(entry)
   }
 
-  readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined => {
-    const record = this.#unlessExpired(entry)
-    if (entry === undefined || record === undefined) return undefined
-    const { atMs, attempt, node, state, error, nextMs } = record
-    const kind = entry.key.startsWith('once:') ? 'once' : 'schedule'
-    const scheduledAt = kind === 'once' ? undefined : new Date(atMs)
-    const shown = state === 'failed' || state === 'completed' ? state : 'running'
-    const lastRun = attempt === 0 ? undefined : ({ scheduledAt, attempt, node, state: shown, error } as const)
-    return { name: nameOf(entry.key), kind, lastRun, nextRunAt: nextMs === undefined ? undefined : new Date(nextMs) }
-  }
+  readonly #statusOf = (entry: Entry | undefined): JobStatus | undefined =>
+    entry && statusOf(entry.key, this.#unlessExpired(entry))
+}
+
+/** The name of the replica that holds the records. */
+export const recordsName = 'grapevine-rx:jobs'
+
+/** `undefined` if the value is no record. */
+export const statusOf = (key: string, record: unknown): JobStatus | undefined => {
+  if (!runRecord.is(record)) return undefined
+  const { atMs, attempt, node, state, error, nextMs } = record
+  const kind = key.startsWith('once:') ? 'once' : 'schedule'
+  const scheduledAt = kind === 'once' ? undefined : new Date(atMs)
+  const shown = state === 'failed' || state === 'completed' ? state : 'running'
+  const lastRun = attempt === 0 ? undefined : ({ scheduledAt, attempt, node, state: shown, error } as const)
+  return { name: nameOf(key), kind, lastRun, nextRunAt: nextMs === undefined ? undefined : new Date(nextMs) }
 }
 
 const nameOf = (key: string): string => key.slice(key.indexOf(':') + 1)

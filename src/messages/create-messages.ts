@@ -1,16 +1,17 @@
-import { filter, type Observable, Subscription, take } from 'rxjs'
+import { defer, filter, type Observable, Subscription, take, tap } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
 import type { AnyValues } from '../api/types.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
-import { type Gossip, LifecycleError, ValueError } from '../index.js'
+import { type Gossip, LifecycleError, type RequestResult, ValueError } from '../index.js'
 import { anything, checkNode, checkOptions, textLike, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { exactScheduler, processScheduler } from '../lib/process-scheduler.js'
 import { messageOf, show } from '../lib/show.js'
 import type { ChannelOptions, Channels } from '../network/channels/channel.js'
 import type { Handler } from './calls/answers.js'
-import { anyNode } from './calls/requests.js'
+import type { RequestError } from './calls/request-error.js'
+import { anyNode, type Requests } from './calls/requests.js'
 import type { MessagesContext, Settings } from './context.js'
 import { Directory } from './delivery/directory.js'
 import { maxEnvelopeBytes, maxFrameBytes } from './delivery/envelope.js'
@@ -122,6 +123,11 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
     return node.closed$.forEach(() => undefined)
   }
 
+  // Other entry points expect their requests to fail during a deploy, and repeat them.
+  const isOfApplication = settings.service === 'messages' || settings.service === 'messages:nestjs'
+  const call$: Requests['call$'] = (...call) =>
+    isOfApplication ? counted$(requests.call$(...call), gossip.trafficCounter.requests) : requests.call$(...call)
+
   // The casts: only the caller knows what it expects to receive.
   const { sending, requests, answers } = node
   return {
@@ -135,18 +141,25 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
     broadcast: (topic, value, options) => sending.send(allPeers, topic, value, checked(options, 'includeSelf')),
     broadcastPaced: async (topic, value, options) =>
       sending.sendPaced(allPeers, topic, value, checked(options, 'includeSelf')),
-    request: (peer, topic, value, options) =>
-      requests.call$('request', peer, topic, value, checked(options, 'timeoutMs')),
-    requestAny: (topic, value, options) =>
-      requests.call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
-    stream: (peer, topic, value, options) => requests.call$('stream', peer, topic, value, checked(options)),
-    streamAny: (topic, value, options) => requests.call$('stream', anyNode, topic, value, checked(options)),
+    request: (peer, topic, value, options) => call$('request', peer, topic, value, checked(options, 'timeoutMs')),
+    requestAny: (topic, value, options) => call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
+    stream: (peer, topic, value, options) => call$('stream', peer, topic, value, checked(options)),
+    streamAny: (topic, value, options) => call$('stream', anyNode, topic, value, checked(options)),
     answer: (topic, handler) => answers.add('request', topic, handler as Handler),
     answerStream: (topic, handler) => answers.add('stream', topic, handler as Handler),
     close,
     [Symbol.asyncDispose]: close,
   }
 }
+
+/** Counts the result of each subscription. A caller that has its response often unsubscribes before the completion. */
+const counted$ = <R>(call$: Observable<R>, counts: Record<RequestResult, number>): Observable<R> =>
+  defer(() => {
+    let result: RequestResult | undefined
+    const succeed = (): void => void (result = 'OK')
+    const error = ({ code }: RequestError): void => void (result = code)
+    return call$.pipe(tap({ next: succeed, complete: succeed, error, finalize: () => result && (counts[result] += 1) }))
+  })
 
 /** A mistyped option would otherwise do nothing. All methods take `headers`, and some one more option. */
 const checked = <O extends object>(options: O | undefined, other?: keyof O & string): Partial<O> => {

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createGossip } from '../../src/index.js'
-import { prometheusName } from '../../src/integrations/metrics/metric.js'
+import { prometheusName } from '../../src/integrations/inspector/prometheus.js'
 import { nodeMetrics } from '../../src/integrations/metrics/node-metrics.js'
 
 const read = (file: string): string => readFileSync(join(__dirname, '../../docs', file), 'utf8')
 const metricsIn = (text: string): Set<string> => new Set(text.match(/\bgrapevine_\w+/g))
 
-const { metrics, close } = nodeMetrics(createGossip({ cluster: 'operations' }))
-afterAll(close)
+const { metrics, counting } = nodeMetrics(createGossip({ cluster: 'operations' }))
+afterAll(() => counting.unsubscribe())
 const known = metrics.map(prometheusName)
 
 it('docs/guides/operations.md explains each metric and no other', () => {

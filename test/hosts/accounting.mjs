@@ -54,6 +54,6 @@ export const startAccounting = async (gossip, print) => {
         next: () => (accounts.replies += 1),
         error: ({ message }) => losses.push(message),
       }),
-    report: () => print({ state: { accounts: { ...accounts, relayedPeers: gossip.traffic.relayedPeers } } }),
+    report: () => print({ state: { accounts: { ...accounts, relayedPeers: gossip.traffic.relayedPeers.length } } }),
   }
 }

@@ -3,6 +3,7 @@ import { generationStartMs } from '../../core/state/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
 import type { UnknownValues, Gossip, MembershipEvent, Peer, Update } from '../../index.js'
+import { stateOf } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
 import {
@@ -10,11 +11,10 @@ import {
   matching,
   type MemberFilter,
   memberFilter,
-  stateOf,
   withFilters,
   withIdentityFilters,
 } from '../filters.js'
-import { columns, keyText, lineOf, valueText } from '../text.js'
+import { keyText, lineOf, type Table, tableOf, valueText } from '../text.js'
 
 type Flags = ClusterFlags & { readonly json?: boolean }
 
@@ -34,7 +34,9 @@ export const members: AddCommand = (program, { stdout, signal }) =>
       const isSelected = memberFilter(flags)
       await observe(flags, signal, (gossip) => {
         const list = membersOf(gossip, isSelected, Date.now())
-        const lines = flags.json ? [JSON.stringify(list, null, 2)] : memberTable(list, { address: true, values })
+        const lines = flags.json
+          ? [JSON.stringify(list, null, 2)]
+          : tableOf(list, { ...memberColumns, ...(values && valuesColumn) })
         stdout.write(`${lines.join('\n')}\n`)
       })
     })
@@ -145,16 +147,20 @@ export const membersOf = (gossip: Gossip, isSelected: MemberFilter, nowMs: numbe
       values: Object.fromEntries(gossip.entries(name)),
     }))
 
-/** A heading, then one line for each member. */
-export const memberTable = (list: readonly Member[], shown: { address: boolean; values: boolean }): string[] => {
-  const rows = list.map(({ name, address, roles, uptimeMs, values, ...member }) => {
-    const pairs = Object.entries(values).map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
-    const state = stateOf(member)
-    return [name, address, state, roles.map(keyText).join(','), formatDuration(uptimeMs), pairs.sort().join(' ')]
-  })
-  const isShown = [true, shown.address, true, list.some(({ roles }) => roles.length > 0), true, shown.values]
-  const table = [['NAME', 'ADDRESS', 'STATUS', 'ROLES', 'UPTIME', 'VALUES'], ...rows]
-  return columns(table.map((row) => row.filter((_, i) => isShown[i])))
+export const memberColumns = {
+  NAME: ({ name }) => name,
+  ADDRESS: ({ address }) => address,
+  STATUS: stateOf,
+  ROLES: ({ roles }) => roles.map(keyText).join(','),
+  UPTIME: ({ uptimeMs }) => formatDuration(uptimeMs),
+} satisfies Table<Member>
+
+export const valuesColumn: Table<Member> = {
+  VALUES: ({ values }) =>
+    Object.entries(values)
+      .map(([key, value]) => `${keyText(key)}=${valueText(value)}`)
+      .sort()
+      .join(' '),
 }
 
 /** Throws an error that names some members if none has this name. */

@@ -1,15 +1,35 @@
 import { emitKeypressEvents, type Key } from 'node:readline'
 import type { ReadStream } from 'node:tty'
-import { auditTime, EMPTY, fromEvent, merge, Observable, takeUntil, takeWhile, tap, timer } from 'rxjs'
-import { formatDuration } from '../../core/lib/clock.js'
-import type { MembershipEvent } from '../../index.js'
-import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs, type Source } from '../cluster.js'
+import {
+  auditTime,
+  defaultIfEmpty,
+  EMPTY,
+  exhaustMap,
+  filter,
+  finalize,
+  fromEvent,
+  merge,
+  mergeMap,
+  Observable,
+  takeUntil,
+  takeWhile,
+  tap,
+  timer,
+} from 'rxjs'
+import type { Gossip } from '../../index.js'
+import { shardReader } from '../../integrations/metrics/shards.js'
+import { recordsName, statusOf } from '../../jobs/records.js'
+import { formatShare } from '../../lib/words.js'
+import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
 import { type FilterFlags, memberFilter, withFilters } from '../filters.js'
-import { lineOf } from '../text.js'
-import { type Member, membersOf, memberTable } from './inspect.js'
+import { Reader } from '../reader.js'
+import { membersOf } from './inspect.js'
+import { type TopMember, TopView } from './top-view.js'
 
 const refreshMs = 500
+/** Each of these questions costs a member one short connection. */
+const askIntervalMs = 2000
 /** A burst of events causes one redraw. */
 const collectMs = 20
 const [minColumns, minRows] = [30, 6]
@@ -18,13 +38,21 @@ const [minColumns, minRows] = [30, 6]
 const [enterScreen, leaveScreen] = ['\u001b[?1049h\u001b[?25l\u001b[?7l', '\u001b[?7h\u001b[?25h\u001b[?1049l']
 const [home, clearLine] = ['\u001b[H', '\u001b[2K']
 
+const description = `Shows the members of a running cluster, the jobs and the latest events. Failed members come first. Filters apply to the members only. The arrow keys scroll, q quits.
+
+A column appears when it has something to show. The command asks each member on the screen for the first five, so they stay empty for a member that it cannot reach.
+  LAG      its longest wait for the writes of a peer
+  MSG/S    the messages that it sends and receives, gossip included
+  REQ/S    the requests that its application makes
+  ERRORS   how many of them have failed since its start
+  RELAYED  the live peers that it cannot dial
+  OWNS     its share of the keys of gossip.owner; with --role, of that role
+  SHARDS   the shards of entities that it owns`
+
 export const top: AddCommand = (program, { stdin, stdout, signal }) =>
   withFilters(clusterCommand(program, 'top'))
     .summary('show a live view of the cluster')
-    .description(
-      'Shows the members of a running cluster with their values, and the latest events. Failed members come first. ' +
-        'Filters apply to the members, not to the events. The arrow keys scroll, q quits.',
-    )
+    .description(description)
     .action(async (flags: ClusterFlags & FilterFlags) => {
       const isSelected = memberFilter(flags)
       if (stdout.isTTY !== true) {
@@ -36,10 +64,21 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
       }
       await observe(flags, signal, async (gossip, source) => {
         const view = new TopView(flags.cluster, source, !process.env.NO_COLOR)
+        const shardsOf = shardReader(gossip)
+        const draw = (): void => {
+          const owners = new Set(gossip.owners('', { role: flags.role }))
+          const members = membersOf(gossip, isSelected, Date.now()).map((member): TopMember => {
+            const share = owners.has(member.name) ? formatShare(owners.size) : undefined
+            return { ...member, share, shards: member.status === 'alive' ? shardsOf(member.name) : {} }
+          })
+          const lines = view.lines(members, size(), Date.now())
+          stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
+        }
         const presses$: Observable<string> = stdin?.isTTY === true ? keyPresses(stdin) : EMPTY
         const changes$ = merge(
           presses$.pipe(tap((key) => view.scroll(key))),
           gossip.membership$.pipe(tap((event) => view.add(event))),
+          askMembers$(gossip, new Reader(gossip, source), view),
           fromEvent(process, 'SIGWINCH'),
           timer(0, refreshMs),
         ).pipe(
@@ -49,15 +88,35 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
         )
         stdout.write(enterScreen)
         try {
-          await changes$.forEach(() => {
-            const lines = view.lines(membersOf(gossip, isSelected, Date.now()), size())
-            stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))
-          })
+          draw()
+          await changes$.forEach(draw)
         } finally {
           stdout.write(leaveScreen)
         }
       })
     })
+
+/** Gives the view the jobs, and the figures of the members that it shows. A member that does not answer delays no other. */
+const askMembers$ = (gossip: Gossip, reader: Reader, view: TopView): Observable<unknown> => {
+  const asked = new Set<string>()
+  const figures$ = timer(0, askIntervalMs).pipe(
+    mergeMap(() => view.visibleNames.flatMap((name) => gossip.members.get(name) ?? [])),
+    filter(({ name, status }) => status === 'alive' && !asked.has(name)),
+    mergeMap((member) => {
+      asked.add(member.name)
+      return reader.figures$(member).pipe(
+        defaultIfEmpty(undefined),
+        tap((figures) => view.setFigures(member.name, figures)),
+        finalize(() => asked.delete(member.name)),
+      )
+    }),
+  )
+  const jobs$ = timer(0, askIntervalMs).pipe(
+    exhaustMap(() => reader.map$(recordsName).pipe(defaultIfEmpty([]))),
+    tap((records) => (view.jobs = [...records].flatMap(([key, record]) => statusOf(key, record) ?? []))),
+  )
+  return merge(figures$, jobs$)
+}
 
 /** The names of the pressed keys. In raw mode Ctrl-C sends no signal, so it counts as `q`. */
 function keyPresses(stdin: ReadStream): Observable<string> {
@@ -67,70 +126,4 @@ function keyPresses(stdin: ReadStream): Observable<string> {
     stdin.setRawMode(true).on('keypress', onKey)
     return () => stdin.off('keypress', onKey).setRawMode(false).pause()
   })
-}
-
-const maxEvents = 5
-/** A narrower terminal leaves out the addresses, to make room for the values. */
-const columnsForAddress = 80
-const statuses = ['failed', 'alive', 'left'] as const
-
-/** The ANSI code of each kind of line. */
-const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
-type Line = readonly [style: keyof typeof styles, text: string]
-
-const styleOf = (kind: string): Line[0] => (kind === 'failed' ? 'bad' : kind === 'left' ? 'quiet' : 'plain')
-
-/** The screen of `top`. */
-export class TopView {
-  #events: readonly Line[] = []
-  #firstRow = 0
-  #pageRows = 1
-
-  constructor(
-    private readonly cluster: string,
-    private readonly source: Pick<Source, 'name' | 'silentForMs'>,
-    private readonly hasColors: boolean,
-  ) {}
-
-  add(event: MembershipEvent): void {
-    this.#events = [[styleOf(event.kind), lineOf(event, new Date())], ...this.#events.slice(0, maxEvents - 1)]
-  }
-
-  scroll(key: string): void {
-    const steps: Record<string, number> = { up: -1, down: 1, pageup: -this.#pageRows, pagedown: this.#pageRows }
-    this.#firstRow += steps[key] ?? 0
-  }
-
-  /** One line for each row of the terminal. */
-  lines(members: readonly Member[], { width, height }: { width: number; height: number }): string[] {
-    const events = this.#events.slice(0, Math.floor(height / 4))
-    const below: Line[] = events.length === 0 ? [] : [['heading', 'EVENTS'], ...events]
-    this.#pageRows = Math.max(1, height - below.length - 3)
-    this.#firstRow = Math.max(0, Math.min(this.#firstRow, members.length - this.#pageRows))
-    const lines = [this.#title(members), ...this.#table(members, width), ...below, this.#footer(members.length)]
-    return lines.slice(0, height).map(([style, text]) => {
-      const fitted = text.length > width ? `${text.slice(0, width - 1)}…` : text.padEnd(width)
-      return this.hasColors ? `\u001b[${styles[style]}m${fitted}\u001b[0m` : fitted
-    })
-  }
-
-  #title(members: readonly Member[]): Line {
-    const { name, silentForMs } = this.source
-    if (silentForMs > replyTimeoutMs) return ['bad', `${this.cluster}: no answer for ${formatDuration(silentForMs)}`]
-    const count = (wanted: string): string => `${members.filter(({ status }) => status === wanted).length} ${wanted}`
-    return ['title', `${this.cluster}: ${count('alive')}, ${count('failed')}, ${count('left')}, as ${name} sees it`]
-  }
-
-  #table(members: readonly Member[], width: number): Line[] {
-    const sorted = statuses.flatMap((wanted) => members.filter(({ status }) => status === wanted))
-    const [heading = '', ...texts] = memberTable(sorted, { address: width >= columnsForAddress, values: true })
-    const rows = sorted.map(({ status }, i): Line => [styleOf(status), texts[i] ?? ''])
-    const page = Array.from({ length: this.#pageRows }, (_, i): Line => rows[this.#firstRow + i] ?? ['plain', ''])
-    return [['heading', heading], ...page]
-  }
-
-  #footer(members: number): Line {
-    const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
-    return ['quiet', `q quit${members > this.#pageRows ? position : ''}`]
-  }
 }

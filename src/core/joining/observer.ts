@@ -13,7 +13,6 @@ import {
   tap,
 } from 'rxjs'
 import type { Address } from '../lib/address.js'
-import { ofKind } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
 import { mergeDelta, type MergeState } from '../replication/merge.js'
 import type { Exchange, Reply, Request } from '../rounds/exchange.js'
@@ -26,9 +25,10 @@ import { peersFrom } from './observer-answer.js'
 
 /** After this many rounds without a reply, the observer looks for another member. */
 const maxSilentRounds = 2
-/** Service discovery may list hundreds of seeds. */
-const maxSeedsPerRound = 30
+/** Service discovery may list hundreds of seeds, and a range has up to 1,000 ports. */
+const maxSeedsAtOnce = 30
 
+type Candidate = Pick<Request, 'to' | 'route'>
 type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining'>
 
 /**
@@ -50,22 +50,24 @@ export const observe = (
     /** The name at which the next page begins. */
     let from = ''
 
-    const candidates = (): Pick<Request, 'to' | 'route'>[] => {
-      if (source !== undefined && ++silentRounds <= maxSilentRounds) return [{ to: source }]
-      return [
-        ...pickSome(random, seeds.others, maxSeedsPerRound).map(({ address }) => ({
-          to: address,
-          route: 'new' as const,
-        })),
-        ...peers.live.pick(random, 1).map(({ address }) => ({ to: address })),
-      ]
+    /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next of the `untried` takes its place. */
+    const page$ = (candidate: Candidate | undefined, untried: Candidate[] = []): Observable<Reply> =>
+      candidate === undefined
+        ? EMPTY
+        : exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
+            takeUntil(merges),
+            mergeMap((outcome) => {
+              if (outcome.kind === 'unreachable' && outcome.isClosed === true) return page$(untried.pop(), untried)
+              return outcome.kind === 'replied' ? [outcome] : EMPTY
+            }),
+          )
+    const firstPage$ = (): Observable<Reply> => {
+      if (source !== undefined && ++silentRounds <= maxSilentRounds) return page$({ to: source })
+      const shuffled = pickSome(random, seeds.others, seeds.others.length)
+      const untried = shuffled.map(({ address }): Candidate => ({ to: address, route: 'new' }))
+      const known = peers.live.pick(random, 1).map(({ address }) => ({ to: address }))
+      return merge(...[...untried.splice(0, maxSeedsAtOnce), ...known].map((candidate) => page$(candidate, untried)))
     }
-    // Of all requests for a page, the first reply counts.
-    const page$ = (candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> =>
-      exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
-        ofKind('replied'),
-        takeUntil(merges),
-      )
     const mergeAndContinue$ = ({ message, request }: Reply): Observable<Reply> => {
       source = request.to
       silentRounds = 0
@@ -75,7 +77,7 @@ export const observe = (
       return message.next !== undefined && hasAdvanced ? page$({ to: source }) : EMPTY
     }
 
-    const reading$ = rounds$.pipe(mergeMap(candidates), mergeMap(page$), expand(mergeAndContinue$), ignoreElements())
+    const reading$ = rounds$.pipe(mergeMap(firstPage$), expand(mergeAndContinue$), ignoreElements())
     return merge(merges, reading$).pipe(
       filter(({ next }) => next === undefined && peers.merging.size === 0 && !joining.hasJoined),
       tap(() => (joining.hasJoined = true)),

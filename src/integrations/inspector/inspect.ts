@@ -2,12 +2,13 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
-import { Subject, Subscription } from 'rxjs'
+import { Subject } from 'rxjs'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
+import { announce } from './history/other-inspectors.js'
 import { History } from './history/history.js'
 import { accessOf } from './http/access.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
@@ -62,8 +63,7 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
     else response.setHeader('connection', 'close')
     void answer({ gossip, registry, token, maps, history, closing$: closing }, request, response)
   }).on('connection', (socket) => limits.add(socket))
-  const { metrics, close: stopCounting } = nodeMetrics(gossip)
-  const ended = new Subscription(stopCounting)
+  const { metrics, counting: ended } = nodeMetrics(gossip)
   ended.add(() => history.close())
   try {
     ended.add(register(metrics, registry))
@@ -90,6 +90,7 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
   }
   ended.add(gossip.status$.subscribe({ complete: () => void close() }))
   const { address, port: bound } = server.address() as AddressInfo
+  ended.add(announce(gossip, { host: address, port: bound }))
   return { url: `http://${formatAddress({ host: address, port: bound })}/`, close, [Symbol.asyncDispose]: close }
 }
 

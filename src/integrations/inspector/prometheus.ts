@@ -1,6 +1,6 @@
 import { Counter, Gauge, type Registry } from 'prom-client'
 import { ConfigError } from '../../index.js'
-import { type Metric, prometheusName } from '../metrics/metric.js'
+import type { Metric } from '../metrics/node-metrics.js'
 
 /** Adds the metrics to a registry, which reads them whenever it is scraped. Returns a function that removes them. */
 export const register = (metrics: readonly Metric[], registry: Registry): (() => void) => {
@@ -15,27 +15,21 @@ export const register = (metrics: readonly Metric[], registry: Registry): (() =>
   return () => names.forEach((name) => registry.removeSingleMetric(name))
 }
 
+/** The name as the exporters of OpenTelemetry write it: with the unit, and with `_total` for a counter. */
+export const prometheusName = ({ name, unit, kind }: Pick<Metric, 'name' | 'unit' | 'kind'>): string =>
+  name.replaceAll('.', '_') + (unit === undefined ? '' : unitSuffixes[unit]) + (kind === 'counter' ? '_total' : '')
+
+const unitSuffixes = { s: '_seconds', By: '_bytes' }
+
 const add = (metric: Metric, registry: Registry): void => {
-  const { attribute, read, description, kind } = metric
-  const name = prometheusName(metric)
-  const labelNames = attribute === undefined ? [] : [attribute]
-  const labelsOf = (of: string | undefined): Record<string, string> =>
-    attribute === undefined || of === undefined ? {} : { [attribute]: of }
-  const configuration = { name, help: description, labelNames, registers: [registry] }
-  if (kind === 'gauge') {
-    new Gauge({
-      ...configuration,
-      collect() {
-        for (const { of, value } of read()) this.set(labelsOf(of), value)
-      },
-    })
-  } else {
-    new Counter({
-      ...configuration,
-      collect() {
-        this.reset() // `inc` adds, and the samples are totals
-        for (const { of, value } of read()) this.inc(labelsOf(of), value)
-      },
-    })
+  const { attributeNames: labelNames, read, description: help, kind } = metric
+  const collect = (): void => {
+    instrument.reset() // `inc` adds, and the values are totals
+    for (const [labels, value] of read()) {
+      if (instrument instanceof Gauge) instrument.set(labels, value)
+      else instrument.inc(labels, value)
+    }
   }
+  const options = { name: prometheusName(metric), help, labelNames, registers: [registry], collect }
+  const instrument = kind === 'gauge' ? new Gauge(options) : new Counter(options)
 }

@@ -1,210 +1,123 @@
-import { merge, tap } from 'rxjs'
-import type { Diagnostic, Gossip, MembershipEvent, Pressure, Status } from '../../index.js'
-import type { Metric, Sample } from './metric.js'
+import { merge, type Subscription, tap } from 'rxjs'
+import { noPressure } from '../../core/state/own/write-throttle.js'
+import type { Diagnostic, Gossip } from '../../index.js'
+import { shardReader, type Shards } from './shards.js'
 
-const statuses: readonly Status[] = ['alive', 'failed', 'left']
-const eventKinds: readonly MembershipEvent['kind'][] = [
-  'joined',
-  'failed',
-  'recovered',
-  'left',
-  'restarted',
-  'forgotten',
-]
-
-/** The metrics of one node. */
-export interface NodeMetrics {
-  readonly metrics: readonly Metric[]
-  /** Stops counting. */
-  readonly close: () => void
+/** One metric of a node, before it has the form of Prometheus or OpenTelemetry. */
+export interface Metric {
+  /** In the style of OpenTelemetry, for example `grapevine.message.size`. */
+  readonly name: string
+  readonly description: string
+  /** A `counter` only rises while the process runs. */
+  readonly kind: 'counter' | 'gauge'
+  /** `s` for seconds, `By` for bytes. Counts have none. */
+  readonly unit?: 's' | 'By'
+  /** Each metric has at most one attribute (in Prometheus: label). */
+  readonly attributeNames: readonly string[]
+  readonly read: () => readonly (readonly [attributes: Record<string, string>, value: number])[]
 }
 
 /**
- * Counts what a node does, from now on.
+ * Counts what a node does, from now on and until `counting` is unsubscribed.
  *
- * No attribute contains the name of a peer, so the number of time series does not grow with the cluster. Each one is present from
- * the start, because a counter that appears with its first event hides that event from `increase()`.
+ * No attribute contains the name of a peer, so the number of time series does not grow with the cluster. Each counter is present from
+ * the start, because one that appears with its first event hides that event from `increase()`.
  */
-export const nodeMetrics = (gossip: Gossip): NodeMetrics => {
-  const events = new Counts(eventKinds)
-  const problems = new Counts(['info', 'warning', 'error'])
-  const lost = new Counts(['sent', 'received'])
-  const countProblem = ({ severity, kind, count }: Diagnostic): void => {
-    problems.add(severity)
-    if (kind === 'messages-lost') lost.add('sent', count)
-    if (kind === 'messages-missed') lost.add('received', count)
+export const nodeMetrics = (gossip: Gossip): { metrics: readonly Metric[]; counting: Subscription } => {
+  const events = { joined: 0, failed: 0, recovered: 0, left: 0, restarted: 0, forgotten: 0 }
+  const problems = { info: 0, warning: 0, error: 0 }
+  const lost = { sent: 0, received: 0 }
+  const countProblem = ({ severity, kind, count = 1 }: Diagnostic): void => {
+    problems[severity] += 1
+    if (kind === 'messages-lost') lost.sent += count
+    if (kind === 'messages-missed') lost.received += count
   }
-  let pressure: Pressure = { limitPerSecond: 0, wantedPerSecond: 0, waitingKeys: 0 }
-  const subscription = merge(
+  let pressure = noPressure
+  const counting = merge(
     gossip.diagnostics$.pipe(tap(countProblem)),
-    gossip.membership$.pipe(tap(({ kind }) => events.add(kind))),
+    gossip.membership$.pipe(tap(({ kind }) => (events[kind] += 1))),
     gossip.pressure$.pipe(tap((current) => (pressure = current))),
   ).subscribe()
 
-  const members = (): readonly Sample[] => {
-    const counts = new Counts(statuses)
-    for (const { status } of gossip.members.values()) counts.add(status)
-    return counts.samples
-  }
-  const traffic = (unit: 'messages' | 'bytes') => (): readonly Sample[] => {
-    const { sent, received } = gossip.traffic
-    return [
-      { of: 'sent', value: sent[unit] },
-      { of: 'received', value: received[unit] },
-    ]
-  }
-  const exchanges = (): readonly Sample[] => {
+  const members = by('status', () => {
+    const counts = { alive: 0, failed: 0, left: 0 }
+    for (const { status } of gossip.members.values()) counts[status] += 1
+    return counts
+  })
+  const traffic = (unit: 'messages' | 'bytes') =>
+    by('direction', () => ({ sent: gossip.traffic.sent[unit], received: gossip.traffic.received[unit] }))
+  const exchanges = by('result', () => {
     const { answered, timedOut, unreachable } = gossip.stats.exchanges
-    return Object.entries({ answered, timed_out: timedOut, unreachable }).map(([of, value]) => ({ of, value }))
-  }
-  const one = (read: () => number) => (): readonly Sample[] => [{ value: read() }]
+    return { answered, timed_out: timedOut, unreachable }
+  })
+  const shardsOf = shardReader(gossip)
+  const shards = (count: keyof Shards[string]) =>
+    by('type', () => {
+      const types = gossip.members.size === 0 ? {} : shardsOf(gossip.name) // a node may have no name before its start
+      return Object.fromEntries(Object.entries(types).map(([type, counts]) => [type, counts[count]]))
+    })
 
-  const metrics: readonly Metric[] = [
-    {
-      name: 'grapevine.members',
-      description: 'Members that this node knows, itself included, by status.',
-      kind: 'gauge',
-      attribute: 'status',
-      read: members,
-    },
-    {
-      name: 'grapevine.membership.events',
-      description: 'What happened to other members, by kind.',
-      kind: 'counter',
-      attribute: 'kind',
-      read: () => events.samples,
-    },
-    {
-      name: 'grapevine.ready',
-      description: '1 while this node is ready, otherwise 0.',
-      kind: 'gauge',
-      read: one(() => Number(gossip.status.kind === 'ready')),
-    },
-    {
-      name: 'grapevine.draining',
-      description: '1 while this node drains, otherwise 0.',
-      kind: 'gauge',
-      read: one(() => Number(gossip.status.kind === 'draining')),
-    },
-    {
-      name: 'grapevine.problems',
-      description: 'Problems that this node reported on diagnostics$, by severity.',
-      kind: 'counter',
-      attribute: 'severity',
-      read: () => problems.samples,
-    },
-    {
-      name: 'grapevine.messages',
-      description: 'Messages between this node and others, by direction.',
-      kind: 'counter',
-      attribute: 'direction',
-      read: traffic('messages'),
-    },
-    {
-      name: 'grapevine.message.size',
-      description: 'Bytes of these messages, by direction.',
-      kind: 'counter',
-      unit: 'By',
-      attribute: 'direction',
-      read: traffic('bytes'),
-    },
-    {
-      name: 'grapevine.lost_messages',
-      description: 'Messages of the application that this node gave up or missed, by direction.',
-      kind: 'counter',
-      attribute: 'direction',
-      read: () => lost.samples,
-    },
-    {
-      name: 'grapevine.relayed_peers',
-      description: 'Live peers that this node cannot dial, so that its messages take another way.',
-      kind: 'gauge',
-      read: one(() => gossip.traffic.relayedPeers),
-    },
-    {
-      name: 'grapevine.exchanges',
-      description: 'Exchanges and probes that this node started, by result.',
-      kind: 'counter',
-      attribute: 'result',
-      read: exchanges,
-    },
-    {
-      name: 'grapevine.round_trip',
-      description: 'Sum of the round-trip times of the answered exchanges.',
-      kind: 'counter',
-      unit: 's',
-      read: one(() => gossip.stats.roundTripSumMs / 1000),
-    },
-    {
-      name: 'grapevine.staleness',
-      description: 'Longest time without a newer heartbeat of a live peer.',
-      kind: 'gauge',
-      unit: 's',
-      read: one(() => gossip.stats.stalenessMs / 1000),
-    },
-    {
-      name: 'grapevine.replication.lag',
-      description: 'Longest wait for writes of a live peer that this node has heard of.',
-      kind: 'gauge',
-      unit: 's',
-      read: one(() => gossip.stats.replicationLagMs / 1000),
-    },
-    {
-      name: 'grapevine.state.size',
-      description: 'Size of the state of all peers.',
-      kind: 'gauge',
-      unit: 'By',
-      read: one(() => gossip.stats.stateBytes),
-    },
-    {
-      name: 'grapevine.keys',
-      description: 'Keys with a value that this node knows, of all members and namespaces.',
-      kind: 'gauge',
-      read: one(() => gossip.stats.keys),
-    },
-    {
-      name: 'grapevine.write.limit',
-      description:
-        'Writes per second that the fastest peer takes during congestion; without congestion +Inf, or -1 in OpenTelemetry.',
-      kind: 'gauge',
-      read: one(() => pressure.limitPerSecond),
-    },
-    {
-      name: 'grapevine.write.demand',
-      description: 'Writes per second that the application asks for.',
-      kind: 'gauge',
-      read: one(() => pressure.wantedPerSecond),
-    },
-    {
-      name: 'grapevine.write.waiting_keys',
-      description: 'Keys whose latest value waits because of congestion.',
-      kind: 'gauge',
-      read: one(() => pressure.waitingKeys),
-    },
-    {
-      name: 'grapevine.event_loop.pause',
-      description: 'Time by which the heartbeats of this node were late.',
-      kind: 'counter',
-      unit: 's',
-      read: one(() => gossip.stats.pauseSumMs / 1000),
-    },
-  ]
-  return { metrics, close: () => subscription.unsubscribe() }
+  const gauges: Definitions = {
+    members: ['Members that this node knows, itself included, by status.', members],
+    ready: ['1 while this node is ready, otherwise 0.', one(() => Number(gossip.status.kind === 'ready'))],
+    draining: ['1 while this node drains, otherwise 0.', one(() => Number(gossip.status.kind === 'draining'))],
+    relayed_peers: [
+      'Live peers that this node cannot dial, so that its messages take another way.',
+      one(() => gossip.traffic.relayedPeers.length),
+    ],
+    staleness: ['Longest time without a newer heartbeat of a live peer.', seconds(() => gossip.stats.stalenessMs)],
+    'replication.lag': [
+      'Longest wait for writes of a live peer that this node has heard of.',
+      seconds(() => gossip.stats.replicationLagMs),
+    ],
+    'state.size': ['Size of the state of all peers.', { ...one(() => gossip.stats.stateBytes), unit: 'By' }],
+    keys: ['Keys with a value that this node knows, of all members and namespaces.', one(() => gossip.stats.keys)],
+    'write.limit': [
+      'Writes per second that the fastest peer takes during congestion; without congestion +Inf, or -1 in OpenTelemetry.',
+      one(() => pressure.limitPerSecond),
+    ],
+    'write.demand': ['Writes per second that the application asks for.', one(() => pressure.wantedPerSecond)],
+    'write.waiting_keys': ['Keys whose latest value waits because of congestion.', one(() => pressure.waitingKeys)],
+    'shards.owned': ['Shards of entities that this node owns, by type.', shards('owned')],
+    'shards.backed_up': ['Shards of entities whose backup this node holds, by type.', shards('backedUp')],
+    'shards.without_backup': ['Shards that this node owns and that have no backup, by type.', shards('withoutBackup')],
+  }
+  const counters: Definitions = {
+    'membership.events': ['What happened to other members, by kind.', by('kind', () => events)],
+    problems: ['Problems that this node reported on diagnostics$, by severity.', by('severity', () => problems)],
+    messages: ['Messages between this node and others, by direction.', traffic('messages')],
+    'message.size': ['Bytes of these messages, by direction.', { ...traffic('bytes'), unit: 'By' }],
+    lost_messages: ['Messages of the application that this node gave up or missed.', by('direction', () => lost)],
+    requests: [
+      'Requests and streams that the application made, by result.',
+      by('result', () => gossip.traffic.requests),
+    ],
+    exchanges: ['Exchanges and probes that this node started, by result.', exchanges],
+    round_trip: ['Sum of the round-trip times of the answered exchanges.', seconds(() => gossip.stats.roundTripSumMs)],
+    'event_loop.pause': [
+      'Time by which the heartbeats of this node were late.',
+      seconds(() => gossip.stats.pauseSumMs),
+    ],
+  }
+  return { metrics: [...metricsOf('gauge', gauges), ...metricsOf('counter', counters)], counting }
 }
 
-/** A number for each of a few names. All of them exist from the start. */
-class Counts<N extends string> {
-  readonly #counts: Map<N, number>
+type Reading = Pick<Metric, 'unit' | 'attributeNames' | 'read'>
 
-  constructor(names: readonly N[]) {
-    this.#counts = new Map(names.map((name) => [name, 0]))
-  }
+/** By their names after `grapevine.`. */
+type Definitions = Readonly<Record<string, readonly [description: string, Reading]>>
 
-  get samples(): readonly Sample[] {
-    return [...this.#counts].map(([of, value]) => ({ of, value }))
-  }
+const metricsOf = (kind: Metric['kind'], definitions: Definitions): Metric[] =>
+  Object.entries(definitions).map(([name, [description, reading]]) => {
+    return { name: `grapevine.${name}`, description, kind, ...reading }
+  })
 
-  add(name: N, count = 1): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + count)
-  }
-}
+const one = (read: () => number): Reading => ({ attributeNames: [], read: () => [[{}, read()]] })
+
+const seconds = (readMs: () => number): Reading => ({ ...one(() => readMs() / 1000), unit: 's' })
+
+/** One number for each value of an attribute. */
+const by = (attribute: string, read: () => Readonly<Record<string, number>>): Reading => ({
+  attributeNames: [attribute],
+  read: () => Object.entries(read()).map(([name, value]) => [{ [attribute]: name }, value]),
+})

@@ -6,8 +6,7 @@
  */
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
 import type { Gossip } from '../../index.js'
-import type { Metric } from '../metrics/metric.js'
-import { nodeMetrics } from '../metrics/node-metrics.js'
+import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 
 export { withTracing } from './tracing.js'
 
@@ -17,18 +16,12 @@ export { withTracing } from './tracing.js'
  * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
  */
 export function observe(gossip: Gossip, meter: Meter): () => void {
-  const { metrics, close } = nodeMetrics(gossip)
+  const { metrics, counting } = nodeMetrics(gossip)
   const instruments = new Map(metrics.map((metric) => [instrumentOf(metric, meter), metric]))
   let hasEnded = false
   const report: BatchObservableCallback = (result) => {
-    for (const [instrument, { attribute, read }] of instruments) {
-      for (const { value, of } of read()) {
-        result.observe(
-          instrument,
-          finite(value),
-          attribute === undefined || of === undefined ? {} : { [attribute]: of },
-        )
-      }
+    for (const [instrument, { read }] of instruments) {
+      for (const [attributes, value] of read()) result.observe(instrument, finite(value), attributes)
     }
     // The SDK repeats the last values of a removed callback without end. So they are read once more after the end: `grapevine.ready`
     // is 0 by then. The SDK iterates over its callbacks now, so this one is removed later.
@@ -36,7 +29,7 @@ export function observe(gossip: Gossip, meter: Meter): () => void {
   }
   meter.addBatchObservableCallback(report, [...instruments.keys()])
   const end = (): void => {
-    close()
+    counting.unsubscribe()
     hasEnded = true
   }
   gossip.status$.subscribe({ complete: end })

@@ -89,8 +89,8 @@ export class Routes {
     private readonly tunnels: Tunnels,
   ) {}
 
-  get relayedPeers(): number {
-    return [...this.#routes.values()].filter(({ isReported }) => isReported).length
+  get relayedPeers(): PeerName[] {
+    return [...this.#routes.values()].filter(({ isReported }) => isReported).map(({ peer }) => peer)
   }
 
   /** Sends the salt to the address, and waits for the answer. If that is late, this node asks the peer to call back. */

@@ -5,9 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { PassThrough } from 'node:stream'
-import { filter, firstValueFrom } from 'rxjs'
+import { filter, firstValueFrom, merge } from 'rxjs'
 import { z } from 'zod'
 import { runProgram } from '../../../src/cli/program.js'
+import { createJobs } from '../../../src/jobs/index.js'
+import { createMessages } from '../../../src/messages/index.js'
 import { createGossip, type Gossip } from '../../../src/index.js'
 import { idKey, spaceOf } from '../../../src/shared-map/holders.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
@@ -84,8 +86,8 @@ test('members prints names, addresses and values, and no member sees the command
   expect({ status, err }).toEqual({ status: 0, err: '' })
   expect(out.replace(/:\d+/g, ':PORT').replace(/\d+ s/g, 'N s').replace(/ +/g, ' ')).toBe(
     'NAME ADDRESS STATUS UPTIME VALUES\n' +
-      'ada 127.0.0.1:PORT alive N s load=0.5\n' +
-      'bob 127.0.0.1:PORT alive N s role="api"\n',
+      'ada 127.0.0.1:PORT ready N s load=0.5\n' +
+      'bob 127.0.0.1:PORT ready N s role="api"\n',
   )
   const list = JSON.parse((await run(['members', '--json', ...flags])).out) as unknown
   expect(list).toMatchObject([{ name: 'ada', status: 'alive', values: { load: 0.5 } }, { name: 'bob' }])
@@ -140,6 +142,7 @@ test('members and top show only the members that fit all filters', async () => {
     '--name web': '',
     '--role web': 'web-1 web-2',
     '--status alive': 'ada web-1 web-2',
+    '--status ready': 'ada web-1',
     '--status draining': 'web-2',
     '--status failed': 'worker-1',
     '--where version=2': 'web-1',
@@ -150,7 +153,7 @@ test('members and top show only the members that fit all filters', async () => {
   for (const [filters, names] of Object.entries(expected))
     expect([filters, await namesWith(filters)]).toEqual([filters, names])
   const { out } = await run(['members', '--role', 'web', ...flags])
-  expect(out).toMatch(/STATUS +ROLES .*\nweb-1 .* alive +web,cache .*\nweb-2 .* draining +web .*\n$/)
+  expect(out).toMatch(/STATUS +ROLES .*\nweb-1 .* ready +web,cache .*\nweb-2 .* draining +web .*\n$/)
   const screen = await run(['top', '--status', 'failed', ...flags], { columns: 80, until: /q quit/ })
   expect(screen.out.match(/(web|worker)-\d/g)).toEqual(['worker-1'])
 })
@@ -216,12 +219,33 @@ test('map prints the newest values of a shared map, also after their writer has 
 
 test('top fits the terminal and restores it', async () => {
   const { flags } = await twoNodes()
-  const { status, out } = await run(['top', ...flags], { columns: 60, until: /bob .*alive/ })
+  const { status, out } = await run(['top', ...flags], { columns: 60, until: /bob .*ready/ })
   expect(status).toBe(0)
-  expect(out).toContain('shop: 2 alive, 0 failed, 0 left, as ada sees it')
+  expect(out).toContain('shop: 2 ready, as seen by ada')
   expect(out.startsWith('\u001b[?1049h') && out.endsWith('\u001b[?1049l')).toBe(true)
   const { err } = await run(['top', ...flags])
   expect(err).toBe('grapevine-rx: "top" needs a terminal; use "members" or "watch" for other outputs\n')
+})
+
+test('top shows the lag, traffic, requests and errors of each member, their shares of the keys, and the jobs', async () => {
+  const { ada, bob, flags } = await twoNodes()
+  createJobs(ada).schedule('report', '0 0 1 1 *', () => undefined)
+  const request$ = createMessages(bob).request('ada', 'price', 1, { timeoutMs: 10 })
+  await expect(firstValueFrom(request$)).rejects.toThrow('price')
+  const events: unknown[] = []
+  merge(ada.diagnostics$, ada.membership$).subscribe((event) => events.push(event))
+  const screen =
+    /LAG +MSG\/S +REQ\/S +ERRORS +OWNS[^]*ada .* 0 s +[\d.]+ +50 %[^]*bob .* 0 s +[\d.]+ +0 +1 +50 %[^]*report +in \d.* none yet/
+  expect(await run(['top', ...flags], { columns: 120, until: screen })).toMatchObject({ status: 0, err: '' })
+  expect(events).toEqual([])
+})
+
+test.each([16, 1000])('a command finds the only node in a range of %i ports', async (size) => {
+  const { port } = (await startNode('ada', { host: '127.0.0.77', port: '21000-21999' })).address // no other test has this host
+  for (const first of [port, port - size / 2, port - size + 1]) {
+    const { out, err } = await run(['members', '-c', 'shop', '-s', `127.0.0.77:${first}-${first + size - 1}`])
+    expect({ out, err }).toEqual({ out: expect.stringContaining('ada') as string, err: '' })
+  }
 })
 
 test('agent is a member that owns no key until Ctrl-C, then leaves', async () => {
@@ -397,7 +421,7 @@ describe('a command explains a problem', () => {
   const admin = ['--admin', 'http://127.0.0.1:1']
   test.each([
     ['is not "host:port"', ['members', '-c', 'shop', '-s', 'http://x:1']],
-    ['Allowed choices are alive, starting', ['members', '-c', 'shop', '-s', 'x:1', '--status', 'dead']],
+    ['Allowed choices are alive, failed, starting', ['members', '-c', 'shop', '-s', 'x:1', '--status', 'dead']],
     ['expected KEY=VALUE', ['members', '-c', 'shop', '-s', 'x:1', '--where', 'load']],
     ['65535', ['agent', '-c', 'shop', '--port', '99999']],
     ['must be a whole number from 1', ['set', 'a=1', '--ttl-ms', 'soon', ...admin]],

@@ -58,7 +58,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   const { page, errors } = await open(inspector.url)
 
   await page
-    .getByRole('row', { name: /bob healthy/ })
+    .getByRole('row', { name: /bob ready/ })
     .getByText('load: 0.5')
     .waitFor()
   await page.locator('time-chart', { hasText: /Suspicion.*bob\s+max \d/ }).waitFor()
@@ -106,6 +106,14 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await shows('cluster-summary div', /Lost messages\s*12/)
   await shows('time-chart.large', /orders…x2k4p\s*max \d+.*web-0\s*max \d.*threshold\s*3/)
   await shows('job-table tr', /sync-prices.*Failed 00:01:00: Error: the supplier/)
+  await shows('cluster-summary div', /Failed requests\s*\d+ of [\d.]+K?\s*\d+ (GONE|TIMEOUT)/)
+  await shows('cluster-summary div', /Relayed peers\s*1\s*orders…/)
+  await shows('node-map .group', /orders…\w+\s*relayed/)
+  await shows('entity-shards', /basket.*web-0\s*\d+ owned, \d+ backups/)
+  await shows('key-owners tr', /worker\s*2 of 3, with 50 %/)
+  await page.getByLabel('Find the owner of a key').fill('tenant-7')
+  const owner = cluster.gossip(names.inspected).owner('tenant-7', { role: 'web' })!
+  await shows('key-owners tr', new RegExp(`web\\s*${owner}\\s*, then`))
   await shows('shared-values', /max-basket-items\s*50/)
   expect(await page.content()).not.toMatch(/payment-key|sk-live/)
 
@@ -128,6 +136,23 @@ it('a dashboard that opens after an incident shows what happened, in the overvie
   await shows('node-map .group', /web-0\s*failed/)
   expect(errors).toEqual([])
   await inspector.close()
+}, 240_000)
+
+it('the dashboard offers the inspector of another node when its own has left', async () => {
+  await using ada = createGossip({ cluster: 'dashboard', name: 'ada' })
+  await ada.start()
+  await using bob = createGossip({ cluster: 'dashboard', name: 'bob', seeds: [`127.0.0.1:${ada.address.port}`] })
+  const [inspector] = await Promise.all([inspect(ada), inspect(bob)])
+  bob.set('load', 0.5)
+  await bob.start()
+  const { page, errors } = await open(inspector.url)
+  await page.getByText('load: 0.5').waitFor()
+
+  await ada.leave()
+  await page.getByRole('status').getByText('This node has left').waitFor()
+  await page.locator('.note').getByRole('link', { name: 'bob' }).click()
+  await page.locator('header', { hasText: /as seen by bob.*Live/ }).waitFor()
+  expect(errors).toEqual([])
 }, 240_000)
 
 it('the dashboard stays responsive with 300 peers', async () => {

@@ -1,11 +1,14 @@
 import fc from 'fast-check'
 import * as t from 'io-ts'
-import { throwError } from 'rxjs'
+import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
+import { createEntities } from '../../../src/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history/history.js'
 import type { HistoryMessage } from '../../../src/integrations/inspector/history/message.js'
 import { addSample, emptySeries, type Sample } from '../../../src/integrations/inspector/history/series.js'
+import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { createJobs } from '../../../src/jobs/index.js'
+import { createMessages } from '../../../src/messages/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
@@ -48,6 +51,52 @@ describe('the history of the inspector', () => {
     const [day] = series!['24h']
     expect(day).toMatchObject({ alive: 1, durationMs: 23_000, sent: cluster.gossip('ada').traffic.sent.messages })
     expect(day!.phi[0]![1]).toBeGreaterThan(3)
+  })
+
+  it('counts the requests of the application by their result, and no others', () => {
+    const { cluster, ada, bob, history } = inspected()
+    const [asking, answering] = [createMessages(ada), createMessages(bob)]
+    answering.answer('price', () => 19)
+    answering.answer('slow', () => NEVER)
+    const error = () => undefined
+    asking.request('bob', 'price', 1).pipe(take(1)).subscribe()
+    asking.requestAny('price', 1).subscribe()
+    asking.request('bob', 'slow', 1, { timeoutMs: 500 }).subscribe({ error })
+    asking.request('bob', 'slow', 1).subscribe().unsubscribe()
+    asking.stream('bob', 'unknown', 1).subscribe({ error })
+    createMessages(ada, { namespace: 'library' }).request('eve', 'price', 1).subscribe({ error })
+    cluster.advanceBy(15_000)
+    expect(snapshotOf(history).series!['24h'][0]!.requests).toEqual({ OK: 2, TIMEOUT: 1, NO_HANDLER: 1 })
+    const metric = nodeMetrics(ada).metrics.find(({ name }) => name === 'grapevine.requests')!
+    expect(metric.read()).toContainEqual([{ result: 'TIMEOUT' }, 1])
+  })
+
+  it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node', () => {
+    const { cluster, ada, bob, history } = inspected()
+    for (const node of [ada, bob]) {
+      for (const type of ['room', 'cart']) createEntities(node, type, { initial: 0, reduce: (state) => ({ state }) })
+    }
+    const { metrics } = nodeMetrics(ada)
+    const read = (count: string) => metrics.find(({ name }) => name === `grapevine.shards.${count}`)!.read()
+    cluster.advanceBy(10_000)
+    const { owners, shards } = snapshotOf(history).node
+    expect(owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
+    const [ofAda, ofBob] = shards.map(([, { room }]) => room!)
+    expect(ofAda).toEqual({ owned: ofBob!.backedUp, backedUp: ofBob!.owned, withoutBackup: 0 })
+    expect(read('owned')).toContainEqual([{ type: 'room' }, ofAda!.owned])
+    expect(read('backed_up')).toHaveLength(2)
+
+    void bob.leave()
+    cluster.advanceBy(10_000)
+    expect(snapshotOf(history).node.shards).toHaveLength(1)
+    expect(read('without_backup')).toContainEqual([{ type: 'room' }, ofAda!.owned + ofBob!.owned])
+  })
+
+  it('lists that a peer has left, but not that it was forgotten', () => {
+    const { cluster, ada, bob, history } = inspected()
+    void bob.leave()
+    expect(cluster.runUntil(() => ada.peers.size === 0, 3_600_000, 5000)).toBeDefined()
+    expect(snapshotOf(history).events.set.map(({ kind }) => kind)).toEqual(['joined', 'left'])
   })
 
   it('shows a failure from before the start of the inspector', () => {
@@ -190,6 +239,8 @@ test('the series keep a short peak for a day, in 300 samples of at most 8 peers 
     ...quiet,
     at: minute * 60_000,
     pauseMs: 0,
+    relayed: 0,
+    requests: { OK: 1 },
     phi: [0, 1, 2].map((i) => [`pod-${minute}-${i}`, minute === 600 ? 20 : 1]),
   })
   const series = Array.from({ length: 30 * 60 }, (_, minute) => sampleAt(minute)).reduce(addSample, emptySeries)

@@ -1,4 +1,6 @@
 // A simulated cluster that has had an incident, for the tests of the dashboard and for its screenshots.
+import { catchError, EMPTY, interval, mergeMap } from 'rxjs'
+import { createEntities } from '../../../src/entities/index.js'
 import { inspect, type Inspector } from '../../../src/integrations/inspector/index.js'
 import { createJobs } from '../../../src/jobs/index.js'
 import { createMessages } from '../../../src/messages/index.js'
@@ -14,8 +16,8 @@ export interface Incident {
 }
 
 /**
- * Runs `size` nodes, at least 3, with messages, jobs and shared maps. One node hangs for a while, one crashes, and one
- * begins to drain. Of three nodes, the same one hangs and drains.
+ * Runs `size` nodes, at least 6. The first six have messages, jobs, shared maps and entities. One node hangs for a while, one crashes,
+ * one loses its link to the inspected node, and one begins to drain.
  *
  * @param phaseMs The time between these steps. The whole run takes four phases.
  */
@@ -30,7 +32,7 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
     options: { tuning },
   })
   const all = Array.from({ length: size }, (_, i) => nameOf(i, cluster.random))
-  const [inspected, crashed, hung, draining = hung] = all as [string, string, string, string?]
+  const [inspected, crashed, hung, draining, cutOff] = all as [string, string, string, string, string]
   for (const [i, name] of all.entries()) {
     const options = { cluster: 'orders', name, roles: [roleOf(i)], host: `10.0.${3 + (i >> 7)}.${17 + (i % 128)}` }
     const node = cluster.start(name, { options: { ...options, port: 9000 } })
@@ -41,13 +43,19 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   const gossip = cluster.gossip(inspected)
   const own = await startApplication(cluster, inspected)
   const other = await startApplication(cluster, crashed)
-  await startApplication(cluster, hung)
+  for (const name of all.slice(2, 6)) await startApplication(cluster, name)
   cluster.advanceBy(5000)
   own.flags.set('checkout-v2', true)
   own.flags.set('max-basket-items', 50)
   other.flags.set('banner', { text: 'Free shipping', regions: ['eu'] })
   own.secrets.set('payment-key', 'sk-live-1234')
   const inspector = await inspect(gossip, { jobs: own.jobs, maps: { flags: { from: own.flags, keys: 'all' } } })
+
+  // The inspected node asks the others in turn.
+  const ask$ = (i: number) => own.messages.request(i % 2 === 0 ? hung : cutOff, 'price', i, { timeoutMs: 2000 })
+  interval(250, cluster.time(inspected))
+    .pipe(mergeMap((i) => ask$(i).pipe(catchError(() => EMPTY))))
+    .subscribe()
 
   cluster.advanceBy(phaseMs)
   cluster.pause(hung)
@@ -56,7 +64,9 @@ export const afterIncident = async (size: number, phaseMs: number): Promise<Inci
   cluster.advanceBy(phaseMs)
   cluster.crash(crashed)
   for (let i = 0; i < 12; i++) own.messages.send(crashed, 'order', { id: i })
-  cluster.advanceBy(2 * phaseMs)
+  cluster.advanceBy(phaseMs)
+  cluster.network.cut(gossip.address.host, cluster.gossip(cutOff).address.host)
+  cluster.advanceBy(phaseMs)
   void cluster.gossip(draining).drain()
   cluster.advanceBy(3000)
   return { cluster, inspector, names: { inspected, crashed, hung, draining } }
@@ -72,7 +82,10 @@ const startApplication = async (cluster: SimulatedCluster, name: string) => {
   })
   jobs.schedule('daily-report', '0 3 * * *', () => undefined)
   const [flags, secrets] = [createSharedMap(gossip, 'flags'), createSharedMap(gossip, 'secrets')]
-  return { jobs, flags, secrets, messages: createMessages(gossip) }
+  createEntities(gossip, 'basket', { initial: 0, reduce: (items) => ({ state: items + 1 }) })
+  const messages = createMessages(gossip)
+  messages.answer('price', () => 19)
+  return { jobs, flags, secrets, messages }
 }
 
 const roleOf = (i: number): string => (i % 6 === 2 ? 'web' : i % 3 === 0 && i > 0 ? 'worker' : 'api')

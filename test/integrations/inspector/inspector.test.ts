@@ -75,7 +75,7 @@ describe('/metrics', () => {
 
     expect(before.get('grapevine_members{status="alive"}')).toBe(2)
     expect(before.get('grapevine_members{status="left"}')).toBe(0)
-    expect(before.get('grapevine_keys')).toBe(1)
+    expect(before.get('grapevine_keys')).toBe(2) // the load, and the address of the inspector
     expect(before.get('grapevine_ready')).toBe(1)
     expect(after.get('grapevine_members{status="alive"}')).toBe(1)
     expect(after.get('grapevine_members{status="left"}')).toBe(1)

@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Diagnostic, Gossip } from '../../../src/index.js'
-import { type Metric, prometheusName } from '../../../src/integrations/metrics/metric.js'
-import { nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
+import { prometheusName } from '../../../src/integrations/inspector/prometheus.js'
+import { type Metric, nodeMetrics } from '../../../src/integrations/metrics/node-metrics.js'
 import { type NodeOptions, SimulatedCluster } from '../../../src/testing/index.js'
 
 export const operations = join(__dirname, '../../../docs/operations')
@@ -123,8 +123,10 @@ export class MonitoredCluster {
     const isUp = gossip.status.kind !== 'stopped' && !this.cluster.time(instance).paused
     const samples = new Map([[`up{${labels}}`, Number(isUp)]])
     for (const metric of isUp ? metrics : []) {
-      for (const { of, value } of metric.read()) {
-        const more = metric.attribute === undefined ? '' : `,${metric.attribute}="${of ?? ''}"`
+      for (const [attributes, value] of metric.read()) {
+        const more = Object.entries(attributes)
+          .map(([name, text]) => `,${name}="${text}"`)
+          .join('')
         samples.set(`${prometheusName(metric)}{${labels}${more}}`, value)
       }
     }

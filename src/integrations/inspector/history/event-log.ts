@@ -88,6 +88,7 @@ export class EventLog {
 
   addMembership(event: MembershipEvent): void {
     const { kind, peer, at } = event
+    if (kind === 'forgotten') return // it follows each departure, and says nothing new
     const evidence = event.kind === 'failed' && { text: explainFailure(event) }
     this.#set({ id: `${at} ${kind} ${peer}`, at, kind, peer, ...evidence }, maxPerMembershipKind)
   }

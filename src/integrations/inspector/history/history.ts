@@ -1,11 +1,13 @@
-import { defer, EMPTY, interval, map, merge, type Observable, of, Subject, type Subscription, tap } from 'rxjs'
+import { concat, defer, EMPTY, interval, map, merge, type Observable, of, Subject, type Subscription, tap } from 'rxjs'
 import type { GossipInstance } from '../../../api/gossip.js'
 import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../../index.js'
+import { shardReader } from '../../metrics/shards.js'
 import type { InspectorOptions } from '../options.js'
 import { EventLog } from './event-log.js'
 import { JobLog } from './job-log.js'
 import type { Changes, HistoryMessage, NodeView } from './message.js'
-import { addSample, type ByPeer, emptySeries, highest, type Sample } from './series.js'
+import { otherInspectors } from './other-inspectors.js'
+import { addCounts, addSample, type ByPeer, emptySeries, highest, type Sample } from './series.js'
 
 const sampleIntervalMs = 1000
 
@@ -51,10 +53,10 @@ export class History {
     ).subscribe()
   }
 
-  /** The whole history, and then the changes of each second. Cold. Completes with `close`. */
+  /** The whole history, and then the changes of each second. Cold. After `close`, a last message says whether the node has stopped. */
   readonly messages$: Observable<HistoryMessage> = defer(() => {
     const [eventChanges, jobChanges] = [changesOf(() => this.#events.all), changesOf(() => this.#jobs.all)]
-    return merge(of({ series: this.#series }), this.#samples.pipe(map((sample) => ({ sample })))).pipe(
+    return concat(of({ series: this.#series }), this.#samples.pipe(map((sample) => ({ sample }))), of({})).pipe(
       map((figures) => ({ node: this.#view(), ...figures, events: eventChanges(), jobs: jobChanges() })),
     )
   })
@@ -96,6 +98,8 @@ export class History {
       phi: rounded(highest([...phi]), 2),
       lagMs: rounded(highest([...this.gossip.stats.lagMsByPeer]), 0),
       alive: [...this.gossip.members.values()].filter(({ status }) => status === 'alive').length,
+      relayed: this.gossip.traffic.relayedPeers.length,
+      requests: addCounts(totals.requests, before.requests, -1),
       sent: totals.sent - before.sent,
       received: totals.received - before.received,
       pauseMs: Math.round(totals.pauseMs - before.pauseMs),
@@ -106,9 +110,9 @@ export class History {
   }
 
   #readTotals(): Totals {
-    const { traffic, stats } = this.gossip
-    const { monotonicMs } = this.#clock()
-    return { monotonicMs, sent: traffic.sent.messages, received: traffic.received.messages, pauseMs: stats.pauseSumMs }
+    const { sent, received, requests } = this.gossip.traffic
+    const [{ monotonicMs }, pauseMs] = [this.#clock(), this.gossip.stats.pauseSumMs]
+    return { monotonicMs, sent: sent.messages, received: received.messages, requests, pauseMs }
   }
 
   #view(): NodeView {
@@ -116,6 +120,10 @@ export class History {
     const { config, node } = gossip as Gossip & Pick<GossipInstance<AnyValues>, 'config' | 'node'>
     const { cluster, suspectPhi, maxStateBytes } = config.settings
     const { lagMsByPeer, keys, stateBytes } = gossip.stats
+    const shardsOf = shardReader(gossip)
+    const present = [...gossip.members.values()].filter(({ status }) => status !== 'left')
+    const live = present.filter(({ status }) => status === 'alive')
+    const roles = [...new Set(present.flatMap(({ roles }) => roles))].sort()
     return {
       at: this.#now(),
       recordedSince: this.#startedAt,
@@ -125,6 +133,10 @@ export class History {
       suspectPhi,
       phi: rounded([...this.#phi], 2),
       lagMs: rounded([...lagMsByPeer], 0),
+      relayedPeers: gossip.traffic.relayedPeers,
+      owners: [undefined, ...roles].map((role) => ({ role, names: gossip.owners('', { role }) })),
+      shards: live.map(({ name }) => [name, shardsOf(name)] as const).filter(([, of]) => Object.keys(of).length > 0),
+      otherInspectors: otherInspectors(gossip),
       keys,
       stateBytes,
       maxStateBytes,
@@ -138,7 +150,7 @@ export class History {
   }
 }
 
-type Totals = Readonly<Record<'monotonicMs' | 'sent' | 'received' | 'pauseMs', number>>
+type Totals = Pick<Sample, 'sent' | 'received' | 'requests' | 'pauseMs'> & { readonly monotonicMs: number }
 
 const newPeriod = () => ({ phi: new Map<string, number>(), lost: 0, missed: 0, waitingKeys: 0 })
 

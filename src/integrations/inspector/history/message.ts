@@ -1,6 +1,7 @@
 // The messages of `GET /history`. Browsers get this file, too.
 import type { Diagnostic } from '../../../api/diagnostic.js'
 import type { MembershipEvent } from '../../../core/state/events.js'
+import type { Shards } from '../../metrics/shards.js'
 import type { ByPeer, Sample, Series } from './series.js'
 
 /** A stream begins with the whole history. Then it has one message each second, with the changes. All times are Unix ms. */
@@ -8,7 +9,7 @@ export interface HistoryMessage {
   readonly node: NodeView
   /** Only in the first message, which replaces everything known before. */
   readonly series?: Series
-  /** In all other messages. `addSample` adds it to the series. */
+  /** In all other messages but the last. `addSample` adds it to the series. */
   readonly sample?: Sample
   readonly events: Changes<LoggedEvent>
   readonly jobs: Changes<LoggedJob>
@@ -35,6 +36,14 @@ export interface NodeView {
   readonly phi: ByPeer
   /** Of the live peers whose writes the node waits for. */
   readonly lagMs: ByPeer
+  /** The live peers that the node cannot dial. */
+  readonly relayedPeers: readonly string[]
+  /** The members among which `gossip.owner` chooses: without a role, and then for each role. */
+  readonly owners: readonly { readonly role?: string | undefined; readonly names: readonly string[] }[]
+  /** Of the live members that have entities. */
+  readonly shards: readonly (readonly [member: string, Shards])[]
+  /** A few peers that have an inspector, too. */
+  readonly otherInspectors: readonly { readonly name: string; readonly url: string }[]
   readonly keys: number
   readonly stateBytes: number
   readonly maxStateBytes: number

@@ -3,6 +3,9 @@
 /** A number for each of some peers. */
 export type ByPeer = readonly (readonly [peer: string, value: number])[]
 
+/** Numbers of which a longer period has the sum. */
+export type Counts = Readonly<Record<string, number>>
+
 /** What a node has measured in a period. Two periods merge into their worst values, so a short incident shows in a whole day. */
 export interface Sample {
   /** The end of the period, in Unix ms. */
@@ -16,6 +19,8 @@ export interface Sample {
   readonly alive: number
   /** The most keys whose write waited because of congestion. */
   readonly waitingKeys: number
+  /** The most peers that this node could not dial. */
+  readonly relayed: number
   /** Messages between this node and others: gossip, and those of the application. */
   readonly sent: number
   readonly received: number
@@ -23,6 +28,8 @@ export interface Sample {
   readonly lost: number
   /** Messages of the application that did not reach this node. */
   readonly missed: number
+  /** The requests of the application, by the results that occurred. */
+  readonly requests: Counts
   /** The time for which this process was blocked or suspended. */
   readonly pauseMs: number
 }
@@ -59,12 +66,22 @@ const merge = (a: Sample, b: Sample): Sample => ({
   lagMs: highest([...a.lagMs, ...b.lagMs]),
   alive: Math.min(a.alive, b.alive),
   waitingKeys: Math.max(a.waitingKeys, b.waitingKeys),
+  relayed: Math.max(a.relayed, b.relayed),
+  requests: addCounts(a.requests, b.requests),
   sent: a.sent + b.sent,
   received: a.received + b.received,
   lost: a.lost + b.lost,
   missed: a.missed + b.missed,
   pauseMs: a.pauseMs + b.pauseMs,
 })
+
+/** Adds `factor` times the other counts, and leaves out those that become 0. */
+export const addCounts = (counts: Counts, others: Counts, factor = 1): Counts =>
+  Object.fromEntries(
+    Object.keys({ ...counts, ...others })
+      .map((name) => [name, (counts[name] ?? 0) + factor * (others[name] ?? 0)] as const)
+      .filter(([, count]) => count !== 0),
+  )
 
 /** The peers with the highest values, each with its highest one, in descending order. */
 export const highest = (values: ByPeer): ByPeer => {

@@ -1,0 +1,138 @@
+import type { NodeFigures } from '../../api/node-figures.js'
+import type { MembershipEvent } from '../../index.js'
+import type { Shards } from '../../integrations/metrics/shards.js'
+import type { JobStatus } from '../../jobs/index.js'
+import { formatAge, formatCount, formatDuration, formatNextRun, memberStates, stateOf } from '../../lib/words.js'
+import { replyTimeoutMs, type Source } from '../cluster.js'
+import { keyText, lineOf, type Table, tableOf } from '../text.js'
+import { type Member, memberColumns, valuesColumn } from './inspect.js'
+
+/** `share` is the text of its share of the keys, if it owns any. */
+export type TopMember = Member & { readonly share: string | undefined; readonly shards: Shards }
+
+/** A member with its last two answers. */
+type Row = TopMember & { readonly latest?: NodeFigures; readonly earlier?: NodeFigures | undefined }
+
+const maxEvents = 5
+/** A narrower terminal leaves out the addresses, to make room for the figures and the values. */
+const columnsForAddress = 140
+
+/** The ANSI code of each kind of line. */
+const styles = { plain: 0, title: 1, quiet: 2, heading: 7, bad: 31 }
+type Line = readonly [style: keyof typeof styles, text: string]
+
+const styleOf = (kind: string | undefined): Line[0] => (kind === 'failed' ? 'bad' : kind === 'left' ? 'quiet' : 'plain')
+
+const countOrNone = (count = 0): string => (count > 0 ? formatCount(count) : '')
+
+/** The counts start again when a member restarts. */
+const perSecond = ({ latest, earlier }: Row, count: 'messages' | 'requests'): string | undefined => {
+  if (!latest || !earlier || latest[count] === 0 || latest[count] < earlier[count]) return undefined
+  return formatCount((1000 * (latest[count] - earlier[count])) / (latest.atMs - earlier.atMs))
+}
+
+const figureColumns: Table<Row> = {
+  LAG: ({ latest }) => latest && formatDuration(latest.lagMs),
+  'MSG/S': (row) => perSecond(row, 'messages'),
+  'REQ/S': (row) => perSecond(row, 'requests'),
+  ERRORS: ({ latest }) => countOrNone(latest?.errors),
+  RELAYED: ({ latest }) => countOrNone(latest?.relayedPeers),
+  OWNS: ({ share }) => share,
+  SHARDS: ({ shards }) => countOrNone(Object.values(shards).reduce((sum, { owned }) => sum + owned, 0)),
+}
+
+const jobColumns = (nowMs: number): Table<JobStatus> => ({
+  JOB: ({ name }) => keyText(name),
+  'NEXT RUN': ({ kind, nextRunAt }) =>
+    kind === 'once' ? 'runs once' : nextRunAt ? formatNextRun(+nextRunAt - nowMs) : 'none',
+  'LAST RUN': ({ lastRun }) => {
+    if (lastRun === undefined) return 'none yet'
+    const { state, scheduledAt, node, error } = lastRun
+    const when = scheduledAt === undefined ? '' : ` ${formatAge(nowMs - +scheduledAt)}`
+    return keyText(`${state}${when} on ${node}${error === undefined ? '' : `: ${error}`}`)
+  },
+})
+
+/** The screen of `top`. */
+export class TopView {
+  jobs: readonly JobStatus[] = []
+  /** The members on the last screen. */
+  visibleNames: readonly string[] = []
+  readonly #figures = new Map<string, Pick<Row, 'latest' | 'earlier'>>()
+  #events: readonly Line[] = []
+  #firstRow = 0
+  #pageRows = 1
+
+  constructor(
+    private readonly cluster: string,
+    private readonly source: Pick<Source, 'name' | 'silentForMs'>,
+    private readonly hasColors: boolean,
+  ) {}
+
+  add(event: MembershipEvent): void {
+    this.#figures.delete(event.peer)
+    if (event.kind === 'forgotten') return
+    this.#events = [[styleOf(event.kind), lineOf(event, new Date())], ...this.#events.slice(0, maxEvents - 1)]
+  }
+
+  /** `undefined` if the member has not answered. */
+  setFigures(name: string, latest: NodeFigures | undefined): void {
+    this.#figures.set(name, latest ? { latest, earlier: this.#figures.get(name)?.latest } : {})
+  }
+
+  scroll(key: string): void {
+    const steps: Record<string, number> = { up: -1, down: 1, pageup: -this.#pageRows, pagedown: this.#pageRows }
+    this.#firstRow += steps[key] ?? 0
+  }
+
+  /** One line for each row of the terminal. The jobs and the events each get at most a quarter of them. */
+  lines(members: readonly TopMember[], { width, height }: { width: number; height: number }, nowMs: number): string[] {
+    const sections: Line[][] = [this.#jobLines(nowMs), [['heading', 'EVENTS'], ...this.#events]]
+    const below = sections
+      .map((lines) => lines.slice(0, height / 4))
+      .flatMap((lines) => (lines.length > 1 ? lines : []))
+    this.#pageRows = Math.max(1, height - below.length - 3)
+    this.#firstRow = Math.max(0, Math.min(this.#firstRow, members.length - this.#pageRows))
+    const lines = [this.#title(members), ...this.#table(members, width), ...below, this.#footer(members.length)]
+    return lines.slice(0, height).map(([style, text]) => {
+      const fitted = text.length > width ? `${text.slice(0, width - 1)}…` : text.padEnd(width)
+      return this.hasColors ? `\u001b[${styles[style]}m${fitted}\u001b[0m` : fitted
+    })
+  }
+
+  #title(members: readonly Member[]): Line {
+    const { name, silentForMs } = this.source
+    if (silentForMs > replyTimeoutMs) return ['bad', `${this.cluster}: no answer for ${formatDuration(silentForMs)}`]
+    const counts = memberStates.flatMap((state) => {
+      const { length } = members.filter((member) => stateOf(member) === state)
+      return length > 0 ? `${length} ${state}` : []
+    })
+    return ['title', `${this.cluster}: ${counts.join(', ') || 'no member matches'}, as seen by ${name}`]
+  }
+
+  #table(members: readonly TopMember[], width: number): Line[] {
+    const rows = memberStates
+      .flatMap((state) => members.filter((member) => stateOf(member) === state))
+      .slice(this.#firstRow, this.#firstRow + this.#pageRows)
+      .map((member): Row => ({ ...member, ...this.#figures.get(member.name) }))
+    this.visibleNames = rows.map(({ name }) => name)
+    const address = width < columnsForAddress && { ADDRESS: () => undefined }
+    const [heading = '', ...texts] = tableOf(rows, { ...memberColumns, ...address, ...figureColumns, ...valuesColumn })
+    const page = Array.from({ length: this.#pageRows }, (_, i): Line => [styleOf(rows[i]?.status), texts[i] ?? ''])
+    return [['heading', heading], ...page]
+  }
+
+  /** Failed jobs come first, and then those that are due next. */
+  #jobLines(nowMs: number): Line[] {
+    const rankOf = ({ lastRun, nextRunAt }: JobStatus) =>
+      lastRun?.state === 'failed' ? 0 : +(nextRunAt ?? Number.MAX_VALUE)
+    const jobs = this.jobs.toSorted((one, other) => rankOf(one) - rankOf(other))
+    const [heading = '', ...texts] = tableOf(jobs, jobColumns(nowMs))
+    return [['heading', heading], ...texts.map((text, i): Line => [styleOf(jobs[i]?.lastRun?.state), text])]
+  }
+
+  #footer(members: number): Line {
+    const position = `  ↑↓ scroll  ${this.#firstRow + 1}-${this.#firstRow + this.#pageRows} of ${members}`
+    return ['quiet', `q quit${members > this.#pageRows ? position : ''}`]
+  }
+}

@@ -1,0 +1,41 @@
+// The words that the command line and the dashboard share. Browsers get this file, too.
+
+/** What a member does: its status, and for a live one whether it takes work. The most urgent state comes first. */
+export const memberStates = ['failed', 'starting', 'draining', 'ready', 'left'] as const
+
+export const stateOf = (member: {
+  readonly status: 'alive' | 'failed' | 'left'
+  readonly isReady: boolean
+  readonly isDraining: boolean
+}): (typeof memberStates)[number] => {
+  if (member.status !== 'alive') return member.status
+  return member.isDraining ? 'draining' : member.isReady ? 'ready' : 'starting'
+}
+
+/** A duration in the one unit that suits it, such as `0.4 s` or `5 min`. */
+export const formatDuration = (ms: number): string => {
+  if (ms < 10_000) return `${Math.max(0, Math.round(ms / 100) / 10)} s`
+  if (ms < 120_000) return `${Math.round(ms / 1000)} s`
+  if (ms < 2 * 3_600_000) return `${Math.round(ms / 60_000)} min`
+  return ms < 2 * 86_400_000 ? `${Math.round(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} days`
+}
+
+const inWholeSeconds = (ms: number): string => formatDuration(Math.round(ms / 1000) * 1000)
+
+export const formatAge = (ms: number): string => (ms < 1000 ? 'just now' : `${inWholeSeconds(ms)} ago`)
+
+/** A run normally starts within a second. */
+export const overdueMs = 10_000
+
+/** The time until the next run of a job. It is negative while that run waits. */
+export const formatNextRun = (ms: number): string => {
+  if (ms < -overdueMs) return `${inWholeSeconds(-ms)} overdue`
+  return ms < 1000 ? 'due now' : `in ${inWholeSeconds(ms)}`
+}
+
+const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
+
+export const formatCount = (count: number): string => compact.format(Math.round(count * 10) / 10)
+
+/** The share of all keys that each of this many owners has. */
+export const formatShare = (owners: number): string => `${formatCount(100 / owners)} %`
