@@ -2,7 +2,6 @@ import type { Command } from 'commander'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { parseOptions } from '../../api/options/parse.js'
 import { type AddCommand, collect, integerIn, numberIn, parseAssignment, UsageError } from '../command.js'
-import { CpuCost } from '../simulate/measures.js'
 import { summaryOf, table } from '../simulate/report.js'
 import { runSimulation } from '../simulate/run.js'
 import { defaultSetup, simulatedOptions, type SimulationSetup } from '../simulate/setup.js'
@@ -31,19 +30,15 @@ export const simulate: AddCommand = (program, { stdout, stderr, releaseSignals }
     .action((flags: SimulationFlags) => {
       const setup = setupOf(flags)
       releaseSignals?.()
-      const onPhase = (phase: string): void => {
-        if (stderr.isTTY === true) stderr.write(`${phase} ...\n`)
-      }
-      const idleCpu = new CpuCost()
-      const measures = runSimulation(setup, { onPhase, idleCpu })
-      stdout.write(
-        flags.json ? `${JSON.stringify(summaryOf(setup, measures), null, 2)}\n` : table(setup, measures, idleCpu),
-      )
+      const measures = runSimulation(setup, (phase) => stderr.isTTY === true && stderr.write(`${phase} ...\n`))
+      stdout.write(flags.json ? `${JSON.stringify(summaryOf(setup, measures), null, 2)}\n` : table(setup, measures))
     })
 
 /** The setup as the command line has it: flat, and with long times in seconds. */
 type SimulationFlags = Omit<SimulationSetup, 'link' | 'options' | 'idleMs' | 'splitMs' | 'withinMs'> &
   SimulationSetup['link'] & {
+    readonly latencyMs: number
+    readonly jitterMs: number
     readonly durationS: number
     readonly splitS: number
     readonly withinS: number
@@ -81,26 +76,19 @@ export const withSimulationFlags = (command: Command): Command => {
     .option('--bytes-per-second <n>', 'bandwidth of each link (default: unlimited)', numberIn(1, 1e12))
 }
 
-const linkFlags = ['latencyMs', 'jitterMs', 'loss', 'bytesPerSecond']
-
 /** Throws a `UsageError` if an `--option` is invalid. */
-export const setupOf = (flags: SimulationFlags): SimulationSetup => {
-  const { nodes, seed, repeats, writes, newcomers, crashes, splitShare, inputCostMs } = flags
-  return {
-    nodes,
-    seed,
-    repeats,
-    writes,
-    newcomers,
-    crashes,
-    splitShare,
-    inputCostMs,
-    idleMs: flags.durationS * 1000,
-    splitMs: flags.splitS * 1000,
-    withinMs: flags.withinS * 1000,
-    link: Object.fromEntries(Object.entries(flags).filter(([name]) => linkFlags.includes(name))),
-    options: optionsOf(flags.option ?? []),
-  }
+export const setupOf = ({
+  durationS,
+  splitS,
+  withinS,
+  option = [],
+  json: _,
+  ...flags
+}: SimulationFlags): SimulationSetup => {
+  const { latencyMs, jitterMs, loss = 0, bytesPerSecond, ...counts } = flags
+  const link = { latencyMs, jitterMs, loss, ...(bytesPerSecond === undefined ? {} : { bytesPerSecond }) }
+  const times = { idleMs: durationS * 1000, splitMs: splitS * 1000, withinMs: withinS * 1000 }
+  return { ...counts, ...times, link, options: optionsOf(option) }
 }
 
 /** Turns `tuning.fanout=2` into `{ tuning: { fanout: 2 } }`. */

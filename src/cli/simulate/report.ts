@@ -1,19 +1,9 @@
 import { columns } from '../text.js'
-import {
-  coreShare,
-  type CpuCost,
-  falseFailureRate,
-  type Measures,
-  median,
-  quantile,
-  type Sample,
-  sampledMeasures,
-  timeLabels,
-} from './measures.js'
+import { coreShare, type Measures, median, quantile, type Sample, sampledMeasures, timeLabels } from './measures.js'
 import { describeSetup, type SimulationSetup } from './setup.js'
 
 /** The results as a table. */
-export const table = (setup: SimulationSetup, measures: Measures, idleCpu?: CpuCost): string => {
+export const table = (setup: SimulationSetup, measures: Measures): string => {
   const times = sampledMeasures
     .filter((measure) => measures[measure].length > 0)
     .map((measure) => {
@@ -27,21 +17,21 @@ export const table = (setup: SimulationSetup, measures: Measures, idleCpu?: CpuC
     '',
     ...columns(rows, { rightAligned: [1, 2, 3, 4] }),
     '',
-    ...columns(counts(setup, measures, idleCpu?.msPerNodeSecond), { rightAligned: [1] }),
+    ...columns(counts(setup, measures), { rightAligned: [1] }),
     '',
   ].join('\n')
 }
 
-const counts = (setup: SimulationSetup, measures: Measures, cpuMs: number | undefined): string[][] => {
+const counts = (setup: SimulationSetup, measures: Measures): string[][] => {
   const { idleBytes, idleMessages, idleNodeSeconds, idleLargestBytes, largestBytes } = measures
   const { falseFailures, nodeHours, rumorBytes, rumorNodeWrites } = measures
-  const { perNodeHour, atMost } = falseFailureRate(measures)
-  const rate = falseFailures === 0 ? `0 (below ${brief(atMost)})` : brief(perNodeHour)
+  // Without any failure, the rule of three gives the upper bound with 95 % confidence.
+  const rate = falseFailures === 0 ? `0 (below ${brief(3 / nodeHours)})` : brief(falseFailures / nodeHours)
   return [
     ['false failures per node-hour', rate, `${falseFailures} in ${brief(nodeHours)} node-hours`],
     ['messages per node-second', brief(idleMessages / idleNodeSeconds), `idle, for ${brief(setup.idleMs / 1000)} s`],
     ['bytes per node-second', thousands(idleBytes / idleNodeSeconds), 'idle'],
-    ...(cpuMs === undefined ? [] : [['CPU per node-second', `${brief(cpuMs)} ms`, 'idle, simulator included']]),
+    ['CPU per node-second', `${brief(measures.idleCpuMs / idleNodeSeconds)} ms`, 'idle, simulator included'],
     ...(setup.inputCostMs === 0 ? [] : [['utilization of the shared core', brief(coreShare(setup, measures)), 'idle']]),
     ...(rumorNodeWrites === 0
       ? []
@@ -64,7 +54,7 @@ export const summaryOf = (setup: SimulationSetup, measures: Measures) => ({
   rumorBytesPerNodeAndWrite: measures.rumorNodeWrites === 0 ? null : measures.rumorBytes / measures.rumorNodeWrites,
   falseFailures: measures.falseFailures,
   nodeHours: measures.nodeHours,
-  falseFailuresPerNodeHour: falseFailureRate(measures).perNodeHour,
+  falseFailuresPerNodeHour: measures.falseFailures / measures.nodeHours,
   idle: {
     messagesPerNodeSecond: measures.idleMessages / measures.idleNodeSeconds,
     bytesPerNodeSecond: measures.idleBytes / measures.idleNodeSeconds,

@@ -1,4 +1,4 @@
-import { concatMap, defer, Observable, retry, tap, timeout, timer } from 'rxjs'
+import { concatMap, defer, map, Observable, retry, scan, tap, timeout, timer } from 'rxjs'
 import { Backoff } from '../../core/lib/pacing.js'
 
 /**
@@ -34,13 +34,14 @@ declare const document: { readonly baseURI: string }
  * not notice a connection that is silently dead.
  */
 export function serverSentEvents<T>(url: string, { request, silenceMs, onEnd }: EventStreamOptions): Observable<T> {
-  const messages$ = defer(() => {
-    const parser = new EventParser()
-    return bodyOf$(url, request).pipe(
-      timeout({ each: silenceMs }),
-      concatMap((text) => parser.push(text).map((data) => JSON.parse(data) as T)),
-    )
-  })
+  // JSON has no line breaks, so each message is one line. The last line of the text so far is not finished yet.
+  const messages$ = bodyOf$(url, request).pipe(
+    timeout({ each: silenceMs }),
+    map((text) => text.split('\n')),
+    scan((lines, [first = '', ...others]) => [(lines.at(-1) ?? '') + first, ...others]),
+    concatMap((lines) => lines.slice(0, -1).filter((line) => line.startsWith('data:'))),
+    map((line) => JSON.parse(line.slice('data:'.length)) as T),
+  )
   return defer(() => {
     const backoff = new Backoff(firstRetryMs, longestRetryMs)
     const delay$ = (error: unknown): Observable<unknown> => {
@@ -77,15 +78,3 @@ const bodyOf$ = (url: string, request: EventStreamOptions['request']): Observabl
     read().catch((error: unknown) => subscriber.error(error))
     return () => abort.abort()
   })
-
-/** Finds the data of the events in a text that arrives in pieces. JSON has no line breaks, so each message is one line. */
-class EventParser {
-  #unfinished = ''
-
-  push(text: string): readonly string[] {
-    const [first = '', ...others] = text.split('\n')
-    const lines = [this.#unfinished + first, ...others]
-    this.#unfinished = lines.pop() ?? ''
-    return lines.filter((line) => line.startsWith('data:')).map((line) => line.slice('data:'.length))
-  }
-}

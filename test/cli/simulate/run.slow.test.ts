@@ -1,4 +1,4 @@
-import { coreShare, CpuCost, median, quantile } from '../../../src/cli/simulate/measures.js'
+import { coreShare, median, quantile } from '../../../src/cli/simulate/measures.js'
 import { defaultSetup, describeSetup, type SimulationSetup } from '../../../src/cli/simulate/setup.js'
 import { runSimulation } from '../../../src/cli/simulate/run.js'
 
@@ -32,9 +32,10 @@ test('a simulation takes all samples, and an event reaches half of the nodes bef
 test('the seed determines the measures, and each repeat uses the next seed', () => {
   const lossy = { ...small, link: { latencyMs: 3, jitterMs: 5, loss: 0.1 } }
   const first = runSimulation(lossy)
-  expect(runSimulation(lossy)).toEqual(first)
+  expect(first.idleCpuMs).toBeGreaterThan(0)
+  expect({ ...runSimulation(lossy), idleCpuMs: first.idleCpuMs }).toEqual(first)
   const second = runSimulation({ ...lossy, seed: 2 })
-  expect(second).not.toEqual(first)
+  expect(second.crashAllMs).not.toEqual(first.crashAllMs)
   const both = runSimulation({ ...lossy, repeats: 2 })
   expect(both.crashAllMs).toEqual([...first.crashAllMs, ...second.crashAllMs])
   expect(both.idleBytes).toBe(first.idleBytes + second.idleBytes)
@@ -48,14 +49,6 @@ test('a simulation measures the utilization of a shared core', () => {
   expect(share).toBeGreaterThan((12 * 4 * 2) / 1000)
   expect(share).toBeLessThan((12 * 5 * 2) / 1000)
   expect(measures.falseFailures).toBe(0)
-})
-
-test('measuring the idle CPU time does not change the other measures', () => {
-  const idleCpu = new CpuCost()
-  expect(idleCpu.msPerNodeSecond).toBeUndefined()
-  const measures = runSimulation(small, { idleCpu })
-  expect(idleCpu.msPerNodeSecond).toBeGreaterThan(0)
-  expect(runSimulation(small)).toEqual(measures)
 })
 
 test('a timeout gives no sample', () => {

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Address, Json, Transport } from '../../../index.js'
 import { formatAddress, parseAddress } from '../../../core/lib/address.js'
+import { pickOne } from '../../../core/lib/random.js'
 import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
 import type { Peers } from '../peers.js'
@@ -84,7 +85,7 @@ export class Legacy {
     const name = formatAddress(to)
     const speakers = this.#node.newSpeakers()
     if (speakers.includes(name) || this.peers.isAlive('gossip', name)) return to
-    const other = this.seeds.includes(name) ? pick(speakers) : undefined
+    const other = this.seeds.includes(name) ? pickOne(systemRandom, speakers) : undefined
     return other === undefined ? undefined : parseAddress(other)
   }
 
@@ -94,8 +95,8 @@ export class Legacy {
     const names = (isAlive: boolean): string[] =>
       this.#node.names(isAlive).filter((name) => !this.peers.isAlive('gossip', name))
     const [live, gone] = [names(true), names(false)]
-    const chosen = [pick(live)]
-    if (systemRandom() < gone.length / (live.length + 1)) chosen.push(pick(gone))
+    const chosen = [pickOne(systemRandom, live)]
+    if (systemRandom() < gone.length / (live.length + 1)) chosen.push(pickOne(systemRandom, gone))
     for (const name of chosen) if (name !== undefined) void this.#exchangeWith(name)
   }
 
@@ -150,5 +151,3 @@ export class Legacy {
     this.#port?.report({ kind: 'unreachable', address, outbound: true, refused: false, detail })
   }
 }
-
-const pick = (names: readonly string[]): string | undefined => names[Math.floor(systemRandom() * names.length)]

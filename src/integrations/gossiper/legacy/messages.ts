@@ -1,4 +1,5 @@
-import { isLeft } from 'fp-ts/lib/Either.js'
+import { isRight } from 'fp-ts/lib/Either.js'
+import { parse } from 'fp-ts/lib/Json.js'
 import * as t from 'io-ts'
 import type { Json } from '../../../index.js'
 import { isWithinDepth } from '../../../core/lib/json.js'
@@ -10,29 +11,7 @@ import { integer } from '../../../network/wire/scalars.js'
  * One entry of a peer's map. Versions rise with each write of the peer, and with each of its heartbeats, which are entries, too.
  * `expiresAt` is Unix ms.
  */
-export type Update = readonly [peer: string, key: string, value: Json, version: number, expiresAt: number | null]
-
-/** The highest version that the sender holds of each peer that it knows. Begins an exchange. */
-export interface Request {
-  readonly type: 0
-  readonly digest: Readonly<Record<string, { readonly maxVersionSeen: number }>>
-}
-
-/** The updates that the initiator lacks, and the versions from which the responder wants updates. */
-export interface Answer {
-  readonly type: 1
-  readonly request_digest: Readonly<Record<string, number>>
-  readonly updates: readonly Update[]
-}
-
-/** The updates that the responder requested. Ends the exchange. */
-export interface Completion {
-  readonly type: 2
-  readonly updates: readonly Update[]
-}
-
-/** A message of npm `grapevine` 1.x. */
-export type Message = Request | Answer | Completion
+export type Update = [peer: string, key: string, value: Json, version: number, expiresAt: number | null]
 
 /** The key under which a peer counts its heartbeats. */
 export const heartbeatKey = '__heartbeat__'
@@ -50,29 +29,25 @@ const value = guard<Json>(`JSON of at most ${maxDepth} levels`, (input) => isWit
 const update = t.tuple([t.string, t.string, value, version, t.union([t.number, t.null])])
 const updates = t.readonlyArray(update)
 
-const line = t.tuple([
-  t.literal('msg'),
-  t.union([
-    t.type({ type: t.literal(0), digest: t.record(t.string, t.type({ maxVersionSeen: version })) }),
-    t.type({ type: t.literal(1), request_digest: t.record(t.string, version), updates }),
-    t.type({ type: t.literal(2), updates }),
-  ]),
-])
+/** Begins an exchange, with the highest version that the sender holds of each peer that it knows. */
+const request = t.type({ type: t.literal(0), digest: t.record(t.string, t.type({ maxVersionSeen: version })) })
+/** The versions from which the responder wants updates, and the updates that the initiator lacks. */
+const answer = t.type({ type: t.literal(1), request_digest: t.record(t.string, version), updates })
+/** Ends the exchange, with the updates that the responder requested. */
+const completion = t.type({ type: t.literal(2), updates })
+const line = t.tuple([t.literal('msg'), t.union([request, answer, completion])])
+
+export type Request = t.TypeOf<typeof request>
+export type Answer = t.TypeOf<typeof answer>
+/** A message of npm `grapevine` 1.x. */
+export type Message = t.TypeOf<typeof line>[1]
 
 /** The line for a message, with its newline. */
 export const encode = (message: Message): string => `${linePrefix}${JSON.stringify(message)}]\n`
 
 /** Reads a line; throws if it is not a valid message. */
 export const decode = (text: string): Message => {
-  const decoded = line.decode(parse(text))
-  if (isLeft(decoded)) throw new Error('a line that is no message of npm grapevine 1.x')
-  return decoded.right[1]
-}
-
-const parse = (text: string): unknown => {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  const parsed = parse(text)
+  if (isRight(parsed) && line.is(parsed.right)) return parsed.right[1]
+  throw new Error('a line that is no message of npm grapevine 1.x')
 }

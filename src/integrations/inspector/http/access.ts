@@ -44,18 +44,10 @@ export const authorize = (
  * browser read this server, but the `Host` header then contains that name.
  */
 export const accessOf = ({ headers }: IncomingMessage, token: string | undefined): Access => {
-  if (token === undefined && isLoopbackHeader(headers.host)) return 'read'
-  if (token === undefined || headers.authorization === undefined) return 'none'
-  const [scheme, credentials] = headers.authorization.split(' ') as [string, string?]
-  if (credentials === undefined) return 'none'
-  switch (scheme.toLowerCase()) {
-    case 'bearer':
-      return isEqual(credentials, token) ? 'write' : 'none'
-    case 'basic':
-      return isEqual(passwordOf(credentials), token) ? 'read' : 'none'
-    default:
-      return 'none'
-  }
+  if (token === undefined) return isLoopbackHeader(headers.host) ? 'read' : 'none'
+  const [scheme = '', credentials = ''] = headers.authorization?.split(' ') ?? []
+  if (scheme.toLowerCase() === 'bearer' && isEqual(credentials, token)) return 'write'
+  return scheme.toLowerCase() === 'basic' && isEqual(passwordOf(credentials), token) ? 'read' : 'none'
 }
 
 const isLoopbackHeader = (host: string | undefined): boolean => {

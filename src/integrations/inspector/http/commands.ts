@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http'
-import { type Expiry, GossipError, UnknownKeyError, ValueError } from '../../../index.js'
+import { GossipError, UnknownKeyError, ValueError } from '../../../index.js'
 import { show } from '../../../lib/show.js'
 import { permits } from '../../feed/maps.js'
 import type { InspectedMap, InspectorOptions } from '../options.js'
@@ -22,14 +22,15 @@ type Values = Pick<InspectedMap['from'], 'set' | 'delete'>
 
 /** Writes the JSON in the body of a PUT request, or deletes the key. `?ttlMs=` lets the value expire. */
 export const write = async (values: Values, key: string, request: IncomingMessage, url: URL): Promise<void> => {
-  if (request.method === 'DELETE') {
-    orBadRequest(() => values.delete(key as never))
-    return
-  }
-  const value = parse(await textOf(request))
   const ttlMs = url.searchParams.get('ttlMs')
-  const expiry: Expiry | undefined = ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }
-  orBadRequest(() => values.set(key as never, value as never, expiry))
+  const expiry = ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }
+  try {
+    if (request.method === 'DELETE') values.delete(key as never)
+    else values.set(key as never, parse(await textOf(request)) as never, expiry)
+  } catch (cause) {
+    const isRefused = cause instanceof ValueError || cause instanceof UnknownKeyError
+    throw isRefused ? new RequestError(400, cause.message) : cause
+  }
 }
 
 /** Returns the shared map if a request may change this key of it now. */
@@ -54,16 +55,6 @@ export const holdersOf = (map: InspectedMap['from']): Promise<number> =>
     if (!(cause instanceof GossipError)) throw cause
     throw new RequestError(504, `${cause.message}; the write is not undone, and may still spread`)
   })
-
-/** Answers a write that the node refuses with status 400. */
-const orBadRequest = (change: () => void): void => {
-  try {
-    change()
-  } catch (cause) {
-    if (cause instanceof ValueError || cause instanceof UnknownKeyError) throw new RequestError(400, cause.message)
-    throw cause
-  }
-}
 
 const parse = (text: string): unknown => {
   try {

@@ -21,14 +21,7 @@ export interface Inspected {
   readonly closing$: Observable<void>
 }
 
-interface Route {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE'
-  readonly path: RegExp
-  readonly needs: Access
-  readonly answer: (inspected: Inspected, exchange: Exchange) => void | Promise<void>
-}
-
-interface Exchange {
+interface Exchange extends Inspected {
   readonly request: IncomingMessage
   readonly response: ServerResponse
   readonly url: URL
@@ -36,80 +29,49 @@ interface Exchange {
   readonly parts: readonly string[]
 }
 
-const routes: readonly Route[] = [
-  {
-    method: 'GET',
-    path: /^\/(|main\.js|style\.css)$/,
-    needs: 'read',
-    answer: (_, { response, parts: [file = ''] }) => sendDashboard(response, file || 'index.html'),
-  },
-  {
-    method: 'GET',
-    path: /^\/health\/live$/,
-    needs: 'none',
-    answer: ({ gossip }, { response }) => sendJson(response, 200, { status: gossip.status.kind }),
-  },
-  {
-    method: 'GET',
-    path: /^\/health\/ready$/,
-    needs: 'none',
-    answer: ({ gossip }, { response }) => {
-      const { kind } = gossip.status
-      sendJson(response, kind === 'ready' ? 200 : 503, { status: kind })
-    },
-  },
-  {
-    method: 'GET',
-    path: /^\/metrics$/,
-    needs: 'read',
-    answer: async ({ registry }, { response }) => {
-      const text = await registry.metrics()
-      response.writeHead(200, { 'content-type': registry.contentType }).end(text)
-    },
-  },
-  {
-    method: 'GET',
-    path: /^\/events$/,
-    needs: 'read',
-    answer: ({ gossip, maps, closing$ }, { response }) =>
-      sendEvents(response, clusterFeed(gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$))),
-  },
-  {
-    method: 'GET',
-    path: /^\/history$/,
-    needs: 'read',
-    answer: ({ history }, { response }) => sendEvents(response, history.messages$),
-  },
-  ...(['PUT', 'DELETE'] as const).flatMap((method): Route[] => [
-    {
-      method,
-      path: /^\/values\/([^/]+)$/,
-      needs: 'write',
-      answer: async ({ gossip }, { request, response, url, parts: [key = ''] }) => {
-        await write(gossip, key, request, url)
-        response.writeHead(204).end()
-      },
-    },
-    {
-      method,
-      path: /^\/maps\/([^/]+)\/([^/]+)$/,
-      needs: 'write',
-      answer: async ({ maps }, { request, response, url, parts: [name = '', key = ''] }) => {
-        const map = writableMap(maps, name, key)
-        await write(map, key, request, url)
-        sendJson(response, 200, { peers: await holdersOf(map) })
-      },
-    },
-  ]),
-  {
-    method: 'POST',
-    path: /^\/leave$/,
-    needs: 'write',
-    answer: async ({ gossip }, { response }) => {
-      await gossip.leave()
-      response.writeHead(204, { connection: 'close' }).end()
-    },
-  },
+type Handler = (exchange: Exchange) => void | Promise<void>
+
+const page: Handler = ({ response, parts: [file = ''] }) => sendDashboard(response, file || 'index.html')
+
+const live: Handler = ({ gossip, response }) => sendJson(response, 200, { status: gossip.status.kind })
+
+const ready: Handler = ({ gossip: { status }, response }) =>
+  sendJson(response, status.kind === 'ready' ? 200 : 503, { status: status.kind })
+
+const metrics: Handler = async ({ registry, response }) => {
+  const text = await registry.metrics()
+  response.writeHead(200, { 'content-type': registry.contentType }).end(text)
+}
+
+const events: Handler = ({ gossip, maps, closing$, response }) =>
+  sendEvents(response, clusterFeed(gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$)))
+
+const writeValue: Handler = async ({ gossip, request, response, url, parts: [key = ''] }) => {
+  await write(gossip, key, request, url)
+  response.writeHead(204).end()
+}
+
+const writeToMap: Handler = async ({ maps, request, response, url, parts: [name = '', key = ''] }) => {
+  const map = writableMap(maps, name, key)
+  await write(map, key, request, url)
+  sendJson(response, 200, { peers: await holdersOf(map) })
+}
+
+const leave: Handler = async ({ gossip, response }) => {
+  await gossip.leave()
+  response.writeHead(204, { connection: 'close' }).end()
+}
+
+const routes: readonly (readonly [path: RegExp, methods: readonly string[], needs: Access, Handler])[] = [
+  [/^\/(|main\.js|style\.css)$/, ['GET'], 'read', page],
+  [/^\/health\/live$/, ['GET'], 'none', live],
+  [/^\/health\/ready$/, ['GET'], 'none', ready],
+  [/^\/metrics$/, ['GET'], 'read', metrics],
+  [/^\/events$/, ['GET'], 'read', events],
+  [/^\/history$/, ['GET'], 'read', ({ history, response }) => sendEvents(response, history.messages$)],
+  [/^\/values\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeValue],
+  [/^\/maps\/([^/]+)\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeToMap],
+  [/^\/leave$/, ['POST'], 'write', leave],
 ]
 
 /** Answers a request. Errors of the client get one sentence as JSON: `{ "error": "..." }`. */
@@ -121,27 +83,21 @@ export const answer = async (
   response.setHeader('cache-control', 'no-store')
   try {
     const url = new URL(request.url ?? '/', 'http://inspector')
-    const { route, parts } = find(request.method, url.pathname)
-    authorize(route.needs, request, response, inspected.token)
-    await route.answer(inspected, { request, response, url, parts })
+    const route = routes.find(([path]) => path.test(url.pathname))
+    if (route === undefined) throw new RequestError(404, `there is nothing at ${url.pathname}`)
+    const [path, methods, needs, handle] = route
+    // Node leaves out the body of an answer to HEAD.
+    const method = request.method === 'HEAD' ? 'GET' : String(request.method)
+    if (!methods.includes(method)) throw new RequestError(405, `use ${methods.join(' or ')}`)
+    const parts = path.exec(url.pathname)?.slice(1).map(decode) ?? []
+    authorize(needs, request, response, inspected.token)
+    await handle({ ...inspected, request, response, url, parts })
   } catch (error) {
     const [status, message] =
       error instanceof RequestError ? [error.status, error.message] : [500, `the inspector failed: ${messageOf(error)}`]
     if (response.headersSent) response.destroy()
     else sendJson(response, status, { error: message })
   }
-}
-
-const find = (
-  method: string | undefined,
-  path: string,
-): { readonly route: Route; readonly parts: readonly string[] } => {
-  const matching = routes.filter((route) => route.path.test(path))
-  if (matching.length === 0) throw new RequestError(404, `there is nothing at ${path}`)
-  // Node leaves out the body of an answer to HEAD.
-  const route = matching.find((candidate) => candidate.method === (method === 'HEAD' ? 'GET' : method))
-  if (route === undefined) throw new RequestError(405, `use ${matching.map((other) => other.method).join(' or ')}`)
-  return { route, parts: route.path.exec(path)?.slice(1).map(decode) ?? [] }
 }
 
 const decode = (text: string): string => {
