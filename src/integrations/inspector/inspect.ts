@@ -2,10 +2,10 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
-import { Subject } from 'rxjs'
+import { Subject, Subscription } from 'rxjs'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptionNames } from '../../lib/arguments.js'
-import { formatAddress } from '../../core/lib/address.js'
+import { type Address, formatAddress } from '../../core/lib/address.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
 import { announce } from './history/other-inspectors.js'
@@ -63,12 +63,15 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
     else response.setHeader('connection', 'close')
     void answer({ gossip, registry, token, maps, history, closing$: closing }, request, response)
   }).on('connection', (socket) => limits.add(socket))
-  const { metrics, counting: ended } = nodeMetrics(gossip)
-  ended.add(() => history.close())
+  const { metrics, counting } = nodeMetrics(gossip)
+  const ended = new Subscription(() => history.close())
+  ended.add(counting)
+  let bound: Address
   try {
     ended.add(register(metrics, registry))
-    await listen(server, port, host)
+    bound = await listen(server, { host, port })
     checkNode('inspect', gossip) // it may have stopped meanwhile
+    ended.add(announce(gossip, bound))
   } catch (cause) {
     ended.unsubscribe()
     await closeServer(server)
@@ -89,17 +92,17 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
     return closed
   }
   ended.add(gossip.status$.subscribe({ complete: () => void close() }))
-  const { address, port: bound } = server.address() as AddressInfo
-  ended.add(announce(gossip, { host: address, port: bound }))
-  return { url: `http://${formatAddress({ host: address, port: bound })}/`, close, [Symbol.asyncDispose]: close }
+  return { url: `http://${formatAddress(bound)}/`, close, [Symbol.asyncDispose]: close }
 }
 
-const listen = async (server: Server, port: number, host: string): Promise<void> => {
+const listen = async (server: Server, bind: Address): Promise<Address> => {
   try {
-    await once(server.listen(port, host), 'listening')
+    await once(server.listen(bind.port, bind.host), 'listening')
   } catch (cause) {
-    throw bindError({ host, port }, cause as NodeJS.ErrnoException)
+    throw bindError(bind, cause as NodeJS.ErrnoException)
   }
+  const { address: host, port } = server.address() as AddressInfo
+  return { host, port }
 }
 
 const closeServer = async (server: Server): Promise<void> => {
