@@ -21,6 +21,8 @@ it('observe reports the same metrics as the inspector until the node stops', asy
   observe(gossip, meter)
   await inspect(gossip, { registry })
   await gossip.start()
+  // The SDK leaves out a metric without values, so the node publishes shards as entities do.
+  gossip.namespace('entities').set('shards', { room: { owned: 64, backedUp: 0, withoutBackup: 64 } })
 
   const metrics = await collect()
   const names = metrics.map(({ descriptor: { name, unit }, ...metric }) => {
