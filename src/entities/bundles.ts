@@ -1,42 +1,64 @@
-import { Observable, type SchedulerLike, type Subscriber } from 'rxjs'
+import { AsyncSubject, catchError, forkJoin, map, type Observable, of, type SchedulerLike } from 'rxjs'
+import type { Messages } from '../messages/index.js'
+import { nameOf, type Process, type Steps } from './protocol.js'
 
-/** A bundle leaves early at this length, to stay far below the largest payload. */
-const maxBundleLength = 1024 * 1024
+type Answer<K extends keyof Steps> = Observable<Steps[K][1] | null>
 
-interface Bundle<Q, R> {
-  readonly items: Q[]
-  readonly subscribers: Subscriber<R>[]
+interface Bundle {
+  readonly to: Process
+  readonly topic: keyof Steps
+  readonly steps: unknown[]
+  readonly answers: AsyncSubject<readonly unknown[]>
   length: number
 }
 
-/**
- * Sends the items that one turn of the event loop has for a destination in one request, because a request costs more than the commands in
- * it. Each item gets its part of the response, or `failure`. The items of a destination keep their order.
- */
-export const bundled = <Q, R>(
-  request$: (destination: string, items: readonly Q[]) => Observable<readonly R[]>,
-  failure: R,
-  scheduler: SchedulerLike,
-): ((destination: string, item: Q, length: number) => Observable<R>) => {
-  const open = new Map<string, Bundle<Q, R>>()
-  const send = (destination: string): void => {
-    const bundle = open.get(destination)
-    if (bundle === undefined) return
-    open.delete(destination)
-    const answer = (results: readonly R[]): void =>
-      bundle.subscribers.forEach((subscriber, i) => {
-        subscriber.next(results[i] ?? failure)
-        subscriber.complete()
-      })
-    request$(destination, bundle.items).subscribe({ next: answer, error: () => answer([]) })
+/** In characters. It keeps requests and responses far below the largest payload. */
+const maxLength = 2 * 1024 * 1024
+/** An installation lasts as long as its pages do, and each of those has a timeout of its own. */
+const installOptions = { timeoutMs: 3_600_000 }
+
+/** Sends the steps that one turn of the event loop has for a process in one request, because a request costs more than a step. */
+export class Bundles {
+  readonly #open = new Map<string, Bundle>()
+
+  constructor(
+    private readonly messages: Messages,
+    private readonly scheduler: SchedulerLike,
+  ) {}
+
+  /**
+   * Sends a step, also without a subscriber. Emits the response, or `null` for a refusal or a failure. The steps of a lane keep their order.
+   *
+   * @param lane Steps of different lanes do not wait for each other.
+   */
+  ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0], length = 0, lane = ''): Answer<K> {
+    if (this.#open.size === 0) this.scheduler.schedule(() => this.#open.forEach((open, key) => this.#send(key, open)))
+    const key = topic + to + lane
+    const bundle = this.#open.get(key) ?? { to, topic, steps: [], answers: new AsyncSubject(), length: 0 }
+    const index = bundle.steps.push(step) - 1
+    this.#open.set(key, bundle)
+    if ((bundle.length += length) >= maxLength) this.#send(key, bundle)
+    return bundle.answers.pipe(map((answers) => (answers[index] ?? null) as Steps[K][1] | null))
   }
-  return (destination, item, length) =>
-    new Observable((subscriber) => {
-      if (open.size === 0) scheduler.schedule(() => [...open.keys()].forEach(send))
-      const bundle = open.get(destination) ?? { items: [], subscribers: [], length: 0 }
-      open.set(destination, bundle)
-      bundle.items.push(item)
-      bundle.subscribers.push(subscriber)
-      if ((bundle.length += length) >= maxBundleLength) send(destination)
-    })
+
+  /** Answers the steps that are meant for this process, and not for an earlier one with its name. */
+  answer<K extends keyof Steps>(topic: K, self: () => Process, handler: (step: Steps[K][0]) => Answer<K>): void {
+    this.messages.answer(topic, ([to, steps]: [Process, Steps[K][0][]]) =>
+      to === self() ? forkJoin(steps.map(handler)).pipe(map(withinLimit)) : [],
+    )
+  }
+
+  #send(key: string, { to, topic, steps, answers }: Bundle): void {
+    this.#open.delete(key)
+    this.messages
+      .request<unknown[]>(nameOf(to), topic, [to, steps], topic === 'install' ? installOptions : undefined)
+      .pipe(catchError(() => of([])))
+      .subscribe(answers)
+  }
+}
+
+/** Leaves out the results that do not fit. Their callers ask again. */
+const withinLimit = (answers: readonly unknown[]): unknown[] => {
+  let length = 0
+  return answers.filter((answer) => length < maxLength && (length += typeof answer === 'string' ? answer.length : 1))
 }

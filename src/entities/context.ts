@@ -1,16 +1,13 @@
-import type { Observable, SchedulerLike } from 'rxjs'
 import type { ValueCodec } from '../api/options/value-codec.js'
-import type { Diagnostic, Namespace, PeerName } from '../index.js'
+import type { Diagnostic, Namespace } from '../index.js'
 import type { TypedMessages } from '../messages/index.js'
+import type { Bundles } from './bundles.js'
 import type { Placement } from './placement.js'
-import type { Change, Protocol } from './protocol.js'
+import type { Topics } from './protocol.js'
 import type { EntitiesOptions } from './types.js'
 
 /** The options, checked and with their defaults. */
-export interface Settings extends Pick<
-  EntitiesOptions<unknown, unknown, unknown>,
-  'reduce' | 'load' | 'save' | 'role'
-> {
+export interface Settings extends Pick<EntitiesOptions<unknown, unknown, unknown>, 'reduce' | 'load' | 'save'> {
   readonly initialText: string
   readonly codec: ValueCodec
   readonly idleMs: number
@@ -20,13 +17,10 @@ export interface Settings extends Pick<
 }
 
 /** What all parts of one type of entities share on a node. */
-export interface EntitiesContext extends Settings, Pick<Namespace, 'clock' | 'random'> {
-  readonly messages: TypedMessages<Protocol>
+export interface EntitiesContext extends Settings, Pick<Namespace, 'clock' | 'scheduler'> {
+  readonly messages: TypedMessages<Topics>
+  readonly bundles: Bundles
   readonly placement: Placement
-  readonly scheduler: SchedulerLike
-  /** Emits whether the backup has applied a change. */
-  readonly append$: (backup: PeerName, change: Change) => Observable<boolean>
-  /** Reports a problem. All shards have the same ones, so each kind appears once in a while. */
+  /** Reports a problem. All shards have the same ones, so each kind appears at most once a minute. */
   readonly report: (kind: Diagnostic['kind'] & `entities-${string}`, detail: string) => void
-  readonly conflict: (id: string, keptText: string, droppedText: string) => void
 }

@@ -1,86 +1,44 @@
-import type { Head, Page, Position, Row } from './protocol.js'
+import type { Row, Table, Topics } from './protocol.js'
 
 /** A row in memory. */
 export interface Held {
   readonly version: number
   readonly text: string
-  /** When this node last wrote or used it, on the monotonic clock. */
+  /** When it was last written, by the scheduler of this node. */
   readonly usedMs: number
 }
 
-/** A copy older than this many takeovers counts as contained in the current one. */
-const maxLineage = 64
-/** A turn of the event loop may handle one page of each shard. */
-const [maxPageRows, maxPageLength] = [500, 256 * 1024]
+/** A turn of the event loop may handle a page of each shard, so pages are small. */
+const [maxPageRows, maxPageLength] = [200, 128 * 1024]
 
-/** The rows of a shard. Each table is in the order of use, so its idle rows come first. */
-export class Rows {
+/** One of the two copies of a shard. Each table is in the order of use, so its idle rows come first. */
+export class Copy {
   readonly entities = new Map<string, Held>()
   readonly callers = new Map<string, Held>()
+  branch = ''
+  epoch = 0
+  version = 0
 
+  /** The higher version of a row stays, so this also merges two branches. */
   put(rows: readonly Row[], nowMs: number): void {
-    for (const [table, key, version, text] of rows) {
+    for (const [table, key, version, text, idleMs = 0] of rows) {
+      if (text !== null && version < (this[table].get(key)?.version ?? 0)) continue
       this[table].delete(key)
-      if (text !== null) this[table].set(key, { version, text, usedMs: nowMs })
+      if (text !== null) this[table].set(key, { version, text, usedMs: nowMs - idleMs })
     }
   }
 
-  *all(): Generator<Row & { readonly 3: string }> {
-    for (const table of ['callers', 'entities'] as const) {
-      for (const [key, { version, text }] of this[table]) yield [table, key, version, text]
+  *pages(nowMs: number): Generator<Topics['page']['response'], undefined> {
+    let [rows, length] = [[] as Row[], 0]
+    for (const table of ['callers', 'entities'] satisfies Table[]) {
+      for (const [key, { version, text, usedMs }] of this[table]) {
+        rows.push([table, key, version, text, Math.floor(nowMs - usedMs)])
+        length += key.length + text.length
+        if (rows.length < maxPageRows && length < maxPageLength) continue
+        yield { rows, isLast: false }
+        ;[rows, length] = [[], 0]
+      }
     }
+    yield { rows, isLast: true }
   }
-
-  /**
-   * Takes in a copy that has confirmed other changes. For each row, the higher version stays.
-   *
-   * @param conflict Is called for each entity with two different states.
-   */
-  merge(other: Rows, nowMs: number, conflict: (id: string, kept: string, dropped: string) => void): void {
-    for (const row of other.all()) {
-      const [table, key, version, text] = row
-      const own = this[table].get(key)
-      const isNewer = own === undefined || version > own.version
-      if (isNewer) this.put([row], nowMs)
-      if (table === 'callers' || own === undefined || own.text === text) continue
-      if (isNewer) conflict(key, text, own.text)
-      else conflict(key, own.text, text)
-    }
-  }
-}
-
-/** One of the two copies of a shard. */
-export interface Copy {
-  readonly head: Head
-  readonly rows: Rows
-}
-
-/** Takes the next rows of an iteration. */
-export const nextPage = (rows: Iterator<Row>): Page => {
-  const page: Row[] = []
-  for (let length = 0; page.length < maxPageRows && length < maxPageLength;) {
-    const next = rows.next()
-    if (next.done === true) return { rows: page, isLast: true }
-    length += lengthOf([next.value])
-    page.push(next.value)
-  }
-  return { rows: page, isLast: false }
-}
-
-export const lengthOf = (rows: readonly Row[]): number =>
-  rows.reduce((sum, [, key, , text]) => sum + key.length + (text?.length ?? 0), 0)
-
-export const newestFirst = (a: Head, b: Head): number => b.epoch - a.epoch || b.version - a.version
-
-export const isAt = (head: Head | undefined, [epoch, version]: Position): boolean =>
-  head?.epoch === epoch && head.version === version
-
-/** The lineage of a copy that continues these positions. */
-export const lineageOf = (...positions: readonly Position[]): Position[] => positions.slice(-maxLineage)
-
-/** Whether a copy has all that another one knows as confirmed. If not, both have served commands at the same time. */
-export const contains = (head: Head, { confirmed: [epoch, version] }: Head): boolean => {
-  const ends: readonly Position[] = [...head.lineage, [head.epoch, head.version]]
-  const isAncient = head.lineage.length === maxLineage && ends.every((end) => end[0] > epoch)
-  return version === 0 || isAncient || ends.some((end) => end[0] === epoch && end[1] >= version)
 }

@@ -1,44 +1,30 @@
-import {
-  AsyncSubject,
-  auditTime,
-  catchError,
-  concat,
-  distinctUntilChanged,
-  EMPTY,
-  first,
-  map,
-  type Observable,
-  repeat,
-  startWith,
-  Subject,
-  Subscription,
-  switchMap,
-  takeUntil,
-  timer,
-} from 'rxjs'
+import { AsyncSubject, auditTime, type Observable, Subscription, takeUntil, timer } from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
 import { anyValue, valueCodecOf } from '../api/options/value-codec.js'
 import { RateLimiter } from '../core/lib/pacing.js'
-import { ConfigError, type Gossip, LifecycleError } from '../index.js'
-import { checkNode, checkOptionNames } from '../lib/arguments.js'
+import { ConfigError, type Gossip } from '../index.js'
+import {
+  aFlag,
+  aFunction,
+  anything,
+  aText,
+  checkNode,
+  checkOptions,
+  checkValue,
+  numberIn,
+  textLike,
+  where,
+} from '../lib/arguments.js'
 import { reasonOf, show } from '../lib/show.js'
 import { maxEnvelopeBytes } from '../messages/delivery/envelope.js'
-import { createMessages, type TypedMessages } from '../messages/index.js'
-import { bundled } from './bundles.js'
+import { createMessages } from '../messages/index.js'
+import { Bundles } from './bundles.js'
 import type { EntitiesContext, Settings } from './context.js'
-import { lengthOf } from './copy.js'
 import { Dispatcher } from './dispatcher.js'
-import { EntityError } from './entity-error.js'
 import { Holder } from './holder.js'
 import { Placement } from './placement.js'
-import { type Change, nameOf, type Protocol, shardOf, textOf } from './protocol.js'
-import type { Conflict, Entities, EntitiesOptions } from './types.js'
-
-/** A node with values of any type. */
-
-const reportIntervalMs = 60_000
-/** After its owner has ended a stream of states, a subscriber asks again within this time. */
-const maxRewatchMs = 500
+import { textOf } from './protocol.js'
+import type { Entities, EntitiesOptions } from './types.js'
 
 /**
  * Entities of one type. Create them on each node that holds or uses them, with the same options.
@@ -59,74 +45,51 @@ export const createEntities = <S, C, R = void>(
   options: EntitiesOptions<S, C, R>,
 ): Entities<S, C, R> => {
   checkNode('createEntities', gossip)
-  const settings = readOptions(type, options as EntitiesOptions<unknown, unknown, unknown>)
+  checkValue('the type of entities', type, textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
+  const settings = readOptions(options as EntitiesOptions<unknown, unknown, unknown>)
+  const messages = createMessages(gossip, { namespace: `entities:${type}`, maxPayloadBytes: maxEnvelopeBytes })
   const keys = gossip.namespace('entities')
-  const { scheduler, clock, random } = keys
-  const messages = openMessages(gossip, type)
-  const placement = new Placement(gossip, keys, type, settings.role)
-  const conflicts = new Subject<Conflict<S>>()
-  const reports = new RateLimiter({ intervalMs: reportIntervalMs })
-  const append$ = bundled<Change, boolean>(
-    (backup, changes) => messages.request(backup, 'append', changes),
-    false,
-    scheduler,
-  )
-  const context: EntitiesContext = {
-    ...{ ...settings, messages, placement, scheduler, clock, random },
-    append$: (backup, change) => append$(backup, change, lengthOf(change.rows)),
-    report: (kind, detail) => {
-      if (reports.tryAcquire(kind, scheduler.now()))
-        keys.report({ kind, key: type, message: `the entities ${show(type)}: ${detail}` })
-    },
-    conflict: (id, kept, dropped) => {
-      context.report(
-        'entities-conflict',
-        'both sides of a partition have changed some, and only one state stays; conflicts$ has the other',
-      )
-      conflicts.next({ id, kept: JSON.parse(kept) as S, dropped: JSON.parse(dropped) as S })
-    },
+  const { scheduler, clock } = keys
+  const placement = new Placement(gossip, keys, type, options.role)
+  const reports = new RateLimiter({ intervalMs: 60_000 })
+  const report: EntitiesContext['report'] = (kind, detail) => {
+    if (reports.tryAcquire(kind, scheduler.now()))
+      keys.report({ kind, key: type, message: `the entities ${show(type)}: ${detail}` })
   }
-  const idle = new Subject<void>()
-  const closed = new AsyncSubject<void>()
-  const holder = new Holder(context)
-  const dispatcher = new Dispatcher(context, () => idle.next())
-  const answered$ = idle.pipe(
-    startWith(undefined),
-    first(() => dispatcher.running === 0),
-  )
-  const handover$ = concat(answered$, holder.handover$(), answered$)
+  const bundles = new Bundles(messages, scheduler)
+  const context: EntitiesContext = { ...settings, messages, bundles, placement, scheduler, clock, report }
+  const [holder, dispatcher] = [new Holder(context), new Dispatcher(context)]
+  const handover$ = holder.handover$(() => dispatcher.isIdle)
+  const publishCounts = (counts?: Holder['counts']): void =>
+    keys.set('shards', { ...(keys.get('shards') as object), [type]: counts })
 
+  const closed = new AsyncSubject<void>()
   const subscriptions = new Subscription()
+  const start = (): void => {
+    subscriptions.add(placement.start())
+    subscriptions.add(holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => publishCounts(holder.counts)))
+    subscriptions.add(holder.place$().subscribe())
+  }
   const end = (): void => {
-    if (subscriptions.closed) return
     subscriptions.unsubscribe()
-    if (holder.hasUnsavedEntities)
-      context.report(
-        'entities-not-handed-over',
-        'this process ends although no other process or database has taken over all of them',
-      )
-    if (gossip.status.kind !== 'stopped') for (const key of [`process/${type}`, `shards/${type}`]) keys.delete(key)
+    if (holder.hasEntities)
+      report('entities-not-handed-over', 'this process ends, and no other process or database has taken all of them')
+    if (gossip.status.kind !== 'stopped') {
+      placement.withdraw()
+      publishCounts()
+    }
     dispatcher.close()
     holder.close()
-    conflicts.complete()
     closed.next()
     closed.complete()
   }
-  const start = (): void => {
-    subscriptions.add(placement.start())
-    subscriptions.add(
-      holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => keys.set(`shards/${type}`, holder.counts)),
-    )
-    holder.start()
-  }
   subscriptions.add(keys.membersKnown$.subscribe(start))
-  subscriptions.add(gossip.delayLeave(`commands for the entities ${show(type)}`, answered$))
   subscriptions.add(gossip.delayLeave(`the handover of the entities ${show(type)}`, handover$, { isHandover: true }))
   subscriptions.add(gossip.status$.subscribe({ complete: end }))
 
   const close = async (): Promise<void> => {
     if (!subscriptions.closed) {
-      placement.beginToClose()
+      placement.publish(true)
       subscriptions.add(handover$.pipe(takeUntil(timer(settings.timeoutMs, scheduler))).subscribe({ complete: end }))
     }
     await closed.forEach(() => undefined)
@@ -134,115 +97,27 @@ export const createEntities = <S, C, R = void>(
   }
   return {
     dispatch: (id, command) => dispatcher.dispatch(id, command) as Promise<R>,
-    state$: (id) =>
-      states$(id, context).pipe(
-        map((text) => JSON.parse(text) as S),
-        takeUntil(closed),
-      ),
-    conflicts$: conflicts.asObservable(),
+    state$: (id) => (dispatcher.state$(id) as Observable<S>).pipe(takeUntil(closed)),
     ready: () => messages.ready(),
     close,
     [Symbol.asyncDispose]: close,
   }
 }
 
-const states$ = (id: string, { placement, messages, scheduler }: EntitiesContext): Observable<string> =>
-  placement.holdersOf$(shardOf(id)).pipe(
-    map(([owner]) => owner),
-    distinctUntilChanged(),
-    switchMap((owner) =>
-      owner === undefined
-        ? EMPTY
-        : messages.stream(nameOf(owner), 'watch', id).pipe(
-            catchError(() => EMPTY),
-            repeat({ delay: (count) => timer(Math.min(maxRewatchMs, 20 * count), scheduler) }),
-          ),
-    ),
-    map((state) => {
-      if ('code' in state) throw new EntityError(state.code, id, state.cause)
-      return state
-    }),
-    distinctUntilChanged((a, b) => a[0] === b[0] && a[1] === b[1]),
-    map(([, text]) => text),
-  )
-
-const openMessages = (gossip: Gossip, type: string): TypedMessages<Protocol> => {
-  if (gossip.namespace('entities').get(`process/${type}`) !== undefined)
-    throw new LifecycleError(`this node has the entities ${show(type)} already: share them, or close them first`)
-  return createMessages<Protocol>(gossip, { namespace: `entities:${type}`, maxPayloadBytes: maxEnvelopeBytes })
-}
-
-const optionNames = [
-  'initial',
-  'reduce',
-  'schema',
-  'role',
-  'idleMs',
-  'load',
-  'save',
-  'timeoutMs',
-  'patienceMs',
-  'waitForBackup',
-]
-
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
-const readOptions = (type: string, options: EntitiesOptions<unknown, unknown, unknown>): Settings => {
-  const check = (isValid: boolean, name: string, wanted: string, given: unknown): void => {
-    if (!isValid) throw new ConfigError(`${name} must be ${wanted}, not ${show(given)}`)
-  }
-  check(
-    typeof type === 'string' && /^[\w.-]{1,64}$/.test(type),
-    'the type of entities',
-    '1 to 64 letters, digits, "_", "." or "-"',
-    type,
-  )
-  check(Object(options) === options, 'the options of entities', 'like { initial, reduce }', options)
-  checkOptionNames('createEntities', options, optionNames)
-  const {
-    initial,
-    reduce,
-    schema,
-    role,
-    load,
-    save,
-    timeoutMs = 30_000,
-    patienceMs = 60_000,
-    waitForBackup = true,
-  } = options
+const readOptions = (options: EntitiesOptions<unknown, unknown, unknown>): Settings => {
+  const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
+  checkOptions('createEntities', options, {
+    ...{ initial: anything, reduce: anything, schema: aSchema, role: aText, load: aFunction, save: aFunction },
+    ...{ idleMs: numberIn(1), timeoutMs: numberIn(1, 300_000), patienceMs: numberIn(1), waitForBackup: aFlag },
+  })
+  const { initial, reduce, schema, load, save, timeoutMs = 30_000, patienceMs = 60_000, waitForBackup = true } = options
   const { idleMs = save === undefined ? Infinity : 300_000 } = options
-  check(typeof reduce === 'function', 'option "reduce"', 'a function', reduce)
-  check(
-    schema === undefined || isCodec(schema),
-    'option "schema"',
-    'an io-ts codec or a Standard Schema validator',
-    schema,
-  )
-  check(role === undefined || typeof role === 'string', 'option "role"', 'a string', role)
-  check(load === undefined || typeof load === 'function', 'option "load"', 'a function', load)
-  check(
-    save === undefined || (typeof save === 'function' && load !== undefined),
-    'option "save"',
-    'a function, beside one for "load"',
-    save,
-  )
-  check(typeof waitForBackup === 'boolean', 'option "waitForBackup"', 'true or false', waitForBackup)
-  for (const [name, ms] of Object.entries({ idleMs, timeoutMs, patienceMs }))
-    check(typeof ms === 'number' && ms > 0, `option "${name}"`, 'above 0', ms)
-  check(timeoutMs <= 300_000, 'option "timeoutMs"', 'at most 300000', timeoutMs)
+  checkValue('option "reduce"', reduce, aFunction)
+  if (save !== undefined) checkValue('with "save", option "load"', load, aFunction)
   const codec = schema === undefined ? anyValue : valueCodecOf(schema)
   try {
-    return {
-      initialText: textOf(initial),
-      reduce,
-      codec,
-      role,
-      idleMs,
-      load,
-      save,
-      timeoutMs,
-      patienceMs,
-      waitForBackup,
-    }
+    return { initialText: textOf(initial), reduce, codec, idleMs, load, save, timeoutMs, patienceMs, waitForBackup }
   } catch (cause) {
     throw new ConfigError(`option "initial" is invalid: ${reasonOf(cause)}`, { cause })
   }

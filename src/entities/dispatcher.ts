@@ -1,159 +1,176 @@
 import {
   defer,
+  distinctUntilChanged,
+  EMPTY,
   exhaustMap,
-  first,
-  interval,
+  map,
   type Observable,
-  of,
+  race,
   repeat,
+  retry,
+  skip,
   Subject,
   type Subscription,
+  switchMap,
   takeWhile,
+  tap,
   timer,
 } from 'rxjs'
 import { reasonOf, show } from '../lib/show.js'
-import { bundled } from './bundles.js'
 import type { EntitiesContext } from './context.js'
 import { EntityError } from './entity-error.js'
-import { type Batch, nameOf, type Result, shardCount, shardOf, textOf } from './protocol.js'
+import { nameOf, type Result, shardCount, shardOf, textOf } from './protocol.js'
 
 interface Command {
   readonly id: string
   readonly text: string
+  readonly lane: Lane
   readonly deadlineMs: number
-  /** `undefined` once the caller has its answer. */
-  promise: { readonly resolve: (reply: unknown) => void; readonly reject: (error: Error) => void } | undefined
+  readonly resolve: (reply: unknown) => void
+  readonly reject: (error: Error) => void
 }
 
-/** The commands of this node for one shard. */
+/** The commands of this process for one shard. */
 interface Lane {
   readonly shard: number
-  waiting: Command[]
-  sent: Command[]
-  batches: number
-  sending: Subscription | undefined
+  /** Those without an answer, in their order. */
+  readonly commands: Set<Command>
+  /** The batch without results, and its number. */
+  batch: readonly Command[]
+  number: number
+  /** The request or the pause that runs. */
+  work?: Subscription
 }
 
-const [maxBatchCommands, maxBatchLength] = [1000, 1024 * 1024]
-const [firstRetryMs, maxRetryMs] = [4, 100]
-/** The precision of the timeouts. One timer for all commands costs less than one for each. */
-const tickMs = 50
+const [maxBatchCommands, maxBatchLength, maxIdLength] = [500, 1024 * 1024, 1000]
+/** The pause before a batch is repeated doubles with every second attempt. */
+const [firstRetryMs, maxRetryMs] = [4, 512]
+const rewatchMs = 1000
 
 /** The calling side. It has one numbered batch in flight for each shard, so the owner can recognize a repetition. */
 export class Dispatcher {
   readonly #lanes = Array.from({ length: shardCount }, (_, shard): Lane => ({
     shard,
-    waiting: [],
-    sent: [],
-    batches: 0,
-    sending: undefined,
+    commands: new Set(),
+    batch: [],
+    number: 0,
   }))
   readonly #dispatched = new Subject<void>()
-  readonly #ticks: Subscription
-  readonly #run$: (holders: string, batch: Batch, length: number) => Observable<string | null>
+  readonly #timeouts: Subscription
 
-  /** The number of the commands without an answer. */
-  running = 0
-
-  /** @param idle Is called when the last running command has its answer. */
-  constructor(
-    private readonly context: EntitiesContext,
-    private readonly idle: () => void,
-  ) {
-    const { messages, scheduler } = context
-    // Only shards with the same backup share a request, so a backup that hangs delays no others.
-    this.#run$ = bundled(
-      (holders, batches) => messages.request(nameOf(holders.split('\n')[0] ?? ''), 'run', batches),
-      null,
-      scheduler,
+  constructor(private readonly context: EntitiesContext) {
+    const { scheduler, timeoutMs } = context
+    // All commands have the same timeout, so one timer for the oldest is enough.
+    const nextDeadlineMs = (): number =>
+      Math.min(...this.#lanes.map(({ commands }) => commands.values().next().value?.deadlineMs ?? Infinity))
+    const deadlines$ = defer(() => timer(Math.max(0, nextDeadlineMs() - scheduler.now()), scheduler)).pipe(
+      tap(() => this.#expire(scheduler.now(), `no confirmation came within ${timeoutMs} ms`)),
+      repeat(),
+      takeWhile(() => !this.isIdle),
     )
-    const ticks$ = interval(tickMs, scheduler).pipe(takeWhile(() => this.running > 0))
-    this.#ticks = this.#dispatched.pipe(exhaustMap(() => ticks$)).subscribe(() => this.#expire(scheduler.now()))
+    this.#timeouts = this.#dispatched.pipe(exhaustMap(() => deadlines$)).subscribe()
+  }
+
+  get isIdle(): boolean {
+    return this.#lanes.every(({ commands }) => commands.size === 0)
   }
 
   dispatch(id: string, command: unknown): Promise<unknown> {
     const { scheduler, timeoutMs } = this.context
     return new Promise((resolve, reject) => {
-      if (this.#ticks.closed) throw new EntityError('CLOSED', id, 'the entities of this node are closed')
+      if (this.#timeouts.closed) throw new EntityError('CLOSED', id, 'the entities of this node are closed')
       const text = this.#textOf(id, command)
       const lane = this.#lanes[shardOf(id)] as Lane
-      lane.waiting.push({ id, text, deadlineMs: scheduler.now() + timeoutMs, promise: { resolve, reject } })
-      if (this.running++ === 0) this.#dispatched.next()
-      if (lane.sent.length === 0) this.#send(lane)
+      lane.commands.add({ id, text, lane, deadlineMs: scheduler.now() + timeoutMs, resolve, reject })
+      this.#dispatched.next()
+      if (lane.batch.length === 0) this.#send(lane)
     })
   }
 
+  /** Each stream begins with a confirmed read, so a state of the next owner is never older than one of the last. */
+  state$(id: string): Observable<unknown> {
+    const { placement, messages, scheduler } = this.context
+    const watch$ = (owner: string) =>
+      messages.stream(nameOf(owner), 'watch', id).pipe(retry({ delay: () => timer(rewatchMs, scheduler) }))
+    return placement.teamOf$(shardOf(id)).pipe(
+      map(([owner]) => owner),
+      distinctUntilChanged(),
+      switchMap((owner) => (owner === undefined ? EMPTY : watch$(owner))),
+      distinctUntilChanged(),
+      map((text): unknown => {
+        if (typeof text === 'string') return JSON.parse(text)
+        throw new EntityError(text.code, id, text.cause)
+      }),
+    )
+  }
+
   close(): void {
-    this.#ticks.unsubscribe()
-    this.#expire(Infinity)
+    this.#timeouts.unsubscribe()
+    this.#expire(Infinity, 'this node has closed')
   }
 
   #textOf(id: string, command: unknown): string {
     try {
-      if (typeof id !== 'string' || id.length > 1000)
-        throw new Error(`an id must be a string of at most 1000 characters, not ${show(id)}`)
-      return textOf({ command: this.context.codec.encode(command) })
+      if (typeof id === 'string' && id.length <= maxIdLength)
+        return textOf({ command: this.context.codec.encode(command) })
+      throw new Error(`an id must be a string of at most ${maxIdLength} characters, not ${show(id)}`)
     } catch (cause) {
       throw new EntityError('INVALID_COMMAND', id, reasonOf(cause))
     }
   }
 
-  #send(lane: Lane): void {
-    const { placement, scheduler } = this.context
-    const { shard, waiting } = lane
-    let [count, length] = [0, 0]
-    while (count < Math.min(waiting.length, maxBatchCommands) && length < maxBatchLength)
-      length += (waiting[count++] as Command).text.length
-    const sent = (lane.sent = waiting.splice(0, count))
-    if (count === 0) return
-    const [number, commands] = [++lane.batches, sent.map(({ id, text }) => [id, text] as const)]
-    let attempts = 0
-    const attempt$ = defer(() => {
-      const holders = placement.holdersOf(shard)
-      if (holders.length === 0) return of(null)
-      // A repetition travels alone, in case the response to its bundle was too large.
-      return this.#run$(
-        holders.join('\n'),
-        { shard, caller: placement.self, number, commands },
-        attempts++ === 0 ? length : Infinity,
+  /** Repeats the batch of a lane. Once none of its commands waits any more, it sends the next one. */
+  #send(lane: Lane, failures = 0): void {
+    const { placement, bundles, scheduler } = this.context
+    lane.work?.unsubscribe()
+    if (!lane.batch.some((command) => lane.commands.has(command)))
+      [lane.batch, lane.number] = [nextBatch(lane), lane.number + 1]
+    const { shard, batch, number } = lane
+    if (batch.length === 0) return
+    const [owner, backup] = placement.teamOf(shard)
+    const step = { shard, caller: placement.self, number, commands: batch.map(({ id, text }) => [id, text] as const) }
+    const length = batch.reduce((sum, { text }) => sum + text.length, 0)
+    // Only shards with the same backup share a request, so a backup that hangs delays no others.
+    const results$ =
+      owner === undefined ? timer(0, scheduler).pipe(map(() => null)) : bundles.ask$(owner, 'run', step, length, backup)
+    lane.work = results$.subscribe((text) => {
+      const results = JSON.parse(text ?? '[]') as readonly Result[]
+      if (text !== null) lane.batch = []
+      results.forEach((result, i) => result && settle(batch[i] as Command, result))
+      if (results.some(Boolean)) return this.#send(lane)
+      const count = text !== null && lane.commands.size > batch.length ? 0 : failures
+      const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.floor(count / 2))
+      // The pauses of all lanes end together, so that their repetitions share requests.
+      const paused$ = timer(pauseMs - (scheduler.now() % pauseMs), scheduler).pipe(map(() => count + 1))
+      const moved$ = placement.teamOf$(shard).pipe(
+        skip(1),
+        map(() => 0),
       )
+      lane.work = race(paused$, moved$).subscribe((next) => this.#send(lane, next))
     })
-    const pause$ = (count: number): Observable<unknown> => timer(Math.min(maxRetryMs, firstRetryMs * count), scheduler)
-    lane.sending = attempt$
-      .pipe(
-        repeat({ delay: pause$ }),
-        first((text) => text !== null),
-      )
-      .subscribe((text) => {
-        const results = JSON.parse(text) as readonly Result[]
-        const deferred = sent.filter((command, i) => !this.#settle(command, results[i] ?? null))
-        if (deferred.length > 0) lane.waiting = [...deferred, ...lane.waiting]
-        this.#send(lane)
-      })
   }
 
-  /** Returns whether the command has its answer. */
-  #settle(command: Command, result: Result): boolean {
-    const { promise, id } = command
-    if (promise === undefined || result === null) return promise === undefined
-    command.promise = undefined
-    if ('code' in result) promise.reject(new EntityError(result.code, id, result.cause))
-    else promise.resolve(result.reply)
-    if (--this.running === 0) this.idle()
-    return true
-  }
-
-  #expire(nowMs: number): void {
-    const cause =
-      nowMs === Infinity ? 'this node has closed' : `no confirmation came within ${this.context.timeoutMs} ms`
-    const unknown = { code: 'OUTCOME_UNKNOWN', cause: `${cause}; it may have been applied, or may still be` } as const
-    const hasEnded = (command: Command): boolean => this.#settle(command, command.deadlineMs <= nowMs ? unknown : null)
+  #expire(untilMs: number, reason: string): void {
+    const unknown = { code: 'OUTCOME_UNKNOWN', cause: `${reason}; it may have been applied, or may still be` } as const
     for (const lane of this.#lanes) {
-      if ((lane.waiting[0]?.deadlineMs ?? Infinity) <= nowMs)
-        lane.waiting = lane.waiting.filter((command) => !hasEnded(command))
-      if (lane.sent.length === 0 || !lane.sent.every(hasEnded)) continue
-      lane.sending?.unsubscribe()
-      this.#send(lane)
+      for (const command of lane.commands) {
+        if (command.deadlineMs > untilMs) break
+        settle(command, unknown)
+      }
     }
   }
+}
+
+const nextBatch = ({ commands }: Lane): Command[] => {
+  const batch: Command[] = []
+  let length = 0
+  for (const command of commands)
+    if (batch.push(command) === maxBatchCommands || (length += command.text.length) >= maxBatchLength) break
+  return batch
+}
+
+const settle = (command: Command, result: NonNullable<Result>): void => {
+  command.lane.commands.delete(command)
+  if ('code' in result) command.reject(new EntityError(result.code, command.id, result.cause))
+  else command.resolve(result.reply)
 }

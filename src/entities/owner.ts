@@ -1,168 +1,129 @@
-import {
-  AsyncSubject,
-  catchError,
-  defer,
-  EMPTY,
-  exhaustMap,
-  filter,
-  map,
-  merge,
-  type Observable,
-  of,
-  race,
-  repeat,
-  Subscription,
-  switchMap,
-  takeWhile,
-  tap,
-  timer,
-} from 'rxjs'
+import { EMPTY, map, type Observable, of, startWith, switchMap, timer } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { execute } from './commands.js'
+import type { Json } from '../index.js'
+import { reasonOf, show } from '../lib/show.js'
 import type { EntitiesContext } from './context.js'
 import type { Copy } from './copy.js'
-import { type Batch, type Head, nameOf, type Process, type Protocol, type Row } from './protocol.js'
-import { Store } from './store.js'
+import { type Batch, type Process, type Refusal, type Row, textOf } from './protocol.js'
+import { refusalFor, Store } from './store.js'
+import type { CommandContext } from './types.js'
 
-/** A batch waits this long for its entities to load. Then the other commands go ahead. */
-const loadWaitMs = 50
+/** The owner leaves the rest of a batch to the next one when it has produced this much text. */
+const maxOutputLength = 1024 * 1024
+const loadCheckMs = 20
 
-/** Serves one shard for one epoch. It confirms nothing before the backup has it, not even a read, and resigns at the first doubt. */
+/** Serves one shard for one epoch. It confirms nothing before the backup has it, not even a read, and resigns if the backup fails. */
 export class Owner {
   readonly store: Store
-  /** The rows of entities, with the version of the shard at which they were confirmed. */
-  readonly #confirmed = new KeyedSubject<readonly [number, Row]>()
-  readonly #subscriptions = new Subscription()
+  readonly #confirmed = new KeyedSubject<string>()
+  #isStopped = false
 
   constructor(
     private readonly shard: number,
     private readonly copy: Copy,
+    readonly backup: Process | undefined,
     private readonly context: EntitiesContext,
     private readonly resign: () => void,
   ) {
-    this.store = new Store(copy.rows, context, {
-      commit$: (rows) => this.#commit$(rows),
-      isWatched: (id) => this.#confirmed.isObserved(id),
-    })
-  }
-
-  get head(): Head {
-    return this.copy.head
-  }
-
-  start(): void {
-    this.#subscriptions.add(this.store.start())
-    const changes$ = this.context.placement.candidates$.pipe(exhaustMap(() => this.#adjustVoters$()))
-    this.#subscriptions.add(changes$.subscribe({ error: () => this.#giveUp() }))
+    this.store = new Store(
+      copy,
+      context,
+      (rows) => this.#commit$(rows),
+      (id) => this.#confirmed.isObserved(id),
+    )
   }
 
   stop(): void {
-    this.#subscriptions.unsubscribe()
-    this.#confirmed.complete()
+    this.#isStopped = true
+    this.store.stop()
   }
 
-  /** Emits the results of a batch, or `null` if the caller should ask again. */
+  /** Applies a batch unless it is a repetition. Emits its results, or `null` if the caller should ask again. */
   run$(batch: Batch): Observable<string | null> {
-    const loaded$ = this.store.load$(batch.commands.map(([id]) => id))
-    if (loaded$ === undefined) return this.#execute$(batch)
-    return race(loaded$, timer(loadWaitMs, this.context.scheduler)).pipe(switchMap(() => this.#execute$(batch)))
-  }
-
-  /** The confirmed states of an entity from now on. Completes when this owner resigns. */
-  watch$(id: string): Observable<Protocol['watch']['response']> {
-    const watch$ = defer(() => {
-      const obstacle = this.store.obstacleOf(id)
-      if (obstacle !== undefined) return obstacle === null ? EMPTY : of(obstacle)
-      const { version = 0, text = this.context.initialText } = this.copy.rows.entities.get(id) ?? {}
-      const fromVersion = this.head.version
-      const later$ = this.#confirmed.of$(id).pipe(
-        filter(([confirmedAt]) => confirmedAt > fromVersion),
-        map(([, row]) => [row[2], row[3] ?? this.context.initialText] as const),
-      )
-      const current$ = this.#commit$([]).pipe(
-        filter(Boolean),
-        map(() => [version, text] as const),
-      )
-      return merge(current$, later$)
-    })
-    return this.store.load$([id])?.pipe(switchMap(() => watch$)) ?? watch$
-  }
-
-  #execute$(batch: Batch): Observable<string | null> {
-    if (this.#subscriptions.closed) return of(null)
-    const { rows } = this.copy
-    const { context } = this
-    const isNew = (rows.callers.get(batch.caller)?.version ?? 0) < batch.number
-    const confirmed$ = this.#commit$(isNew ? execute(rows, batch, (id) => this.store.obstacleOf(id), context) : [])
-    const last = rows.callers.get(batch.caller)
+    const { copy, context } = this
+    const isNew = (copy.callers.get(batch.caller)?.version ?? 0) < batch.number
+    const confirmed$ = this.#commit$(isNew ? this.#execute(batch) : [])
+    const last = copy.callers.get(batch.caller)
     const results = last?.version === batch.number ? last.text : null
-    if (this.head.holders.length === 1)
-      context.report('entities-no-backup', 'they have no backup, because no other process can hold them')
-    return context.waitForBackup ? confirmed$.pipe(map((isConfirmed) => (isConfirmed ? results : null))) : of(results)
+    if (this.backup === undefined)
+      context.report('entities-no-backup', 'they have no backup, because no other process can hold one')
+    return context.waitForBackup ? confirmed$.pipe(map((isConfirmed) => isConfirmed && results)) : of(results)
   }
 
-  /** Applies a change at once, and sends it to the backup. Emits whether the backup has it. */
-  #commit$(rows: readonly Row[], voters?: readonly Process[]): Observable<boolean> {
-    if (this.#subscriptions.closed) return of(false)
-    const { head, shard, context } = this
-    const [
-      {
-        epoch,
-        holders: [, backup],
-      },
-      version,
-    ] = [head, (head.version += 1)]
-    this.copy.rows.put(rows, context.scheduler.now())
-    const outcome = new AsyncSubject<boolean>()
-    const appended$ =
-      backup === undefined ? of(true) : context.append$(nameOf(backup), { shard, epoch, version, rows, voters })
+  /** The confirmed states of an entity. */
+  watch$(id: string): Observable<string | Refusal> {
+    const obstacle = this.store.obstacleOf(id)
+    if (obstacle === null) return timer(loadCheckMs, this.context.scheduler).pipe(switchMap(() => this.watch$(id)))
+    if (obstacle !== undefined) return of(obstacle)
+    const text = this.copy.entities.get(id)?.text ?? this.context.initialText
+    return this.#commit$([]).pipe(
+      switchMap((isConfirmed) => (isConfirmed ? this.#confirmed.of$(id).pipe(startWith(text)) : EMPTY)),
+    )
+  }
+
+  /** Returns the rows to write, the last of which holds the results. */
+  #execute({ caller, number, commands }: Batch): Row[] {
+    const { copy, context } = this
+    const changed = new Map<string, Row & { readonly 3: string }>()
+    const nowMs = context.clock().wallMs
+    let outputLength = 0
+    const results = commands.map(([id, command]): string => {
+      const obstacle = outputLength > maxOutputLength ? null : this.store.obstacleOf(id)
+      if (obstacle !== undefined) return JSON.stringify(obstacle)
+      const held = copy.entities.get(id)
+      const [, , version = held?.version ?? 0, text = held?.text ?? context.initialText] = changed.get(id) ?? []
+      const { state = text, result } = apply(text, command, { id, nowMs }, context)
+      // An unchanged entity is written, too, so that neither holder takes it for idle.
+      if (state !== text || (held !== undefined && context.idleMs < Infinity))
+        changed.set(id, ['entities', id, version + Number(state !== text), state])
+      outputLength += state.length + result.length
+      return result
+    })
+    return [...changed.values(), ['callers', caller, number, `[${results.join()}]`]]
+  }
+
+  /** Applies a change at once, and sends it to the backup. Emits whether the backup has it. Confirmations keep their order. */
+  #commit$(rows: readonly Row[]): Observable<true | null> {
+    if (this.#isStopped) return of(null)
+    const { shard, copy, backup, context } = this
+    copy.put(rows, context.scheduler.now())
+    const change = { shard, epoch: copy.epoch, version: ++copy.version, rows }
+    const length = rows.reduce((sum, [, key, , text]) => sum + key.length + (text?.length ?? 0), 0)
+    const appended$ = backup === undefined ? of(true as const) : context.bundles.ask$(backup, 'append', change, length)
     appended$.subscribe((isAppended) => {
-      if (isAppended) {
-        head.confirmed = [epoch, version]
-        head.voters = voters ?? head.voters
-        for (const row of rows) if (row[0] === 'entities') this.#confirmed.next(row[1], [version, row])
-      } else this.#giveUp()
-      outcome.next(isAppended)
-      outcome.complete()
+      if (isAppended)
+        for (const [table, id, , text] of rows)
+          if (table === 'entities' && text !== null) this.#confirmed.next(id, text)
+      if (!isAppended && !this.#isStopped) this.resign()
     })
-    return outcome
-  }
-
-  /**
-   * Makes the candidates the voters, one change at a time. Then any majority of the list at the owner overlaps any majority of the list at
-   * the backup, also if a partition interrupts the change.
-   */
-  #adjustVoters$(): Observable<unknown> {
-    const { placement, messages } = this.context
-    const { head, shard } = this
-    const next = (): Process | undefined => {
-      const wanted = [...head.holders, ...placement.candidates]
-      return (
-        wanted.find((process) => !head.voters.includes(process)) ??
-        head.voters.find((process) => !wanted.includes(process))
-      )
-    }
-    const change$ = defer(() => {
-      const process = next()
-      if (process === undefined || this.#subscriptions.closed) return of(false)
-      const isNew = !head.voters.includes(process)
-      const voters = isNew ? [...head.voters, process] : head.voters.filter((voter) => voter !== process)
-      const told$ = messages.request(nameOf(process), 'settle', {
-        shard,
-        epoch: head.epoch,
-        isVoter: isNew,
-        dropsCopy: false,
-      })
-      // A new voter must know that the shard has served. A former one may leave.
-      if (isNew) return told$.pipe(switchMap(() => this.#commit$([], voters)))
-      return this.#commit$([], voters).pipe(
-        tap((isConfirmed) => isConfirmed && told$.pipe(catchError(() => EMPTY)).subscribe()),
-      )
-    })
-    return change$.pipe(repeat(), takeWhile(Boolean))
-  }
-
-  #giveUp(): void {
-    if (!this.#subscriptions.closed) this.resign()
+    return appended$
   }
 }
+
+/** One command, on JSON texts. So a reducer that changes its argument and then throws has changed nothing. */
+const apply = (
+  text: string,
+  command: string,
+  about: CommandContext,
+  { codec, reduce }: EntitiesContext,
+): { readonly state?: string | undefined; readonly result: string } => {
+  let code: Refusal['code'] = 'INVALID_COMMAND'
+  try {
+    const decoded = codec.decode((JSON.parse(command) as { command: Json }).command)
+    code = 'REDUCER_FAILED'
+    const outcome = reduce(JSON.parse(text), decoded, about)
+    code = 'INVALID_OUTCOME'
+    if (!isOutcome(outcome)) throw new Error(`the reducer must return { state, reply } at once, not ${show(outcome)}`)
+    const { state, reply } = outcome
+    return { state: state === undefined ? undefined : textOf(state), result: textOf({ reply }) }
+  } catch (cause) {
+    return {
+      result: JSON.stringify(code === 'REDUCER_FAILED' ? refusalFor(code, cause) : { code, cause: reasonOf(cause) }),
+    }
+  }
+}
+
+/** A reducer that returns the bare state, or a promise, would otherwise change nothing in silence. */
+const isOutcome = (outcome: unknown): boolean =>
+  Object.prototype.toString.call(outcome) === '[object Object]' &&
+  Object.keys(outcome as object).every((key) => key === 'state' || key === 'reply')

@@ -1,97 +1,99 @@
-import { BehaviorSubject, combineLatest, distinctUntilChanged, map, type Observable, type Subscription } from 'rxjs'
+import {
+  BehaviorSubject,
+  combineLatest,
+  distinctUntilChanged,
+  map,
+  merge,
+  type Observable,
+  type Subscription,
+  tap,
+} from 'rxjs'
 import { toolRole } from '../api/ownership.js'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/rendezvous.js'
-import { nameOf, type Process, shardCount } from './protocol.js'
+import { isSameTeam, nameOf, type Process, shardCount, type Team } from './protocol.js'
 
-/** What a node publishes for each type. */
+/** What each process publishes for a type. */
 type Marker = { readonly id: string; readonly isClosing: boolean }
 
-interface Layout {
-  /** The processes that should hold shards, in the order of their names. */
-  readonly candidates: readonly Process[]
-  /** The owner and the backup of each shard. */
-  readonly holders: readonly (readonly Process[])[]
-}
-
-export const isSameList = (a: readonly Process[], b: readonly Process[]): boolean =>
-  a.length === b.length && a.every((process, i) => process === b[i])
-
-/** Where the shards should be, by this node's view of the cluster. Only their speed depends on this view, and not their safety. */
+/** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
   readonly #id = crypto.randomUUID().slice(0, 13)
-  readonly #layout = new BehaviorSubject<Layout>({ candidates: [], holders: [] })
-  /** The live processes that may hold shards, also those that start or drain. */
+  readonly #teams = new BehaviorSubject<readonly Team[]>([])
+  readonly #key: string
+  self: Process = ''
+  /** The live processes that may hold shards, also those that start or end. */
   live: readonly Process[] = []
-
-  readonly candidates$ = this.#layout.pipe(map(({ candidates }) => candidates))
+  /** The processes that should hold shards. */
+  candidates: readonly Process[] = []
+  /** The members that may hold shards and have failed. Until the live members have sent their markers, they count, too. */
+  missing: readonly PeerName[] = []
 
   constructor(
-    private readonly gossip: Pick<Gossip, 'name' | 'members$'>,
+    private readonly gossip: Gossip,
     private readonly keys: Namespace,
     private readonly type: string,
     private readonly role: string | undefined,
   ) {
-    keys.set(this.#key, { id: this.#id, isClosing: false } satisfies Marker)
+    this.#key = `process/${type}`
+    this.publish(false)
   }
 
-  get self(): Process {
-    return `${this.#id} ${this.gossip.name}`
+  /** A process that closes gives up its shards, as one that drains does. */
+  publish(isClosing: boolean): void {
+    this.keys.set(this.#key, { id: this.#id, isClosing } satisfies Marker)
   }
 
-  get candidates(): readonly Process[] {
-    return this.#layout.value.candidates
+  withdraw(): void {
+    this.keys.delete(this.#key)
   }
 
-  holdersOf(shard: number): readonly Process[] {
-    return this.#layout.value.holders[shard] ?? []
+  teamOf(shard: number): Team {
+    return this.#teams.value[shard] ?? []
   }
 
-  holdersOf$(shard: number): Observable<readonly Process[]> {
-    return this.#layout.pipe(
-      map(() => this.holdersOf(shard)),
-      distinctUntilChanged(isSameList),
+  teamOf$(shard: number): Observable<Team> {
+    return this.#teams.pipe(
+      map(() => this.teamOf(shard)),
+      distinctUntilChanged(isSameTeam),
     )
   }
 
   /** Follows the members and their markers. */
   start(): Subscription {
-    const { gossip, keys, role } = this
-    return combineLatest([gossip.members$, keys.values$(this.#key)]).subscribe(([members, markers]) => {
-      const live = [...members.values()].flatMap(({ name, status, roles, isReady, isDraining }) => {
-        const marker = markers.get(name) as Marker | undefined
-        const hasRole = role === undefined ? !roles.includes(toolRole) : roles.includes(role)
-        if (status !== 'alive' || marker === undefined || !hasRole) return []
-        return {
-          process: `${marker.id} ${name}`,
-          isReady: isReady && !marker.isClosing,
-          isEnding: isDraining || marker.isClosing,
-        }
-      })
-      this.live = live.map(({ process }) => process)
-      const ready = live.filter(({ isReady }) => isReady)
-      // While all processes end, one of them takes everything.
-      const chosen = ready.length > 0 ? ready : live.filter(({ isEnding }) => isEnding).slice(0, 1)
-      const candidates = chosen.map(({ process }) => process)
-      this.#layout.next(isSameList(candidates, this.candidates) ? this.#layout.value : this.#layoutOf(candidates))
+    const { gossip, keys } = this
+    this.self = `${this.#id} ${gossip.name}`
+    // After an exchange, at least one of two processes that start together knows the other.
+    const unheard = new BehaviorSubject([...gossip.peers.keys()])
+    const exchanges$ = merge(...unheard.value.map((peer) => keys.exchange$(peer))).pipe(
+      tap({ complete: () => unheard.next([]) }),
+    )
+    const changes$ = combineLatest([unheard, gossip.members$, keys.values$(this.#key)])
+    return merge(exchanges$, changes$).subscribe(([peers]) => this.#update(peers))
+  }
+
+  #update(unheard: readonly PeerName[]): void {
+    const { gossip, keys, role, type } = this
+    const members = [...gossip.members.values()].flatMap(({ name, status, roles, isReady, isDraining }) => {
+      const marker = keys.value(name, this.#key) as Marker | undefined
+      if (marker === undefined || (role === undefined ? roles.includes(toolRole) : !roles.includes(role))) return []
+      return { name, process: `${marker.id} ${name}`, status, isReady, isEnding: isDraining || marker.isClosing }
     })
-  }
-
-  /** Gives up the shards of this process, as draining does. */
-  beginToClose(): void {
-    this.keys.set(this.#key, { id: this.#id, isClosing: true } satisfies Marker)
-  }
-
-  get #key(): string {
-    return `process/${this.type}`
-  }
-
-  #layoutOf(candidates: readonly Process[]): Layout {
-    const byName = new Map<PeerName, Process>(candidates.map((process) => [nameOf(process), process]))
-    const holdersOf = (shard: number): Process[] =>
-      rankedByScore(`${this.type}/${shard}`, [...byName.keys()])
-        .slice(0, 2)
-        .flatMap((name) => byName.get(name) ?? [])
-    return { candidates, holders: Array.from({ length: shardCount }, (_, shard) => holdersOf(shard)) }
+    const live = members.filter(({ status }) => status === 'alive')
+    this.live = live.map(({ process }) => process)
+    this.missing = [...unheard, ...members.filter(({ status }) => status === 'failed').map(({ name }) => name)]
+    // A process that starts is better than no backup. While all processes end, one of them takes everything.
+    const staying = live.filter(({ isEnding }) => !isEnding)
+    const ready = staying.filter(({ isReady }) => isReady)
+    const chosen = ready.length >= 2 ? ready : staying.length > 0 ? staying : live.slice(0, 1)
+    const candidates = chosen.map(({ process }) => process)
+    if (isSameTeam(candidates, this.candidates)) return
+    this.candidates = candidates
+    const names = candidates.map(nameOf)
+    const teamOf = (shard: number): Team =>
+      rankedByScore(`${type}/${shard}`, names)
+        .slice(0, 3)
+        .map((name) => candidates[names.indexOf(name)] as Process)
+    this.#teams.next(Array.from({ length: shardCount }, (_, shard) => teamOf(shard)))
   }
 }

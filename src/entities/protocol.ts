@@ -1,4 +1,4 @@
-/** What the nodes that hold one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
+/** What the processes of one type of entities ask each other. docs/internals/how-an-entity-moves.md explains the steps. */
 import { copyJson } from '../core/lib/json.js'
 import type { PeerName } from '../index.js'
 import { fnv, mixed } from '../lib/hash.js'
@@ -13,37 +13,36 @@ export const shardOf = (id: string): number => mixed(fnv(id)) % shardCount
 export type Process = string
 export const nameOf = (process: Process): PeerName => process.slice(process.indexOf(' ') + 1)
 
-/** Each takeover of a shard begins a higher epoch. The version counts the changes of the shard through all epochs. */
-export type Position = readonly [epoch: number, version: number]
+/** The voters of a shard: its owner, its backup, and a witness without a copy. A small cluster lacks the last ones. */
+export type Team = readonly Process[]
+export const holdersIn = (team: Team): Team => team.slice(0, 2)
+export const isSameTeam = (a: Team, b: Team): boolean => a.join() === b.join()
 
-/** All that describes a copy of a shard, besides its rows. */
-export interface Head {
-  readonly epoch: number
-  version: number
-  /** The owner, and the backup if there is one. */
-  readonly holders: readonly Process[]
-  /** The next takeover needs a majority of these. */
-  voters: readonly Process[]
-  /** The last change that this copy knows to be on both holders. */
-  confirmed: Position
-  /** Where the latest earlier epochs ended. */
-  readonly lineage: readonly Position[]
-}
-
-/** The state of an entity, or the number and the results of a caller's last batch. Both are JSON texts, and `null` removes the row. */
-export type Row = readonly [table: 'entities' | 'callers', key: string, version: number, text: string | null]
-
-/** A node refuses each step of an epoch once it has promised a higher one. */
+/** Each takeover of a shard begins a higher epoch. A process refuses each step of an epoch once it has promised a higher one. */
 export interface Step {
   readonly shard: number
   readonly epoch: number
 }
 
-export interface Change extends Step {
-  readonly version: number
-  readonly rows: readonly Row[]
-  readonly voters?: readonly Process[] | undefined
+/** The next takeover needs a majority of each team. The first is the team of this epoch, and the others are being replaced. */
+export interface Config extends Step {
+  readonly teams: readonly Team[]
 }
+
+/** Describes the copy that a process holds. */
+export interface Head {
+  readonly process: Process
+  /** A takeover without a majority begins a new branch. Within a branch, a newer copy has all confirmed changes of an older one. */
+  readonly branch: string
+  readonly epoch: number
+  /** Counts the changes in this epoch. */
+  readonly version: number
+  readonly isEmpty: boolean
+}
+
+/** The state of an entity, or the number and the results of a caller's last batch. Both are JSON texts, and `null` removes the row. */
+export type Row = readonly [table: Table, key: string, version: number, text: string | null, idleMs?: number]
+export type Table = 'entities' | 'callers'
 
 /** The commands of one caller for one shard. The caller repeats a batch until it has the results, and only then sends the next. */
 export interface Batch {
@@ -55,53 +54,35 @@ export interface Batch {
 
 /** `null` means that the command was not applied, and belongs into the next batch. */
 export type Result = { readonly reply?: unknown } | Refusal | null
+export type Refusal = { readonly code: EntityError['code']; readonly cause: RemoteError | string }
 
-export interface Refusal {
-  readonly code: EntityError['code']
-  readonly cause: RemoteError | string
+/** A process has promised the epoch of the request, unless it names a `rival`: the epoch that it had promised before. */
+export type Vote = { readonly rival?: number; readonly config?: Config | undefined; readonly head?: Head | undefined }
+
+/** The requests that travel in bundles, each with its response. */
+export interface Steps {
+  /** The response is a JSON text with the results. */
+  run: [Batch, string]
+  append: [Step & { readonly version: number; readonly rows: readonly Row[] }, true]
+  promise: [Step, Vote]
+  /** Makes a process a holder, whose copy combines the sources. */
+  install: [{ readonly config: Config; readonly branch: string; readonly sources: readonly Head[] }, true]
+  accept: [Config, true]
+  /** Tells the owner the epoch of a process that has a vote which it should not have. */
+  nudge: [Step, true]
 }
 
-/** A node's answer to a takeover. */
-export interface Vote {
-  readonly process: Process
-  /** If this is not the epoch of the request, the node refuses it. */
-  readonly promised: number
-  /** The highest epoch that the node knows to have served commands. */
-  readonly served: number
-  readonly head?: Head | undefined
+export interface Topics {
+  /** The next rows of a copy. */
+  page: { request: Step; response: { readonly rows: readonly Row[]; readonly isLast: boolean } }
+  watch: { request: string; response: string | Refusal }
 }
 
-export interface Page {
-  readonly rows: readonly Row[]
-  readonly isLast: boolean
-}
-
-interface Call<Q, R = void> {
-  readonly request: Q
-  readonly response: R
-}
-
-export interface Protocol {
-  /** The results of each batch as a JSON text, or `null` if the caller should ask again. */
-  run: Call<readonly Batch[], readonly (string | null)[]>
-  /** Whether the backup has applied each change. */
-  append: Call<readonly Change[], readonly boolean[]>
-  watch: Call<string, readonly [version: number, text: string] | Refusal>
-  promise: Call<Step & { readonly served: number }, Vote>
-  /** The rows of a copy from an offset on. */
-  page: Call<Step & { readonly offset: number }, Page>
-  install: Call<Step & { readonly head: Head; readonly base: Position }>
-  /** Tells a node that the epoch serves, and what it is to the shard. Only a takeover, which has seen all copies, has one dropped. */
-  settle: Call<Step & { readonly isVoter: boolean; readonly dropsCopy: boolean }>
-  /** Asks the owner of a shard for a new takeover. */
-  nudge: number
-}
-
-const maxTextLength = 1024 * 1024
+const maxTextBytes = 1024 * 1024
 
 /** The JSON text of a state, a command or a result. Throws if the value would change on its way, or is too large. */
 export const textOf = (value: unknown): string => {
   const text = JSON.stringify(copyJson(value, 100))
-  if (text.length * 3 <= maxTextLength || Buffer.byteLength(text) <= maxTextLength) return text
-  throw new Error(`it has ${Buffer.byteLength(text)} bytes as JSON, and the limit is ${maxTextLength}`)
+  if (text.length * 3 <= maxTextBytes || Buffer.byteLength(text) <= maxTextBytes) return text
+  throw new Error(`it has ${Buffer.byteLength(text)} bytes as JSON, and the limit is ${maxTextBytes}`)
 }

@@ -1,126 +1,143 @@
-import { defer, EMPTY, expand, map, type Observable, of, reduce, Subject } from 'rxjs'
+import {
+  catchError,
+  concat,
+  defer,
+  distinctUntilChanged,
+  EMPTY,
+  map,
+  type Observable,
+  of,
+  reduce,
+  repeat,
+  startWith,
+  Subject,
+  switchMap,
+  takeWhile,
+} from 'rxjs'
 import type { PeerName } from '../index.js'
 import type { EntitiesContext } from './context.js'
-import { type Copy, isAt, nextPage, Rows } from './copy.js'
+import { Copy } from './copy.js'
 import { Owner } from './owner.js'
-import { isSameList } from './placement.js'
-import { type Change, nameOf, type Page, type Protocol, type Row, type Step, type Vote } from './protocol.js'
+import { type Config, type Head, holdersIn, nameOf, type Step, type Steps, type Topics, type Vote } from './protocol.js'
 
-type Request<K extends 'promise' | 'page' | 'install' | 'settle'> = Protocol[K]['request']
-
-/** What one node knows and holds of one shard, and how it answers the steps of that shard's owner. */
+/** What one process knows and holds of one shard, and how it answers the steps of that shard's owner. */
 export class Shard {
+  readonly #changed = new Subject<void>()
+  readonly #readers = new Map<PeerName, ReturnType<Copy['pages']>>()
   promised = 0
-  served = 0
+  /** The configuration of the latest takeover that has reached this process. */
+  config: Config | undefined
   copy: Copy | undefined
-  /** Exists while this node serves the shard. */
+  /** Exists while this process serves the shard. */
   owner: Owner | undefined
-  /** Whether the owner counts this process among the voters, as far as this node knows. */
-  isVoter = false
-  #reading: { offset: number; readonly rows: Iterator<Row> } | undefined
 
-  /** Emits when this node has stopped serving, or a peer has asked for a new takeover. */
-  readonly doubts = new Subject<void>()
+  /** Emits when the configuration or the owner has changed. */
+  readonly changed$ = this.#changed.asObservable()
+  readonly owner$ = this.changed$.pipe(
+    startWith(undefined),
+    map(() => this.owner),
+    distinctUntilChanged(),
+  )
 
   constructor(
     readonly number: number,
     private readonly context: EntitiesContext,
-    /** Is called when the shard has changed its owner, its copy or its voters. */
-    readonly changed: () => void,
   ) {}
 
-  /** Whether this node has a copy or a vote that it should not have. */
-  get isMisplaced(): boolean {
-    const { placement } = this.context
-    const isCopyMisplaced =
-      this.copy !== undefined && !isSameList(this.copy.head.holders, placement.holdersOf(this.number))
-    return isCopyMisplaced || (this.isVoter && !placement.candidates.includes(placement.self))
+  /** Whether a takeover may need this process. */
+  get isVoter(): boolean {
+    return this.config?.teams.some((team) => team.includes(this.context.placement.self)) ?? false
   }
 
-  promise({ epoch, served }: Request<'promise'>): Vote {
-    this.served = Math.max(this.served, served)
-    if (epoch > this.promised) {
-      this.promised = epoch
-      this.resign()
+  promise({ epoch }: Step): Vote {
+    if (epoch <= this.promised) return { rival: this.promised }
+    this.promised = epoch
+    this.#readers.clear()
+    this.resign()
+    if (this.copy === undefined) return { config: this.config }
+    const { branch, version, entities, callers } = this.copy
+    const [process, isEmpty] = [this.context.placement.self, entities.size + callers.size === 0]
+    return { config: this.config, head: { process, branch, epoch: this.copy.epoch, version, isEmpty } }
+  }
+
+  /** A copy does not change between a promise and the end of its takeover, so each reader just continues its iteration. */
+  page({ epoch }: Step, reader: PeerName): Topics['page']['response'] {
+    if (epoch !== this.promised || this.copy === undefined) throw new Error('another takeover has begun')
+    const pages = this.#readers.get(reader) ?? this.copy.pages(this.context.scheduler.now())
+    this.#readers.set(reader, pages)
+    return pages.next().value ?? { rows: [], isLast: true }
+  }
+
+  /** Makes this process a holder. It reads the sources, unless it has the only one already. */
+  install$({ config, branch, sources }: Steps['install'][0]): Observable<true | null> {
+    const { copy: own } = this
+    const isOwn = ({ branch, epoch, version }: Head): boolean =>
+      own?.branch === branch && own.epoch === epoch && own.version === version
+    const copy$ =
+      own !== undefined && sources.length === 1 && sources.every(isOwn) ? of(own) : this.#read$(config, sources)
+    return copy$.pipe(
+      map((copy) => {
+        if (config.epoch === this.promised) this.copy = Object.assign(copy, { branch, epoch: config.epoch, version: 0 })
+        return this.accept(config)
+      }),
+      catchError(() => of(null)),
+    )
+  }
+
+  /** A former holder keeps its copy for as long as a takeover needs its team. */
+  accept(config: Config): true | null {
+    if (config.epoch !== this.promised) return null
+    this.config = config
+    if (!config.teams.some((team) => holdersIn(team).includes(this.context.placement.self))) {
+      this.copy = undefined
+      this.#readers.clear()
     }
-    return { process: this.context.placement.self, promised: this.promised, served: this.served, head: this.copy?.head }
-  }
-
-  page(step: Request<'page'>): Page {
-    this.check(step)
-    if (step.offset === 0 && this.copy !== undefined) this.#reading = { offset: 0, rows: this.copy.rows.all() }
-    if (this.#reading?.offset !== step.offset) throw new Error('the pages of a copy must be read in order')
-    const page = nextPage(this.#reading.rows)
-    this.#reading.offset += page.rows.length
-    if (page.isLast) this.#reading = undefined
-    return page
-  }
-
-  /** Makes this node the backup. It reads the owner's rows, unless its own copy is the base of the new epoch. */
-  install$({ head, base, ...step }: Request<'install'>): Observable<void> {
-    this.check(step)
-    const rows$ =
-      this.copy && isAt(this.copy.head, base) ? of(this.copy.rows) : this.read$(nameOf(head.holders[0] ?? ''), step)
-    return rows$.pipe(map((rows) => this.hold(step, { head, rows })))
-  }
-
-  settle({ epoch, isVoter, dropsCopy }: Request<'settle'>): void {
-    if (epoch < this.promised) throw superseded()
-    if (dropsCopy) this.copy = undefined
-    this.served = Math.max(this.served, epoch)
-    this.isVoter = isVoter
-    this.changed()
-  }
-
-  /** Applies a change as the backup. */
-  append({ epoch, version, rows, voters }: Change): boolean {
-    const { copy } = this
-    if (epoch !== this.promised || copy?.head.epoch !== epoch || copy.head.version + 1 !== version) return false
-    copy.rows.put(rows, this.context.scheduler.now())
-    copy.head.version = version
-    copy.head.confirmed = [epoch, version]
-    copy.head.voters = voters ?? copy.head.voters
+    this.#changed.next()
     return true
   }
 
-  /** Reads the copy of a node, page by page. */
-  read$(peer: PeerName, { shard, epoch }: Step): Observable<Rows> {
-    const { messages, scheduler } = this.context
-    return defer(() => {
-      let offset = 0
-      const page$ = defer(() => messages.request(peer, 'page', { shard, epoch, offset }))
-      return page$.pipe(
-        expand((page) => ((offset += page.rows.length), page.isLast ? EMPTY : page$)),
-        reduce((rows, page) => (rows.put(page.rows, scheduler.now()), rows), new Rows()),
-      )
-    })
+  /** Applies a change as the backup. */
+  append({ epoch, version, rows }: Steps['append'][0]): true | null {
+    const { copy } = this
+    if (epoch !== this.promised || copy?.version !== version - 1) return null
+    copy.put(rows, this.context.scheduler.now())
+    copy.version = version
+    return true
   }
 
-  hold(step: Step, copy: Copy): void {
-    this.check(step)
-    this.copy = copy
-    this.changed()
+  /** The confirmed states of an entity, whenever this process serves the shard. */
+  watch$(id: string): Observable<Topics['watch']['response']> {
+    return this.owner$.pipe(switchMap((owner) => owner?.watch$(id) ?? EMPTY))
   }
 
-  serve(step: Step, copy: Copy): void {
-    this.check(step)
-    this.owner = new Owner(this.number, copy, this.context, () => this.resign())
-    this.owner.start()
-    this.changed()
+  /** A process with another epoch has missed the takeover, or has made one of its own. The next takeover includes it. */
+  nudge({ epoch }: Step): true {
+    if (epoch !== this.config?.epoch) this.resign()
+    return true
+  }
+
+  serve({ epoch, teams: [team] }: Config): void {
+    if (epoch !== this.promised || this.copy === undefined) throw new Error('another takeover has begun')
+    this.owner = new Owner(this.number, this.copy, team?.[1], this.context, () => this.resign())
+    this.#changed.next()
   }
 
   resign(): void {
     const { owner } = this
-    if (owner === undefined) return
     this.owner = undefined
-    owner.stop()
-    this.doubts.next()
-    this.changed()
+    owner?.stop()
+    this.#changed.next()
   }
 
-  check({ epoch }: Step): void {
-    if (epoch !== this.promised) throw superseded()
+  #read$({ shard, epoch }: Step, sources: readonly Head[]): Observable<Copy> {
+    const { messages, scheduler } = this.context
+    const pagesOf$ = ({ process }: Head): Observable<Topics['page']['response']> =>
+      defer(() => messages.request(nameOf(process), 'page', { shard, epoch })).pipe(
+        repeat(),
+        takeWhile(({ isLast }) => !isLast, true),
+      )
+    return concat(...sources.map(pagesOf$)).pipe(
+      reduce((copy, { rows }) => (copy.put(rows, scheduler.now()), copy), new Copy()),
+    )
   }
 }
-
-const superseded = (): Error => new Error('another takeover has begun')

@@ -1,10 +1,8 @@
 import {
-  AsyncSubject,
   catchError,
   defer,
   EMPTY,
   exhaustMap,
-  forkJoin,
   from,
   interval,
   map,
@@ -21,149 +19,130 @@ import {
   toArray,
 } from 'rxjs'
 import { inEmptyContext } from '../lib/async-context.js'
-import { messageOf, show } from '../lib/show.js'
-import { refusalFor } from './commands.js'
+import { messageOf, reasonOf, show } from '../lib/show.js'
+import { remoteErrorOf } from '../messages/calls/request-error.js'
 import type { EntitiesContext } from './context.js'
-import type { Held, Rows } from './copy.js'
+import type { Copy, Held } from './copy.js'
 import { type Refusal, type Row, textOf } from './protocol.js'
 
-/** What the store needs of the owner. */
-interface Writer {
-  readonly commit$: (rows: readonly Row[]) => Observable<boolean>
-  readonly isWatched: (id: string) => boolean
-}
+type Entry = readonly [key: string, held: Held]
 
 /** Twice the longest time for which a caller may repeat a batch. */
 const callerMemoryMs = 600_000
 /** After a failed `load`, the commands for that entity fail for this long without another attempt. */
 const failureMemoryMs = 1000
 /** For each shard. */
-const [concurrentSaves, maxEvictions] = [2, 500]
+const [concurrentSaves, evictionsPerTurn] = [2, 200]
 
-/** Moves the entities of one shard between memory and the application's database. */
+/** Moves the entities of one shard between memory and the application's database, for as long as one owner serves. */
 export class Store {
-  readonly #loading = new Map<string, Observable<unknown>>()
-  readonly #failures = new Map<string, Refusal>()
+  /** `null` while a load runs, and then its failure. */
+  readonly #loads = new Map<string, Refusal | null>()
   readonly #subscriptions = new Subscription()
 
   constructor(
-    private readonly rows: Rows,
+    private readonly copy: Copy,
     private readonly context: EntitiesContext,
-    private readonly writer: Writer,
-  ) {}
-
-  /** Removes idle entities and silent callers from time to time. */
-  start(): Subscription {
-    const { idleMs, scheduler } = this.context
-    const evictions$ = defer(() => this.#evict$()).pipe(
-      observeOn(scheduler),
-      repeat(),
-      takeWhile((count) => count >= maxEvictions),
-    )
-    this.#subscriptions.add(
-      interval(Math.min(idleMs, 60_000) / 2, scheduler)
-        .pipe(exhaustMap(() => evictions$))
-        .subscribe(),
-    )
-    return this.#subscriptions
+    private readonly commit$: (rows: readonly Row[]) => Observable<true | null>,
+    isWatched: (id: string) => boolean,
+  ) {
+    const { idleMs, scheduler } = context
+    const sweeps$ = interval(Math.min(idleMs, 60_000) / 2, scheduler)
+    const isIdle = ([, { usedMs }]: Entry): boolean => usedMs <= scheduler.now() - idleMs
+    this.#subscriptions.add(sweeps$.pipe(exhaustMap(() => this.evict$(isIdle, isWatched))).subscribe())
   }
 
-  /** Emits when these entities are in memory or have failed to load. `undefined` if there is nothing to wait for. */
-  load$(ids: readonly string[]): Observable<unknown> | undefined {
-    const absent = ids.filter((id) => this.obstacleOf(id) === null)
-    return absent.length === 0 ? undefined : forkJoin(absent.map((id) => this.#loading.get(id) ?? this.#load$(id)))
+  stop(): void {
+    this.#subscriptions.unsubscribe()
   }
 
-  /** Why an entity cannot take commands: `null` while it is not loaded. */
+  /** Why an entity cannot take commands: `null` while it is being loaded. Begins the load of an absent entity. */
   obstacleOf(id: string): Refusal | null | undefined {
-    return this.context.load === undefined || this.rows.entities.has(id) ? undefined : (this.#failures.get(id) ?? null)
+    if (this.context.load === undefined || this.copy.entities.has(id)) return undefined
+    if (!this.#loads.has(id)) this.#subscriptions.add(this.#load$(id).subscribe(() => this.#loads.delete(id)))
+    return this.#loads.get(id) ?? null
   }
 
-  /** Saves all entities of a lone owner, and emits whether that has worked. */
-  saveAll$(): Observable<boolean> {
-    const all = [...this.rows.entities]
-    return this.#save$(all).pipe(map((saved) => saved.length === all.length))
+  /** Saves and removes entities, a part in each turn. It also removes the results of callers that have long been silent. */
+  evict$(isIdle: (entry: Entry) => boolean, mustStay: (id: string) => boolean): Observable<unknown> {
+    const { copy, commit$, context } = this
+    const isSilent = ([, { usedMs }]: Entry): boolean => usedMs <= context.scheduler.now() - callerMemoryMs
+    const part$ = defer(() => {
+      const [idle, silent] = [oldest(copy.entities, isIdle, mustStay), oldest(copy.callers, isSilent)]
+      if (idle.length + silent.length === 0) return of(0)
+      // Only a confirmed state may be saved.
+      return commit$(silent.map(([caller]) => ['callers', caller, 0, null])).pipe(
+        switchMap((isConfirmed) => from(isConfirmed ? idle : [])),
+        mergeMap((entry) => this.#save$(entry), concurrentSaves),
+        toArray(),
+        switchMap((saved) => {
+          const unused = saved.filter(([id, held]) => copy.entities.get(id) === held && !mustStay(id))
+          return commit$(unused.map(([id]) => ['entities', id, 0, null])).pipe(map(() => unused.length))
+        }),
+      )
+    })
+    return part$.pipe(
+      observeOn(context.scheduler),
+      repeat(),
+      takeWhile((count) => count > 0),
+    )
   }
 
   /** Only one load runs for an entity, and nothing else adds it. So no eviction can overtake a load. */
   #load$(id: string): Observable<unknown> {
-    const { load, initialText, timeoutMs, scheduler, report } = this.context
-    const ended = new AsyncSubject<void>()
-    const end = (): void => {
-      this.#loading.delete(id)
-      ended.next()
-      ended.complete()
-    }
-    this.#loading.set(id, ended)
-    const loaded$ = defer(async () => inEmptyContext(() => load?.(id))).pipe(
-      timeout({ first: timeoutMs, scheduler }),
+    const { load, initialText, scheduler, report } = this.context
+    this.#loads.set(id, null)
+    return this.#call$(() => load?.(id)).pipe(
       map((saved) => {
-        if (saved !== undefined && !Number.isSafeInteger(saved.version))
+        if (saved !== undefined && !Number.isSafeInteger(saved?.version))
           throw new Error(`load must return { state, version } or undefined, not ${show(saved)}`)
-        this.writer.commit$([
-          ['entities', id, saved?.version ?? 0, saved === undefined ? initialText : textOf(saved.state)],
-        ])
-        end()
+        this.commit$([['entities', id, saved?.version ?? 0, saved === undefined ? initialText : textOf(saved.state)]])
       }),
       catchError((cause: unknown) => {
         report('entities-store', `load failed for ${show(id)}: ${messageOf(cause)}`)
-        this.#failures.set(id, refusalFor('LOAD_FAILED', cause))
-        end()
-        return timer(failureMemoryMs, scheduler).pipe(map(() => this.#failures.delete(id)))
-      }),
-    )
-    this.#subscriptions.add(loaded$.subscribe())
-    return ended
-  }
-
-  /** Emits the number of the rows that it has removed. */
-  #evict$(): Observable<number> {
-    const { rows, writer, context } = this
-    const nowMs = context.scheduler.now()
-    const idle = idleIn(rows.entities, nowMs - context.idleMs, writer.isWatched)
-    const silent = idleIn(rows.callers, nowMs - callerMemoryMs, () => false).map(([key]): Row => [
-      'callers',
-      key,
-      0,
-      null,
-    ])
-    if (idle.length + silent.length === 0) return of(0)
-    // Only a confirmed state may be saved.
-    return writer.commit$(silent).pipe(
-      switchMap((isConfirmed) => this.#save$(isConfirmed ? idle : [])),
-      switchMap((saved) => {
-        const unused = saved.filter(([id, held]) => rows.entities.get(id) === held && !writer.isWatched(id))
-        return writer.commit$(unused.map(([id]) => ['entities', id, 0, null])).pipe(map(() => unused.length))
+        this.#loads.set(id, refusalFor('LOAD_FAILED', cause))
+        return timer(failureMemoryMs, scheduler)
       }),
     )
   }
 
-  /** Emits the entities that were saved. */
-  #save$(entities: readonly (readonly [string, Held])[]): Observable<readonly (readonly [string, Held])[]> {
-    const { save, timeoutMs, scheduler, report } = this.context
-    if (save === undefined) return of(entities)
-    const saveOne$ = ([id, held]: readonly [string, Held]): Observable<readonly [string, Held]> =>
-      defer(async () => inEmptyContext(() => save(id, { state: JSON.parse(held.text), version: held.version }))).pipe(
-        timeout({ first: timeoutMs, scheduler }),
-        map(() => [id, held] as const),
-        catchError((cause: unknown) => {
-          report('entities-store', `save failed for ${show(id)}, so the entity stays in memory: ${messageOf(cause)}`)
-          return EMPTY
-        }),
-      )
-    return from(entities).pipe(mergeMap(saveOne$, concurrentSaves), toArray())
+  /** Emits the entity if it may be removed. */
+  #save$(entry: Entry): Observable<Entry> {
+    const [{ save, report }, [id, { text, version }]] = [this.context, entry]
+    if (save === undefined) return of(entry)
+    return this.#call$(() => save(id, { state: JSON.parse(text), version })).pipe(
+      map(() => entry),
+      catchError((cause: unknown) => {
+        report('entities-store', `save failed for ${show(id)}, so the entity stays in memory: ${messageOf(cause)}`)
+        return EMPTY
+      }),
+    )
+  }
+
+  #call$<T>(call: () => PromiseLike<T> | undefined): Observable<T | undefined> {
+    const { timeoutMs, scheduler } = this.context
+    return defer(async () => inEmptyContext(call)).pipe(timeout({ first: timeoutMs, scheduler }))
   }
 }
 
-const idleIn = (
-  table: ReadonlyMap<string, Held>,
-  untilMs: number,
-  isInUse: (key: string) => boolean,
-): [string, Held][] => {
-  const idle: [string, Held][] = []
+const oldest = (
+  table: Map<string, Held>,
+  isOld: (entry: Entry) => boolean,
+  mustStay?: (key: string) => boolean,
+): Entry[] => {
+  const entries: Entry[] = []
   for (const entry of table) {
-    if (entry[1].usedMs > untilMs || idle.length === maxEvictions) break
-    if (!isInUse(entry[0])) idle.push(entry)
+    if (!isOld(entry) || entries.length === evictionsPerTurn) break
+    if (mustStay?.(entry[0]) !== true) entries.push(entry)
   }
-  return idle
+  return entries
+}
+
+/** Describes what a function of the application has thrown. */
+export const refusalFor = (code: Refusal['code'], thrown: unknown): Refusal => {
+  try {
+    return JSON.parse(textOf({ code, cause: remoteErrorOf(thrown) })) as Refusal
+  } catch {
+    return { code, cause: reasonOf(thrown).slice(0, 1000) }
+  }
 }

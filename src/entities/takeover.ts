@@ -1,42 +1,36 @@
 /**
- * How a node becomes the owner of a shard. It collects promises for a higher epoch, continues the newest copy, fills its backup, and has
- * the other copies dropped. Two owners cannot both confirm commands, because each change needs both holders of its epoch, and one of
- * those has promised to refuse it.
+ * How a process becomes the owner of a shard. Two owners cannot both confirm commands: a change needs both holders of its epoch, and
+ * a takeover needs a promise from one of them. The voters decide between two takeovers that each have one holder.
  */
 import {
-  catchError,
   concat,
-  concatMap,
-  defaultIfEmpty,
   defer,
   EMPTY,
-  exhaustMap,
-  from,
+  first,
+  forkJoin,
   ignoreElements,
+  interval,
   map,
-  merge,
-  mergeMap,
   type Observable,
-  of,
-  race,
-  reduce,
+  repeat,
   retry,
-  skip,
+  startWith,
   switchMap,
   tap,
   timer,
-  toArray,
 } from 'rxjs'
-import type { PeerName } from '../index.js'
 import type { EntitiesContext } from './context.js'
-import { contains, type Copy, isAt, lineageOf, newestFirst, Rows } from './copy.js'
-import { isSameList } from './placement.js'
-import { type Head, nameOf, type Position, type Process, type Step, type Vote } from './protocol.js'
+import {
+  type Config,
+  type Head,
+  holdersIn,
+  isSameTeam,
+  nameOf,
+  type Process,
+  type Steps,
+  type Team,
+} from './protocol.js'
 import type { Shard } from './shard.js'
-
-interface Ballot extends Vote {
-  readonly peer: PeerName
-}
 
 /** Missing processes may hold a newer copy. */
 class Blocked extends Error {}
@@ -44,152 +38,134 @@ class Blocked extends Error {}
 const [firstRetryMs, maxRetryMs] = [20, 1000]
 /** A wait of this length is reported. */
 const longWaitMs = 10_000
-/** The lower digits of an epoch are random, so two nodes do not choose the same one. */
-const epochStep = 2 ** 20
+/** The owner usually moves a misplaced shard within this time by itself. */
+const nudgeIntervalMs = 1000
 
-/** Takes the shard over whenever this process should own it and does not serve it with the right backup. Never completes. */
-export const takeovers$ = (shard: Shard, context: EntitiesContext): Observable<unknown> => {
+/** Keeps a shard where the placement wants it. Never completes. */
+export const placeShard$ = (shard: Shard, context: EntitiesContext): Observable<unknown> => {
   const { placement, scheduler } = context
-  return placement.holdersOf$(shard.number).pipe(
-    switchMap((holders) => {
-      if (holders[0] !== placement.self) return EMPTY
-      const isInPlace = shard.owner !== undefined && isSameList(shard.owner.head.holders, holders)
-      const takeover$ = untilTakenOver$(shard, holders, context)
-      // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
-      const again$ = shard.doubts.pipe(
-        exhaustMap(() => timer(firstRetryMs, scheduler).pipe(switchMap(() => takeover$))),
-      )
-      return concat(isInPlace ? EMPTY : takeover$, again$)
-    }),
+  const changes$ = shard.changed$.pipe(startWith(undefined))
+  const resigned$ = shard.owner$.pipe(first((owner) => owner === undefined))
+  return placement.teamOf$(shard.number).pipe(
+    switchMap((team) =>
+      team[0] === placement.self
+        ? // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
+          concat(takeOver$(shard, team, context), resigned$).pipe(
+            repeat({ delay: () => timer(firstRetryMs, scheduler) }),
+          )
+        : changes$.pipe(switchMap(() => nudges$(shard, team, context))),
+    ),
   )
 }
 
-const untilTakenOver$ = (shard: Shard, holders: readonly Process[], context: EntitiesContext): Observable<unknown> =>
+/** The owner does not know of a voter that has missed its takeover, for example in a partition. */
+const nudges$ = (
+  { config, isVoter }: Shard,
+  team: Team,
+  { bundles, scheduler }: EntitiesContext,
+): Observable<unknown> => {
+  const [owner] = team
+  if (!isVoter || config === undefined || owner === undefined) return EMPTY
+  if (config.teams.every((other) => isSameTeam(other, team))) return EMPTY
+  const step = { shard: config.shard, epoch: config.epoch }
+  return interval(nudgeIntervalMs, scheduler).pipe(switchMap(() => bundles.ask$(owner, 'nudge', step)))
+}
+
+/** Tries until it succeeds. */
+const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observable<unknown> =>
   defer(() => {
-    const { placement, scheduler, patienceMs, report } = context
+    const { placement, bundles, scheduler, clock, patienceMs, report } = context
+    let rival = 0
     /** A sum of timers, so that a pause of this process does not use up the patience. */
     let blockedMs = 0
-    const pause$ = (error: unknown, attempts: number): Observable<unknown> => {
-      const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1))
-      if (error instanceof Blocked && blockedMs >= longWaitMs)
-        report('entities-waiting', `commands wait for up to ${patienceMs} ms, because ${error.message}`)
-      const paused$ = timer(pauseMs, scheduler).pipe(tap(() => (blockedMs += error instanceof Blocked ? pauseMs : 0)))
-      return race(paused$, placement.candidates$.pipe(skip(1)))
-    }
-    return defer(() => attempt$(shard, holders, blockedMs < patienceMs, context)).pipe(retry({ delay: pause$ }))
-  })
-
-const attempt$ = (
-  shard: Shard,
-  holders: readonly Process[],
-  isPatient: boolean,
-  context: EntitiesContext,
-): Observable<unknown> => {
-  const { messages, placement, random } = context
-  const epoch = (Math.floor(Math.max(shard.promised, shard.served) / epochStep) + 1 + random()) * epochStep
-  const step = { shard: shard.number, epoch: Math.floor(epoch) }
-  const asked = placement.live.map(nameOf)
-  const ballot$ = (peer: PeerName): Observable<Ballot> =>
-    messages.request(peer, 'promise', { ...step, served: shard.served }).pipe(
-      map((vote) => ({ ...vote, peer })),
-      catchError(() => EMPTY),
-    )
-  return from(asked).pipe(
-    mergeMap(ballot$),
-    toArray(),
-    switchMap((ballots) => {
-      for (const { promised, served } of ballots) shard.promise({ ...step, epoch: promised, served })
-      shard.check(step)
-      const [newest, ...others] = ballots
-        .flatMap(({ peer, head }) => (head ? { peer, head } : []))
-        .sort((a, b) => newestFirst(a.head, b.head))
-      const obstacle = obstacleOf(newest?.head, shard.served, ballots, asked)
-      if (obstacle !== undefined && isPatient) throw new Blocked(obstacle)
-      const isLost = (newest?.head.epoch ?? 0) < shard.served
-      const base: Position = [newest?.head.epoch ?? 0, newest?.head.version ?? 0]
-      const rivals = others.filter(({ head }) => newest !== undefined && !contains(newest.head, head))
-      const head: Head = {
-        epoch: step.epoch,
-        version: base[1],
-        holders,
-        voters: newest === undefined || obstacle !== undefined ? placement.candidates : newest.head.voters,
-        confirmed: newest?.head.confirmed ?? base,
-        lineage: lineageOf(...(newest?.head.lineage ?? []), base, ...rivals.map((rival) => rival.head.confirmed)),
-      }
-      const rows$ =
-        shard.copy !== undefined && isAt(shard.copy.head, base) && rivals.length === 0
-          ? of(shard.copy.rows)
-          : mergedRows$(shard, step, [...(newest ? [newest] : []), ...rivals], context)
-      return rows$.pipe(
-        switchMap((rows) =>
-          establish$(shard, step, { head, rows }, rivals.length === 0 ? base : [0, 0], ballots, context),
-        ),
-        tap({
-          complete: () =>
-            isLost &&
-            context.report(
-              'entities-lost',
-              'both copies of some entities are gone, so they continue from an older or the initial state',
-            ),
+    const attempt$ = defer(() => {
+      // The clock only saves a new process the attempt in which it would learn the current epoch.
+      const step = { shard: shard.number, epoch: Math.max(rival + 1, shard.promised + 1, Math.floor(clock().wallMs)) }
+      const { live, missing } = placement
+      return forkJoin(live.map((process) => bundles.ask$(process, 'promise', step))).pipe(
+        switchMap((votes) => {
+          rival = Math.max(...votes.map((vote) => vote?.rival ?? 0))
+          const present = live.filter((_, i) => votes[i] !== null)
+          if (rival > 0 || !holdersIn(team).every((holder) => present.includes(holder))) throw new Error('refused')
+          const [config] = votes
+            .flatMap((vote) => vote?.config ?? [])
+            .sort((a, b) => b.epoch - a.epoch || a.teams.length - b.teams.length)
+          const heads = votes
+            .flatMap((vote) => vote?.head ?? [])
+            .sort((a, b) => b.epoch - a.epoch || b.version - a.version)
+          const silent = [...missing, ...live.filter((process) => !present.includes(process)).map(nameOf)]
+          const obstacle = obstacleOf(config, heads, present, silent)
+          if (obstacle !== undefined && blockedMs < patienceMs) throw new Blocked(obstacle.reason)
+          if (obstacle?.mayLose === true)
+            report('entities-lost', `some may continue from an older or the initial state, because ${obstacle.reason}`)
+          const former = obstacle === undefined ? (config?.teams ?? []) : []
+          const next = { ...step, teams: [team, ...former.filter((other) => !isSameTeam(other, team))] }
+          return establish$(shard, next, heads, obstacle !== undefined, present, context)
         }),
       )
-    }),
-  )
-}
+    })
+    const pause$ = (error: unknown, attempts: number): Observable<unknown> => {
+      const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** (attempts - 1))
+      if (!(error instanceof Blocked)) return timer(pauseMs, scheduler)
+      if (blockedMs >= longWaitMs)
+        report('entities-waiting', `commands wait for up to ${patienceMs} ms, because ${error.message}`)
+      return timer(pauseMs, scheduler).pipe(tap(() => (blockedMs += pauseMs)))
+    }
+    return attempt$.pipe(retry({ delay: pause$ }))
+  })
 
-/** Why the newest copy that has been found may not be the newest one. */
+/** Why another process may serve the shard, or hold a newer copy than those that have answered. */
 const obstacleOf = (
-  head: Head | undefined,
-  served: number,
-  ballots: readonly Ballot[],
-  asked: readonly PeerName[],
-): string | undefined => {
-  if ((head?.epoch ?? 0) < served) return 'neither their owner nor their backup answers'
-  const voters = new Set(head?.voters.map(nameOf) ?? asked)
-  const absent = [...voters].filter((name) => !ballots.some(({ peer }) => peer === name))
-  const isEnough = head === undefined ? absent.length === 0 : 2 * absent.length < voters.size
-  return isEnough ? undefined : `too many processes do not answer: ${absent.join(', ')}`
+  config: Config | undefined,
+  heads: readonly Head[],
+  present: readonly Process[],
+  silent: readonly string[],
+): { readonly reason: string; readonly mayLose: boolean } | undefined => {
+  const because = (names: readonly string[], mayLose: boolean) => ({
+    reason: `these processes do not answer: ${names.join(', ')}`,
+    mayLose,
+  })
+  if (config === undefined) return silent.length === 0 ? undefined : because(silent, true)
+  if (heads[0]?.epoch !== config.epoch) return { reason: 'neither their owner nor their backup answers', mayLose: true }
+  const names = present.map(nameOf)
+  for (const team of config.teams) {
+    const absent = team.filter((voter) => !present.includes(voter)).map(nameOf)
+    // Voters whose names have answered have restarted, so they cannot serve elsewhere.
+    if (2 * absent.length < team.length || absent.every((name) => names.includes(name))) continue
+    return because(absent, 2 * absent.length > team.length)
+  }
+  return undefined
 }
 
-/** Reads the first copy, and merges the others into it. */
-const mergedRows$ = (
-  shard: Shard,
-  step: Step,
-  copies: readonly { readonly peer: PeerName }[],
-  context: EntitiesContext,
-): Observable<Rows> =>
-  from(copies).pipe(
-    concatMap(({ peer }) => shard.read$(peer, step)),
-    reduce((rows, other) => (rows.merge(other, context.scheduler.now(), context.conflict), rows)),
-    defaultIfEmpty(new Rows()),
-  )
-
-/** The other copies are dropped only when both new ones exist, and before the first command. */
+/** Fills both holders, has the voters accept them, and serves. Only then are the former teams released. */
 const establish$ = (
   shard: Shard,
-  step: Step,
-  copy: Copy,
-  base: Position,
-  ballots: readonly Ballot[],
-  { messages }: EntitiesContext,
+  config: Config,
+  heads: readonly Head[],
+  isForced: boolean,
+  present: readonly Process[],
+  { bundles, placement, report }: EntitiesContext,
 ): Observable<never> => {
-  const { head } = copy
-  const { holders, voters } = head
-  shard.hold(step, copy)
-  const installs = holders
-    .slice(1)
-    .map((backup) =>
-      messages.request(nameOf(backup), 'install', { ...step, head, base }, { timeoutMs: installTimeoutMs }),
+  const askAll$ = <K extends 'install' | 'accept'>(processes: readonly Process[], topic: K, step: Steps[K][0]) =>
+    defer(() => forkJoin(processes.map((process) => bundles.ask$(process, topic, step)))).pipe(
+      map((answers) => {
+        if (answers.includes(null)) throw new Error('refused')
+      }),
     )
-  const settles = ballots.map(({ peer, process }) =>
-    messages.request(peer, 'settle', {
-      ...step,
-      isVoter: voters.includes(process),
-      dropsCopy: !holders.includes(process),
-    }),
-  )
-  return concat(...installs, merge(...settles)).pipe(ignoreElements(), tap({ complete: () => shard.serve(step, copy) }))
+  const [team = [], ...former] = config.teams
+  const newest = heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
+  const sources = newest.filter(({ isEmpty }) => !isEmpty)
+  const continued = isForced || newest.length > 1 ? undefined : newest[0]
+  const branch = continued?.branch ?? `${config.epoch} ${placement.self}`
+  const serve = (): void => shard.serve(config)
+  if (sources.length > 1)
+    report(
+      'entities-conflict',
+      'both sides of a long partition have served them; of each, the state with more changes stays',
+    )
+  return concat(
+    askAll$(holdersIn(team), 'install', { config, branch, sources }),
+    askAll$(present, 'accept', config).pipe(tap(serve)),
+    former.length === 0 ? EMPTY : askAll$(present, 'accept', { ...config, teams: [team] }),
+  ).pipe(ignoreElements())
 }
-
-/** Each page of the copy has a timeout of its own. */
-const installTimeoutMs = 3_600_000

@@ -51,13 +51,6 @@ export interface EntitiesOptions<S, C, R> {
   readonly waitForBackup?: boolean | undefined
 }
 
-/** Both sides of a long partition have changed an entity. The state with more changes stays. */
-export interface Conflict<S> {
-  readonly id: string
-  readonly kept: S
-  readonly dropped: S
-}
-
 /**
  * The entities of one type. Each confirmed command is applied once, and all nodes see one order of the commands of an entity.
  *
@@ -78,8 +71,6 @@ export interface Entities<S, C, R = void> extends AsyncDisposable {
    * never goes back unless a loss was reported. Errors with an {@link EntityError} if `load` fails, and completes on `close`.
    */
   state$(id: string): Observable<S>
-  /** The conflicts that this node has resolved as the owner. Hot, no replay. */
-  readonly conflicts$: Observable<Conflict<S>>
   /** Resolves when the node has joined. Rejects with a `LifecycleError` if it stops before. */
   ready(): Promise<void>
   /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */

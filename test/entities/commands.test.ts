@@ -22,8 +22,11 @@ test('a node without the role holds nothing, and can dispatch', async () => {
   fleet.start('gateway')
   expect(await fleet.addToAll('gateway')).toEqual([1])
   fleet.cluster.advanceBy(1000)
-  const countsOn = (host: string) => fleet.cluster.gossip(host).namespace('entities').get('shards/counter')
-  expect([countsOn('a'), countsOn('gateway')]).toEqual([{ owned: 64, backedUp: 0, withoutBackup: 64 }, undefined])
+  const countsOn = (host: string) => fleet.cluster.gossip(host).namespace('entities').get('shards')
+  expect([countsOn('a'), countsOn('gateway')]).toEqual([
+    { counter: { owned: 64, backedUp: 0, withoutBackup: 64 } },
+    undefined,
+  ])
 })
 
 describe('a command that is refused changes nothing, and the commands around it succeed', () => {

@@ -1,5 +1,4 @@
-import type { Conflict } from 'grapevine-rx/entities'
-import { Fleet, ids } from './fleet.js'
+import { Fleet } from './fleet.js'
 
 /** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
 const longestWaitMs = async (fleet: Fleet, host: string, forMs: number): Promise<number> => {
@@ -80,10 +79,8 @@ describe('beyond the guarantee', () => {
     expect(fleet.problems.sort()).toEqual(['entities-lost', 'entities-no-backup', 'entities-waiting'])
   })
 
-  test('after a partition that outlasts the patience, the state with more changes stays, and conflicts$ has the other', async () => {
+  test('after a partition that outlasts the patience, the state with more changes stays, and that is reported', async () => {
     const fleet = new Fleet(['a', 'b'], { patienceMs: 3000 })
-    const conflicts: Conflict<number>[] = []
-    for (const host of ['a', 'b']) fleet.on(host).conflicts$.subscribe((conflict) => conflicts.push(conflict))
     fleet.cluster.network.partition(['a'])
     for (const [host, by] of [
       ['a', 1],
@@ -94,7 +91,6 @@ describe('beyond the guarantee', () => {
     fleet.cluster.network.heal()
     fleet.cluster.advanceBy(10_000)
     expect(await fleet.addToAll('b', 0)).toEqual([2])
-    expect(new Set(conflicts)).toEqual(new Set(ids.map((id) => ({ id, kept: 2, dropped: 50 }))))
     expect(fleet.problems).toContain('entities-conflict')
   })
 

@@ -11,8 +11,7 @@ const deployWithinMs = 180_000
 
 /** Runs the history of a seed. The same seed and workload always give the same history. */
 export const runHistory = async (workload: Workload, seed: number): Promise<History> => {
-  const plan = drawPlan(seed)
-  const history = new History({ ...plan, latencyMs: Math.min(plan.latencyMs, workload.maxLatencyMs ?? Infinity) })
+  const history = new History(drawPlan(seed))
   const { onUnhandledError } = config
   const thrown = (cause: unknown): void => history.violate('nothing throws', (cause as Error).stack ?? String(cause))
   config.onUnhandledError = thrown

@@ -8,8 +8,6 @@ export interface Workload {
   readonly actEveryMs: number
   /** The time between the last call of `act` and the call of `check`. No fault lasts into it. */
   readonly settleMs: number
-  /** Plans with slower links get links of this latency. By default there is no limit. */
-  readonly maxLatencyMs?: number
   /** Called once for each history, before the first process starts. */
   readonly begin: (history: History) => Run
 }
@@ -37,7 +35,6 @@ export const together = (workloads: readonly Workload[]): Workload => {
     name: `${workloads.map(({ name }) => name).join(' ')} --together`,
     actEveryMs: Math.round(1 / actsPerMs),
     settleMs: Math.max(...workloads.map(({ settleMs }) => settleMs)),
-    maxLatencyMs: Math.min(...workloads.map(({ maxLatencyMs = Infinity }) => maxLatencyMs)),
     begin: (history) => {
       const runs = workloads.map(({ begin }) => begin(history))
       return {

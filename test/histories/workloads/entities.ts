@@ -7,6 +7,8 @@ import { takeUntil } from 'rxjs'
 import type { History, Process } from '../history.js'
 import type { Workload } from '../workload.js'
 
+type List = readonly number[]
+
 /** A command, or with `token: null` a read. Its times are positions in the order of all events, and `Infinity` without a reply. */
 interface Operation {
   readonly process: Process
@@ -22,36 +24,34 @@ const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 export const entities: Workload = {
   name: 'entities',
   actEveryMs: 250,
-  settleMs: 90_000,
-  // A takeover needs about seven round trips. At 300 ms, this deploy would replace processes faster than their entities can move.
-  maxLatencyMs: 80,
+  // Longer than the patience.
+  settleMs: 75_000,
   begin: (history) => {
     const operations: Operation[] = []
-    const seen = new Map<Process, Map<string, readonly number[]>>()
+    const seen = new Map<Process, Map<string, List>>()
     let events = 0
+    /** These violations count unless the history has lost both copies of an entity. */
     const suspicions: Parameters<History['violate']>[] = []
     const suspect: History['violate'] = (...violation) => suspicions.push(violation)
     return {
       start: (process) => {
         const lists = createEntities(process.gossip, 'list', {
-          initial: [] as readonly number[],
+          initial: [] as List,
           reduce: (list, token: number | null) =>
             token === null ? { reply: list.length } : { state: [...list, token], reply: list.length + 1 },
         })
-        const states = new Map<string, readonly number[]>()
+        const states = new Map<string, List>()
         seen.set(process, states)
+        const see = (id: string, list: List): void => {
+          const before = states.get(id) ?? []
+          if (!startsWith(list, before))
+            suspect('state$ never goes back', `${process.id} sees ${id} as ${list.join()} after ${before.join()}`)
+          if (new Set(list).size < list.length) history.violate('a command is applied once', `${id}: ${list.join()}`)
+          states.set(id, list)
+        }
         for (const id of ids) {
-          lists
-            .state$(id)
-            .pipe(takeUntil(process.ended$))
-            .subscribe((list) => {
-              if (!startsWith(list, states.get(id) ?? []))
-                suspect(
-                  'state$ never goes back',
-                  `${process.id} sees ${id} as ${list.join()} after ${states.get(id)?.join()}`,
-                )
-              states.set(id, list)
-            })
+          const states$ = lists.state$(id).pipe(takeUntil(process.ended$))
+          states$.subscribe((list) => see(id, list))
         }
         const act = (): void => {
           const [id, token] = [history.dice.one(ids), history.dice.chance(0.75) ? operations.length : null]
@@ -66,9 +66,9 @@ export const entities: Workload = {
             },
             (error: unknown) => {
               const isUnknown = error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'
-              if (isUnknown) history.count('commands with an unknown outcome')
-              if (!isUnknown || (process.endMs === Infinity && process.leaveMs === Infinity && !mayWait(history)))
-                suspect('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
+              if (isUnknown && (process.wasKilled || mayWait(history)))
+                history.count('commands with an unknown outcome')
+              else history.violate('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
             },
           )
         }
@@ -76,66 +76,57 @@ export const entities: Workload = {
       },
       check: () => {
         for (const id of ids) {
-          const lists = [...seen].flatMap(([process, states]) =>
-            states.has(id) ? { process, list: states.get(id)! } : [],
-          )
-          const final = lists.reduce<readonly number[]>(
-            (longest, { list }) => (list.length > longest.length ? list : longest),
-            [],
-          )
-          for (const { process, list } of lists)
-            if (!startsWith(final, list)) suspect('all nodes see one order', `${process.id}, ${id}`)
-          for (const process of history.running)
-            if (seen.get(process)?.get(id)?.length !== final.length)
-              suspect('state$ reaches the last state', `${process.id}, ${id}`)
+          const [final, ...others] = history.running.map((process) => seen.get(process)?.get(id))
+          if (final === undefined || others.some((list) => list?.join() !== final.join()))
+            history.violate('state$ reaches the last state', id)
+          for (const [process, states] of seen)
+            if (!startsWith(final ?? [], states.get(id) ?? []))
+              suspect('all nodes see one order', `${process.id}, ${id}`)
           checkOrder(
             suspect,
-            final,
+            final ?? [],
             operations.filter((operation) => operation.id === id),
           )
         }
-        const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
-          diagnostics.some(({ kind }) => kinds.includes(kind))
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-        const endedWithCopies = history.processes.filter(
-          (process) => process.wasKilled || has(process, 'entities-not-handed-over'),
-        )
-        if (isLossReported && endedWithCopies.length >= 2 && mayWait(history))
-          return history.count('histories with a reported loss of both copies')
+        // The deploy can end both holders of an entity while a partition keeps them from all others.
+        const { fault } = history
+        const stranded = history.processes.filter((process) => has(process, 'leave-timeout'))
+        if (isLossReported && stranded.length > 0 && fault?.kind === 'partition' && fault.victims.length === 2) {
+          const outcome = suspicions.length > 0 ? 'a loss' : 'a possible loss, and had none'
+          return history.count(`partitions of two processes that outlasted a leave, and reported ${outcome}`)
+        }
         if (isLossReported)
-          history.violate('no entity is lost', `${endedWithCopies.length} processes ended with copies`)
+          history.violate('no entity is lost', `${stranded.length} processes ended without a handover`)
         for (const violation of suspicions) history.violate(...violation)
       },
     }
   },
 }
 
-/** Only a partition may keep a command waiting for its whole timeout. */
-const mayWait = ({ fault }: History): boolean => fault?.kind === 'partition' || fault?.kind === 'pause'
+/** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of a fault. */
+const mayWait = ({ fault, plan }: History): boolean =>
+  fault !== undefined && (fault.kind === 'partition' || fault.kind === 'pause' || plan.latencyMs > 80)
 
-const startsWith = (list: readonly number[], start: readonly number[]): boolean =>
-  start.every((token, i) => list[i] === token)
+const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
+  diagnostics.some(({ kind }) => kinds.includes(kind))
 
-const checkOrder = (suspect: History['violate'], final: readonly number[], operations: readonly Operation[]): void => {
-  if (new Set(final).size < final.length) suspect('a command is applied once', final.join())
-  /** A read that saw n tokens lies between the nth command and the next. */
-  const placeOf = ({ token, length }: Operation): number | undefined =>
-    token === null
-      ? length === undefined
-        ? undefined
-        : length + 0.5
-      : final.includes(token)
-        ? final.indexOf(token) + 1
-        : undefined
-  const placed = operations.map((operation) => ({ ...operation, place: placeOf(operation) }))
-  for (const one of placed) {
-    const detail = `${one.process.id}, ${one.id} ← ${one.token}: the reply was ${one.length}, and the list is ${final.join()}`
-    if (one.length !== undefined && (one.length > final.length || (one.token !== null && one.place !== one.length)))
-      suspect('a confirmed command keeps its place', detail)
-    const isOvertaken = (later: (typeof placed)[number]): boolean =>
-      (one.returnedAt < later.calledAt ||
-        (one.process === later.process && one.length !== undefined && one.calledAt < later.calledAt)) &&
-      (later.place ?? Infinity) < (one.place ?? -1)
-    if (placed.some(isOvertaken)) suspect('the order agrees with real time and with each caller', detail)
+const startsWith = (list: List, start: List): boolean => start.every((token, i) => list[i] === token)
+
+const checkOrder = (suspect: History['violate'], final: List, operations: readonly Operation[]): void => {
+  /** A read that saw n tokens lies between the nth command and the next. `NaN` if the operation has no place. */
+  const placeOf = ({ token, length = NaN }: Operation): number =>
+    token === null ? length + 0.5 : final.indexOf(token) + 1 || NaN
+  const placed = operations.map((operation) => ({ operation, place: placeOf(operation) }))
+  for (const { operation, place } of placed) {
+    const { process, id, token, length, calledAt, returnedAt } = operation
+    if (length === undefined) continue
+    const detail = (): string =>
+      `${process.id}, ${id} ← ${token}: the reply was ${length}, and the list is ${final.join()}`
+    if (token === null ? length > final.length : place !== length)
+      suspect('a confirmed command keeps its place', detail())
+    const isLater = (other: Operation): boolean => other.calledAt > (other.process === process ? calledAt : returnedAt)
+    if (placed.some((other) => other.place < place && isLater(other.operation)))
+      suspect('the order agrees with real time and with each caller', detail())
   }
 }
