@@ -53,6 +53,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./shared-map/main.js'),
   },
+  entities: {
+    description: 'commands beside Redis, and the moves of a million entities (Linux, needs redis-server)',
+    page: 'docs/reference/benchmarks.md',
+    load: () => import('./entities/main.js'),
+  },
   security: {
     description: 'the cost of encryption (Linux)',
     page: 'docs/guides/security.md',
