@@ -42,10 +42,11 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     needsBuild: true,
     load: () => import('./state/main.js'),
   },
-  presence: {
-    description: '300,000 entries on three processes, with joins, leaves and a kill',
-    page: 'docs/guides/presence.md',
-    load: () => import('./presence/main.js'),
+  host: {
+    description: 'stalls, heap and HTTP response times with 100,000 entries (needs redis-server)',
+    page: 'docs/reference/benchmarks.md',
+    needsBuild: true,
+    load: () => import('./host/main.js'),
   },
   'shared-map': {
     description: 'confirmed writes, the start of a node, and the end of the writer of a large map',
@@ -132,7 +133,7 @@ export const parseFlags = (argv: readonly string[], program = new Command('npm r
     .addOption(
       new Option(
         '--baseline <folder>',
-        'compare with another built checkout: real processes (Linux), or else the tables of --scale or --shared-map',
+        'compare with another built checkout: real processes (Linux), or else the tables of --scale, --host or --shared-map',
       ).conflicts('write'),
     )
     .option('--nodes <list>', 'the cluster sizes of --scale, such as 10,100', (list) =>
@@ -171,7 +172,7 @@ export const main = async (argv: readonly string[]): Promise<void> => {
     console.error('building the package')
     execFileSync(process.execPath, ['scripts/build.mjs'])
   }
-  if (baseline !== undefined && !names.includes('scale') && !names.includes('shared-map')) {
+  if (baseline !== undefined && !names.some((name) => ['scale', 'host', 'shared-map'].includes(name))) {
     const { compareWith } = await import('./baseline/main.js')
     await print('baseline', () => compareWith(baseline, options))
   }

@@ -1,0 +1,63 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { digits, markdown, median, paragraphs, progress, ratio, type Run } from '../lib/report.js'
+import { stopProcesses } from '../messages/processes.js'
+import { scenarios } from './scenarios.js'
+
+type Figure = { [S in keyof typeof scenarios]: keyof Awaited<ReturnType<(typeof scenarios)[S]>> }[keyof typeof scenarios]
+type Row = readonly [title: string, unit: string, figure: Figure, reference?: readonly [name: string, figure: Figure]]
+
+const rows: readonly Row[] = [
+  ['HTTP response during such events, 99th percentile', 'ms', 'p99Ms', ['no library', 'bareP99Ms']],
+  ['HTTP response during such events, the longest', 'ms', 'longestMs', ['no library', 'bareLongestMs']],
+  ['stall while a node joins and lists presence', 'ms', 'joinStallMs', ['Redis mirror', 'redisStallMs']],
+  ['stall when a peer with presence entries fails', 'ms', 'failureStallMs'],
+  ['stall when it recovers', 'ms', 'recoveryStallMs'],
+  ['stall during a resync', 'ms', 'resyncStallMs'],
+  ['stall when all values expire at once', 'ms', 'expiryStallMs'],
+  ["stall for a save of a map's file", 'ms', 'saveStallMs'],
+  ['stall while a node starts with that file', 'ms', 'loadStallMs'],
+  ['stall for the feed of a map', 'ms', 'mapFeedStallMs'],
+  ['stall for the feed of a room with half of the entries', 'ms', 'roomFeedStallMs'],
+  ['CPU to join and list presence', 'ms', 'joinCpuMs', ['Redis mirror', 'redisCpuMs']],
+  ['heap for a presence entry', 'B', 'entryBytes', ['Redis mirror', 'redisBytes']],
+  ['heap for each of 1,000 schedules with equal expressions', 'B', 'equalBytes'],
+  ['the same with different expressions', 'B', 'differentBytes'],
+  ['`owner()` among 100 nodes', 'µs', 'ownerUs', ['bare hash', 'bareOwnerUs']],
+]
+
+/** What a large state costs the process that holds it. With `--baseline`, beside the costs with another checkout. */
+export const run: Run = async ({ quick, runs, baseline }) => {
+  const [entries, samples] = quick ? [4000, 1] : [100_000, 3 * runs]
+  const checkouts = baseline === undefined ? ['.'] : ['.', baseline]
+  const results = checkouts.map((): Partial<Record<Figure, number>>[] => [])
+  for (let sample = 0; sample < samples; sample++) {
+    for (const [name, measure] of Object.entries(scenarios)) {
+      for (const [i, checkout] of checkouts.entries()) {
+        const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-bench-'))
+        try {
+          results[i]!.push(await measure({ checkout, entries, folder }))
+        } finally {
+          stopProcesses()
+          rmSync(folder, { recursive: true, maxRetries: 3 })
+        }
+        progress(`${name} in ${checkout}: ${JSON.stringify(results[i]!.at(-1))}`)
+      }
+    }
+  }
+  const table = rows.map(([title, unit, figure, reference]) => {
+    const samplesOf = (wanted: Figure, checkout = 0) => results[checkout]!.flatMap((figures) => figures[wanted] ?? [])
+    const show = (values: readonly number[]): string =>
+      `${digits(median(values))} ${unit} (${digits(Math.min(...values))} to ${digits(Math.max(...values))})`
+    const ours = samplesOf(figure)
+    const cells = [title, show(ours), reference ? `${reference[0]}: ${show(samplesOf(reference[1]))}` : '']
+    if (baseline === undefined) return cells
+    return [...cells, show(samplesOf(figure, 1)), ratio(median(ours) / median(samplesOf(figure, 1)))]
+  })
+  return paragraphs(
+    `Each state has ${entries.toLocaleString('en')} entries. The processes run on loopback and encrypt. ` +
+      `Each figure is the median of ${samples} runs, with the range in brackets.`,
+    markdown(['', 'with grapevine-rx', 'beside', ...(baseline === undefined ? [] : [baseline, 'ratio'])], table),
+  )
+}
