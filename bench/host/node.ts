@@ -58,8 +58,7 @@ const writeAll = async (write: (i: number) => unknown): Promise<void> => {
 const simulate = (size: number) => {
   const cluster = new (require('grapevine-rx/testing') as typeof Testing).SimulatedCluster({ link: { latencyMs: 1 } })
   const [gossip, ...others] = cluster.startMany(range(size).map((i) => `pod-${i}`))
-  cluster.introduce()
-  cluster.advanceBy(1000)
+  cluster.runUntil(() => gossip!.owners('key').length === size, 30_000)
   return { cluster, gossip: gossip!, names: [gossip!, ...others].map(({ name }) => name) }
 }
 
