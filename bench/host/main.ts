@@ -5,7 +5,9 @@ import { digits, markdown, median, paragraphs, progress, ratio, type Run } from 
 import { stopProcesses } from '../messages/processes.js'
 import { scenarios } from './scenarios.js'
 
-type Figure = { [S in keyof typeof scenarios]: keyof Awaited<ReturnType<(typeof scenarios)[S]>> }[keyof typeof scenarios]
+type Figure = {
+  [S in keyof typeof scenarios]: keyof Awaited<ReturnType<(typeof scenarios)[S]>>
+}[keyof typeof scenarios]
 type Row = readonly [title: string, unit: string, figure: Figure, reference?: readonly [name: string, figure: Figure]]
 
 const rows: readonly Row[] = [

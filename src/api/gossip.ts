@@ -186,9 +186,9 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     return this.#values$(unreserved(key), options)
   }
 
-  /** Like `entries`, with each value as the JSON that travels. */
-  jsonEntries(member: PeerName): readonly (readonly [string, Json])[] {
-    return [...this.#views.entries(member)].map(([key, { json }]) => [key, json])
+  /** The keys of a member, including the reserved ones, read on demand. */
+  allKeys(member: PeerName): Iterable<string> {
+    return this.#views.keys(member, '')
   }
 
   /** Like `value`, with the JSON that travels. */

@@ -1,8 +1,9 @@
 import * as t from 'io-ts'
 import { isDeepStrictEqual } from 'node:util'
-import { concat, defer, filter, map, type Observable } from 'rxjs'
+import { concatMap, defer, filter, map, merge, type Observable } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Namespace } from '../index.js'
+import { slices$ } from '../lib/slices.js'
 import type { Entry, Replica } from '../shared-map/replica.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
@@ -93,7 +94,11 @@ export class Records {
       map(({ entry, previous }) => [this.#statusOf(replica.get(entry.key)), this.#statusOf(previous)]),
       map(([status, previous]) => (isDeepStrictEqual(status, previous) ? undefined : status)),
     )
-    this.statuses$ = defer(() => concat(Array.from(replica.entries(), this.#statusOf), changed$)).pipe(filter(Boolean))
+    // A change may overtake the slice with its job. That slice then repeats the new status.
+    const current$ = defer(() => slices$(replica.entries(), replica.space.scheduler)).pipe(
+      concatMap((entries) => entries.map(this.#statusOf)),
+    )
+    this.statuses$ = merge(current$, changed$).pipe(filter(Boolean))
   }
 
   /** Emits after each change of the record, and after `touch`. */

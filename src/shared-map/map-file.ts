@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { closeSync, openSync, readSync } from 'node:fs'
 import { chmod, copyFile, mkdir, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
@@ -23,8 +23,8 @@ const headerCodec = t.type({ format: t.literal(2), map: t.string, forgottenMs: t
 export class MapFile {
   readonly #changes = new Subject<void>()
   #unsaved = new Map<string, Entry>()
-  /** The content at the start, until the store has all of it. */
-  #content: Buffer | undefined
+  /** Whether the file may have lines that the store lacks. */
+  #isLoading = false
   /** The size of the complete lines that this node has read or written. */
   #bytes = 0
   /** Where to keep the damaged file before it is replaced. */
@@ -43,8 +43,8 @@ export class MapFile {
     closed$: Observable<unknown>,
   ) {
     try {
-      this.#content = readFileSync(path)
-      const header = parse(this.#content.subarray(0, this.#content.indexOf('\n')))
+      const header = parse(linesAt(path, 0)[0])
+      this.#isLoading = true
       if (headerCodec.is(header) && header.map !== name) throw new Error(`it belongs to the map "${header.map}"`)
     } catch (cause) {
       const message = `option "file": the shared map "${name}" cannot use ${path}: ${messageOf(cause)}`
@@ -117,32 +117,54 @@ export class MapFile {
 
   /** Returns whether more may follow. */
   #readSlice(): boolean {
-    for (const startBytes = this.#bytes; this.#content !== undefined && this.#bytes < startBytes + sliceBytes;) {
-      const end = this.#content.indexOf('\n', this.#bytes)
-      const json = end < 0 ? undefined : parse(this.#content.subarray(this.#bytes, end))
-      const entries = this.#bytes > 0 ? entriesOf(json) : undefined
-      if (this.#bytes === 0 && headerCodec.is(json)) this.store.forgottenMs = json.forgottenMs
-      else if (entries !== undefined) this.restore(entries)
-      else {
-        this.#content = undefined
-        if (end >= 0 || this.#bytes === 0) this.#setAside()
-      }
-      if (this.#content !== undefined) this.#bytes = end + 1
+    if (!this.#isLoading) return false
+    try {
+      const lines = linesAt(this.path, this.#bytes)
+      if (lines.length === 0 && this.#bytes === 0) throw new Error('it has no header')
+      for (const line of lines) this.#readLine(line)
+      return (this.#isLoading = lines.length > 0)
+    } catch (cause) {
+      this.#setAside(cause)
+      return (this.#isLoading = false)
     }
-    return this.#content !== undefined
   }
 
-  #setAside(): void {
+  #readLine(line: Buffer): void {
+    const json = parse(line)
+    const entries = this.#bytes > 0 ? entriesOf(json) : undefined
+    if (this.#bytes === 0 && headerCodec.is(json)) this.store.forgottenMs = json.forgottenMs
+    else if (entries !== undefined) this.restore(entries)
+    else throw new Error(`the line at byte ${this.#bytes} is invalid`)
+    this.#bytes += line.length + 1
+  }
+
+  #setAside(cause: unknown): void {
     const kept = `${this.path}.damaged-${Math.floor(this.space.clock().wallMs)}`
-    const message = `the file of the shared map "${this.name}" is damaged: this node uses only its intact beginning, and keeps a copy as ${kept} when it saves`
+    const message = `the file of the shared map "${this.name}" is damaged (${messageOf(cause)}): this node uses only its intact beginning, and keeps a copy as ${kept} when it saves`
     this.space.report({ kind: 'map-file', message })
     this.#damagedPath = kept
   }
 }
 
-const parse = (line: Buffer): unknown => {
+/** The complete lines from a position on: those that fit into one slice, or else the first one. */
+const linesAt = (path: string, position: number, maxBytes = sliceBytes): Buffer[] => {
+  const [file, buffer] = [openSync(path, 'r'), Buffer.allocUnsafe(maxBytes)]
+  let rest: Buffer
   try {
-    return JSON.parse(line.toString())
+    rest = buffer.subarray(0, readSync(file, buffer, { position }))
+  } finally {
+    closeSync(file)
+  }
+  const lines: Buffer[] = []
+  for (let end; (end = rest.indexOf('\n')) >= 0; rest = rest.subarray(end + 1)) {
+    if (lines.push(rest.subarray(0, end)) === 1 && maxBytes > sliceBytes) break
+  }
+  return lines.length === 0 && rest.length === maxBytes ? linesAt(path, position, 2 * maxBytes) : lines
+}
+
+const parse = (line: Buffer | undefined): unknown => {
+  try {
+    return JSON.parse(String(line))
   } catch {
     return undefined
   }

@@ -102,9 +102,11 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
   get<K extends keyof V & string>(key: K): V[K] | Absent<W, K>
   /** A copy of all keys that have been written, with their values. Defaults are not among them. */
   entries(): ReadonlyMap<keyof V & string, V[keyof V & string]>
+  /** The keys of `entries`, read on demand. Unlike a copy of a large map, the iteration can be spread over time. */
+  keys(): IterableIterator<keyof V & string>
   /** `get`: the current result to a new subscriber, then each change. */
   value$<K extends keyof V & string>(key: K): Observable<V[K] | Absent<W, K>>
-  /** `entries`: the current ones to a new subscriber, then an immutable map after each change. Only the first one is a copy. */
+  /** `entries`: the current ones to a new subscriber, then an immutable map after each change. The first one is a copy, made a thousand entries in each turn of the event loop. */
   readonly entries$: Observable<ReadonlyMap<keyof V & string, V[keyof V & string]>>
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>

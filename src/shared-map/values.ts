@@ -1,6 +1,7 @@
 import {
   distinctUntilChanged,
   EMPTY,
+  endWith,
   filter,
   map,
   merge,
@@ -13,16 +14,19 @@ import {
   switchMap,
   take,
   takeUntil,
+  tap,
   timer,
 } from 'rxjs'
 import { isCodec } from '../api/options/schema.js'
 import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
+import { entriesPerTurn } from '../core/state/tuning.js'
 import { type Json, type Schema, UnknownKeyError } from '../index.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { inOrder } from '../lib/in-order.js'
 import { messageOf, show } from '../lib/show.js'
+import { slices$ } from '../lib/slices.js'
 import { SortedMap } from '../lib/sorted-map.js'
 import { type Entry, valueAt } from './entry.js'
 import type { Replica } from './replica.js'
@@ -30,7 +34,6 @@ import type { SharedMapChange, SharedMapOptions } from './types.js'
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
-const expiriesPerTurn = 1000
 
 /** Sorts entries by their expiry. */
 const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
@@ -95,18 +98,19 @@ export class Values {
   }
 
   get(key: string): Json | undefined {
-    const entry = this.replica.get(key)
-    const isAbsent = valueAt(entry, this.replica.space.clock().wallMs) === undefined
-    return this.#orDefault(key, isAbsent ? undefined : this.#valueOf(entry))
+    return this.#orDefault(key, this.#liveValueOf(this.replica.get(key)))
   }
 
-  entries(): Map<string, Json> {
-    const [entries, { wallMs }] = [new Map<string, Json>(), this.replica.space.clock()]
+  /** Reads on demand. Defaults are not among the entries. */
+  *entries(): Generator<[string, Json]> {
     for (const entry of this.replica.entries()) {
-      const value = valueAt(entry, wallMs) === undefined ? undefined : this.#valueOf(entry)
-      if (value !== undefined) entries.set(entry.key, value)
+      const value = this.#liveValueOf(entry)
+      if (value !== undefined) yield [entry.key, value]
     }
-    return entries
+  }
+
+  *keys(): Generator<string> {
+    for (const [key] of this.entries()) yield key
   }
 
   value$(key: string): Observable<Json | undefined> {
@@ -119,17 +123,30 @@ export class Values {
     )
   }
 
+  /** Builds the first map in slices, and applies the changes of that time to it, too. */
   #snapshots$(): Observable<SortedMap<Json>> {
-    const first = [...this.entries()].reduce((all, [key, value]) => all.with(key, value), SortedMap.empty<Json>())
-    const changed$ = this.changes$.pipe(
-      scan((all, { key, value }) => (value === undefined ? all.without(key) : all.with(key, value)), first),
+    let isWhole = false
+    const current$ = slices$(this.entries(), this.replica.space.scheduler).pipe(
+      tap({ complete: () => (isWhole = true) }),
+      endWith([]),
     )
-    return merge(changed$, of(first))
+    return merge(this.changes$.pipe(map(({ key, value }) => [[key, value] as const])), current$).pipe(
+      scan((all, entries) => {
+        for (const [key, value] of entries) all = value === undefined ? all.without(key) : all.with(key, value)
+        return all
+      }, SortedMap.empty<Json>()),
+      filter(() => isWhole),
+    )
   }
 
   #orDefault(key: string, value: Json | undefined): Json | undefined {
     const codec = this.codecOf(key)
     return value === undefined ? (codec.fallback?.() as Json | undefined) : value
+  }
+
+  #liveValueOf(entry: Entry | undefined): Json | undefined {
+    const isExpired = entry?.expiresAt !== undefined && entry.expiresAt <= this.replica.space.clock().wallMs
+    return isExpired ? undefined : this.#valueOf(entry)
   }
 
   #valueOf(entry: Entry | undefined): Json | undefined {
@@ -186,7 +203,7 @@ export class Values {
 
   #expire(): void {
     const { wallMs } = this.replica.space.clock()
-    for (let count = 0; count < expiriesPerTurn; count++) {
+    for (let count = 0; count < entriesPerTurn; count++) {
       const [first] = this.#expiring.values()
       if (first === undefined || valueAt(first, wallMs) !== undefined) break
       this.#expiring = this.#expiring.without(slotOf(first))

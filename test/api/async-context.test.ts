@@ -149,7 +149,7 @@ test('the functions and the subscriber of a feed run in the context of the subsc
     ready: async () => {},
     get: () => 1,
     value$: () => of(1),
-    entries: () => new Map(),
+    keys: () => [],
     changes$: changes,
   }
   const presence = createPresence<number>(ada)

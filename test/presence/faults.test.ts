@@ -3,6 +3,7 @@ import { createPresence, type Presence, type PresenceOptions } from 'grapevine-r
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { filter, map } from 'rxjs'
 import { applyMessage, emptyState } from '../../src/integrations/angular/feed-state.js'
+import { countPerTurn } from '../support/turns.js'
 import { idsOf, record } from './support.js'
 
 const startThree = (options: PresenceOptions = {}, seed = 1) => {
@@ -157,6 +158,17 @@ test('the entries of a large peer leave and return a thousand in each turn, and 
   cluster.advanceBy(10_000)
   expect(lists.map(({ size }) => size)).toEqual([2500, 0, 2500])
   expect(sizes.filter((size, i) => size !== sizes[i - 1])).toEqual([2500, 1500, 500, 0, 1000, 2000, 2500])
+})
+
+test('a late subscriber gets a thousand current entries in each turn, and then the changes of that time', async () => {
+  const { cluster, c } = startThree()
+  trackMany(c, 2500)
+  const [turns, changes] = [countPerTurn(c.changes$('room')), record(c.changes$('room'))]
+  const later = record(c.changes$('room', { skipCurrent: true }))
+  c.track('room', 'newcomer', {})
+  expect([changes.length, later.length]).toEqual([1000, 1])
+  await cluster.advanceByAsync(10)
+  expect([turns, changes.at(-1)]).toEqual([[1000, 1000, 501], later[0]])
 })
 
 describe('with graceMs', () => {

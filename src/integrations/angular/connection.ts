@@ -11,12 +11,13 @@ import {
   PLATFORM_ID,
   runInInjectionContext,
   signal,
+  untracked,
   VERSION,
 } from '@angular/core'
 import { Subject } from 'rxjs'
 import { type ClusterFeedMessage, keepAliveMs, topicParameter } from '../feed/message.js'
 import type { MembershipEvent } from '../../core/state/events.js'
-import { applyMessage, emptyState } from './feed-state.js'
+import { applyMessage, emptyState, type FeedState } from './feed-state.js'
 import { type ConnectionState, serverSentEvents } from './server-sent-events.js'
 
 /** Where the feed of the cluster comes from, and how the browser authenticates. */
@@ -68,6 +69,8 @@ export class Connection {
   readonly events$ = this.#eventSubject.asObservable()
   /** One item for each user of a topic. */
   readonly #requests = signal<readonly { readonly topic: string }[]>([])
+  /** The data after a message that the next one continues. The page never shows it. */
+  #unfinished: FeedState | undefined
 
   constructor({ url, headers = () => ({}), withCredentials = false }: GossipFeedOptions) {
     // A server that renders the page sends it without data; the browser fills it in.
@@ -99,7 +102,9 @@ export class Connection {
 
   #receive(message: ClusterFeedMessage): void {
     this.state.set('open')
-    this.data.update((known) => applyMessage(known, message))
+    const state = applyMessage((message.kind === 'all' ? undefined : this.#unfinished) ?? untracked(this.data), message)
+    this.#unfinished = message.hasMore === true ? state : undefined
+    if (this.#unfinished === undefined) this.data.set(state)
     const { events } = message
     if (events === undefined) return
     this.events.update((past) => [...past, ...events].slice(-maxEvents))

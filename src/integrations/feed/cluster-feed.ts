@@ -1,5 +1,6 @@
 import {
   auditTime,
+  concatAll,
   defer,
   filter,
   interval,
@@ -17,6 +18,7 @@ import { checkFeed } from './checks.js'
 import { type MapFeedOptions, mapsPart } from './maps.js'
 import { membersPart, type Source } from './members.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
+import { pages$ } from './pages.js'
 import type { FeedPart } from './part.js'
 import { type PresenceFeedOptions, presencePart$ } from './presence.js'
 
@@ -83,18 +85,24 @@ export function clusterFeed<V extends object, M = unknown>(
 }
 
 const messagesOf$ = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {
-  const take = (kind: ClusterFeedMessage['kind']): ClusterFeedMessage => {
-    const lists = parts.flatMap((part) => Object.entries(part.take())).filter(([, list]) => list.length > 0)
-    return { kind, ...Object.fromEntries(lists) }
-  }
+  const take$ = (kind: ClusterFeedMessage['kind']): Observable<ClusterFeedMessage> =>
+    defer(() => {
+      const shares = parts.map((part) => part.take())
+      const lists = shares.flatMap((share) => Object.entries(share))
+      const head = Object.fromEntries(lists.filter(([name, list]) => name !== 'changed' && list.length > 0))
+      return pages$(
+        { kind, ...head },
+        shares.flatMap(({ changed }) => changed),
+        scheduler,
+      )
+    })
+  const changes$ = take$('changes').pipe(filter((message) => Object.keys(message).length > 1))
   return merge(
-    merge(...parts.map(({ changes$ }) => changes$)).pipe(
+    merge(...parts.map((part) => part.changes$)).pipe(
       auditTime(collectMs, scheduler),
-      inContextOfSubscriber(),
-      map(() => take('changes')),
-      filter((message) => Object.keys(message).length > 1),
+      map(() => changes$),
     ),
-    interval(keepAliveMs, scheduler).pipe(map(() => ({ kind: 'changes' as const }))),
-    defer(() => of(take('all'))), // last, so that no change falls between the snapshot and the subscriptions
-  )
+    interval(keepAliveMs, scheduler).pipe(map(() => of({ kind: 'changes' as const }))),
+    of(take$('all')), // last, so that no change falls between the snapshot and the subscriptions
+  ).pipe(inContextOfSubscriber(), concatAll())
 }

@@ -1,6 +1,6 @@
 import { catchError, defer, EMPTY, filter, map, merge, type Observable, tap } from 'rxjs'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { ChangedKeys, entriesOf, type FeedPart, type MapReader } from './part.js'
+import { ChangedKeys, type FeedPart, type MapReader } from './part.js'
 
 /** A shared map in a feed. Its values must be JSON. */
 export interface MapFeedOptions {
@@ -10,7 +10,7 @@ export interface MapFeedOptions {
     ready(): Promise<void>
     get(key: never): unknown
     value$(key: never): Observable<unknown>
-    entries(): ReadonlyMap<string, unknown>
+    keys(): Iterable<string>
     readonly changes$: Observable<{ readonly key: string }>
   }
   /**
@@ -26,13 +26,22 @@ export const permits = (keys: MapFeedOptions['keys'], key: string): boolean =>
 
 /** The visible entries of some shared maps, under the names that the browser uses. */
 export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): FeedPart => {
-  const maps = new Map(Object.entries(options).map(([name, each]) => [name, visibleMap(each)]))
+  const mapOf = (name: string) => options[name] as MapFeedOptions
   const reader: MapReader = {
-    get: (name, key) => options[name]?.from.get(key as never),
-    entries: (name) => maps.get(name)?.entries() ?? [],
+    list: 'maps',
+    keys: (name) => {
+      const { from, keys } = mapOf(name)
+      return typeof keys === 'object' ? keys : from.keys()
+    },
+    get: (name, key) => {
+      const { from, keys } = mapOf(name)
+      return typeof keys === 'object' || permits(keys, key) ? from.get(key as never) : undefined
+    },
   }
-  const changed = new ChangedKeys(reader, maps.keys())
-  const changes = [...maps].map(([name, { changes$ }]) => changes$.pipe(tap((key) => changed.add(name, key))))
+  const changed = new ChangedKeys(reader, Object.keys(options))
+  const changes = Object.entries(options).map(([name, each]) =>
+    changedKeys$(each).pipe(tap((key) => changed.add(name, key))),
+  )
   // The first entries of a map are no changes.
   const arrivals = Object.entries(options).map(([name, { from }]) =>
     defer(() => (from.isReady ? EMPTY : from.ready())).pipe(
@@ -42,28 +51,16 @@ export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): Fee
   )
   return {
     changes$: merge(...changes, ...arrivals),
-    take: () => ({ maps: changed.take() }),
+    take: () => ({ changed: changed.take() }),
   }
 }
 
-interface VisibleMap {
-  readonly entries: () => Iterable<readonly [string, unknown]>
-  /** The keys that change. */
-  readonly changes$: Observable<string>
-}
-
-/** With a list of keys, neither the snapshot nor a change of the map does any work for other keys. */
-const visibleMap = ({ from, keys }: MapFeedOptions): VisibleMap =>
-  typeof keys !== 'object'
-    ? {
-        entries: () => [...from.entries()].filter(([key]) => permits(keys, key)),
-        changes$: from.changes$.pipe(
-          inContextOfSubscriber(),
-          map(({ key }) => key),
-          filter((key) => permits(keys, key)),
-        ),
-      }
-    : {
-        entries: () => entriesOf(keys, (key) => from.get(key as never)),
-        changes$: merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key)))),
-      }
+/** With a list of keys, a change of the map does no work for other keys. */
+const changedKeys$ = ({ from, keys }: MapFeedOptions): Observable<string> =>
+  typeof keys === 'object'
+    ? merge(...keys.map((key) => from.value$(key as never).pipe(map(() => key))))
+    : from.changes$.pipe(
+        inContextOfSubscriber(),
+        map(({ key }) => key),
+        filter((key) => permits(keys, key)),
+      )

@@ -2,19 +2,19 @@ import { merge, tap } from 'rxjs'
 import type { MembershipEvent } from '../../core/state/events.js'
 import { formatAddress } from '../../core/lib/address.js'
 import type { GossipInstance } from '../../api/gossip.js'
+import { isReserved } from '../../api/namespace.js'
 import type { Gossip, Peer } from '../../api/types.js'
 import type { MemberView } from './message.js'
-import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
+import { ChangedKeys, type FeedPart } from './part.js'
 
 /** Every node has these methods, but the public type leaves them out. */
-export type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'jsonEntries' | 'jsonValue' | 'changedKeys$'>
+export type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'jsonValue' | 'changedKeys$'>
 
 /** The members, their events, and their values under the given keys; by default under all keys of the application. */
 export const membersPart = <V extends object>(gossip: Source<V>, keys: readonly string[] | undefined): FeedPart => {
-  const get = (member: string, key: string): unknown => gossip.jsonValue(member, key)
-  const entries = (member: string): readonly (readonly [string, unknown])[] =>
-    keys === undefined ? gossip.jsonEntries(member) : entriesOf(keys, (key) => get(member, key))
-  const values = new ChangedKeys({ get, entries }, gossip.members.keys())
+  const get = (member: string, key: string): unknown => (isReserved(key) ? undefined : gossip.jsonValue(member, key))
+  const reader = { list: 'values', keys: (member: string) => keys ?? gossip.allKeys(member), get } as const
+  const values = new ChangedKeys(reader, gossip.members.keys())
   const events: MembershipEvent[] = []
   /** The members that the subscriber knows, each as text. */
   const sent = new Map<string, string>()
@@ -42,7 +42,7 @@ export const membersPart = <V extends object>(gossip: Source<V>, keys: readonly 
     take: () => {
       const members = latest && takeMembers(latest)
       latest = undefined
-      return { ...members, events: events.splice(0), values: values.take() }
+      return { ...members, events: events.splice(0), changed: values.take() }
     },
   }
 }

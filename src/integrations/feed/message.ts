@@ -33,6 +33,11 @@ export interface MapChanges {
 export interface ClusterFeedMessage {
   /** `all`: the message replaces everything known before. `changes`: it has what has changed since the previous message. */
   readonly kind: 'all' | 'changes'
+  /**
+   * A message has at most a thousand keys. If this is set, the next message continues this one, so a browser should wait for it before it
+   * shows the result.
+   */
+  readonly hasMore?: boolean
   readonly members?: readonly MemberView[]
   /** Names of members that the cluster no longer remembers. */
   readonly forgotten?: readonly string[]

@@ -1,23 +1,36 @@
 import type { Observable } from 'rxjs'
-import type { ClusterFeedMessage, MapChanges } from './message.js'
+import type { ClusterFeedMessage } from './message.js'
+
+/** The lists of a message that hold maps. */
+export type ListName = 'values' | 'maps' | 'presence'
 
 /** A part of the feed of one subscriber: the members, the shared maps, or presence. */
 export interface FeedPart {
   /** Records changes while it is subscribed, and emits for each. */
   readonly changes$: Observable<unknown>
   /** The part's share of the next message: first everything, then what was recorded since the previous call. */
-  readonly take: () => Omit<ClusterFeedMessage, 'kind'>
+  readonly take: () => Omit<ClusterFeedMessage, 'kind' | 'hasMore' | ListName> & {
+    readonly changed: readonly ChangedMap[]
+  }
 }
 
-/** Reads the maps of a part. It leaves out what the subscriber may not see. */
+/** Reads the maps of a part. */
 export interface MapReader {
-  readonly entries: (name: string) => Iterable<readonly [string, unknown]>
+  readonly list: ListName
+  /** Read on demand, because a map may be large. They may include keys that the subscriber may not see. */
+  readonly keys: (name: string) => Iterable<string>
+  /** `undefined` also for a key that the subscriber may not see. */
   readonly get: (name: string, key: string) => unknown
 }
 
-/** Those of the keys that have a value, with their values. */
-export const entriesOf = (keys: Iterable<string>, get: (key: string) => unknown): (readonly [string, unknown])[] =>
-  Array.from(keys, (key) => [key, get(key)] as const).filter(([, value]) => value !== undefined)
+/** A map whose values a message has yet to read. */
+export interface ChangedMap {
+  readonly reader: MapReader
+  readonly name: string
+  readonly isWhole: boolean
+  /** Only keys that the subscriber may see. `undefined` stands for all keys. */
+  readonly keys: ReadonlySet<string> | undefined
+}
 
 /** Remembers which keys of some maps have changed, so that a message reads only these. */
 export class ChangedKeys {
@@ -40,14 +53,12 @@ export class ChangedKeys {
     this.#changed.set(name, 'whole')
   }
 
-  take(): readonly MapChanges[] {
+  take(): readonly ChangedMap[] {
+    const { reader } = this
     const changed = [...this.#changed]
     this.#changed.clear()
-    return changed.map(([name, keys]) => {
-      if (keys === 'whole') return { name, isWhole: true, set: [...this.reader.entries(name)], deleted: [] }
-      const set = entriesOf(keys, (key) => this.reader.get(name, key))
-      for (const [key] of set) keys.delete(key)
-      return { name, isWhole: false, set, deleted: [...keys] }
-    })
+    return changed.map(([name, keys]) =>
+      keys === 'whole' ? { reader, name, isWhole: true, keys: undefined } : { reader, name, isWhole: false, keys },
+    )
   }
 }

@@ -3,7 +3,7 @@ import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of
 import type { PresenceList } from '../../lib/presence-list.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { topicParameter } from './message.js'
-import { ChangedKeys, entriesOf, type FeedPart } from './part.js'
+import { ChangedKeys, type FeedPart } from './part.js'
 
 /** The part of a change of presence that a feed reads. */
 interface Change<M> {
@@ -19,7 +19,7 @@ export interface PresenceFeedOptions<M> {
   readonly from: {
     list(topic: string): PresenceList<M>
     list$(topic: string): Observable<unknown>
-    changes$(topic: string): Observable<Change<M>>
+    changes$(topic: string, options: { readonly skipCurrent: boolean }): Observable<Change<M>>
   }
   /** The URL of the browser's request, such as `request.url`. Each query parameter `topic` asks for one topic; at most 100 count. */
   readonly url: string | undefined
@@ -68,12 +68,10 @@ const presencePart = <M>(
     const visible = metas.map((meta) => select(meta, { topic, id })).filter((meta) => meta !== undefined)
     return visible.length > 0 ? visible : undefined
   }
-  const entries = (topic: string): readonly (readonly [string, unknown])[] =>
-    entriesOf(
-      Array.from(from.list(topic), ({ id }) => id),
-      (id) => get(topic, id),
-    )
-  const changed = new ChangedKeys({ get, entries }, topics)
+  function* keys(topic: string): Generator<string> {
+    for (const { id } of from.list(topic)) yield id
+  }
+  const changed = new ChangedKeys({ list: 'presence', keys, get }, topics)
 
   /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
   const isVisible = (topic: string, { kind, id, meta, previous }: Change<M>): boolean => {
@@ -81,7 +79,7 @@ const presencePart = <M>(
     return JSON.stringify(before) !== JSON.stringify(select(meta, { topic, id }))
   }
   const changesOf$ = (topic: string): Observable<unknown> =>
-    from.changes$(topic).pipe(
+    from.changes$(topic, { skipCurrent: true }).pipe(
       inContextOfSubscriber(),
       filter((change) => isVisible(topic, change)),
       tap(({ id }) => changed.add(topic, id)),
@@ -99,7 +97,7 @@ const presencePart = <M>(
   return {
     changes$: merge(...topics.map(changesOf$), ...topics.map(completionOf$)),
     take: () => ({
-      presence: changed.take().map((list) => ({ ...list, isWhole: list.isWhole && complete.has(list.name) })),
+      changed: changed.take().map((list) => ({ ...list, isWhole: list.isWhole && complete.has(list.name) })),
       refusedTopics: refusedTopics.splice(0),
     }),
   }

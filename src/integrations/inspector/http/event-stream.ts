@@ -1,8 +1,8 @@
 import type { ServerResponse } from 'node:http'
-import { map, type Observable } from 'rxjs'
+import { type Observable, tap } from 'rxjs'
 
 /**
- * A browser that falls behind by more than this and the largest message is disconnected. It connects again and then gets the current
+ * A browser that falls behind by more than this and the largest message, with those that continue it, is disconnected. It connects again and then gets the current
  * state. The snapshot of a large state alone may be larger.
  */
 const maxQueuedBytes = 16 * 1024 * 1024
@@ -11,13 +11,16 @@ const maxQueuedBytes = 16 * 1024 * 1024
 export const sendEvents = (response: ServerResponse, messages$: Observable<object>): void => {
   // The connection ends with the stream: an idle one would delay the end of the server.
   response.writeHead(200, { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no', connection: 'close' })
-  let largestBytes = 0
-  const subscription = messages$.pipe(map((message) => `data: ${JSON.stringify(message)}\n\n`)).subscribe({
-    next: (event) => {
-      response.write(event)
-      largestBytes = Math.max(largestBytes, Buffer.byteLength(event))
-      if (response.writableLength > maxQueuedBytes + largestBytes) response.destroy()
-    },
+  let [largestBytes, bytes] = [0, 0]
+  const send = (message: object): void => {
+    const event = `data: ${JSON.stringify(message)}\n\n`
+    response.write(event)
+    bytes += Buffer.byteLength(event)
+    largestBytes = Math.max(largestBytes, bytes)
+    if (!('hasMore' in message)) bytes = 0
+    if (response.writableLength > maxQueuedBytes + largestBytes) response.destroy()
+  }
+  const subscription = messages$.pipe(tap(send)).subscribe({
     error: () => response.destroy(),
     complete: () => response.end(),
   })
