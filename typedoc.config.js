@@ -51,6 +51,7 @@ export default {
   router: 'module',
   flattenOutputFiles: true,
   groupOrder: ['Functions', 'Classes', 'Interfaces', '*'],
+  sortEntryPoints: false,
   sort: ['source-order'],
   expandParameters: true,
   expandObjects: true,

@@ -64,15 +64,15 @@ export interface GossipLifecycle {
   /** The lifecycle state of this node. */
   readonly status: NodeStatus
   /**
-   * `status`: the current one to a new subscriber, then each change. The status that ends `joining` follows the events of the join.
+   * Emits the current `status`, and then each change. The status that ends `joining` follows the events of the join.
    * Ends with `stopped`.
    */
   readonly status$: Observable<NodeStatus>
 
   /**
-   * Binds the port and begins to gossip. Idempotent.
+   * Binds the port and begins to gossip. If no seed answers, it resolves anyway, and the node goes on looking. Idempotent.
    *
-   * Rejects with a `BindError` or `ConfigError`, and with a `LifecycleError` if the node has been stopped.
+   * Rejects with a `BindError`, `ConfigError` or `NameConflictError`, and with a `LifecycleError` if the node has been stopped.
    */
   start(): Promise<void>
   /**

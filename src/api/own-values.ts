@@ -121,7 +121,7 @@ export const sinkInto = <T>(
     }
   },
   error: (cause: unknown) => {
-    const message = `the stream that writes "${key}" ended with an error (the last value stays): ${messageOf(cause)}`
+    const message = `the stream that writes "${key}" ended with an error, and the key keeps its last value: ${messageOf(cause)}`
     report({ kind: 'sink', message, key })
   },
   complete: () => undefined,

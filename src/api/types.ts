@@ -79,6 +79,7 @@ export type Writable<T> = T | (Json extends T ? object & { readonly toJSON?: nev
 
 /** An RxJS `Observer`. With `next` as a method, TypeScript lets a typed node stand for any node. */
 export interface Sink<T> extends Observer<T> {
+  /** Publishes the value, as `set` does. */
   next(value: T): void
 }
 
@@ -120,13 +121,14 @@ export type PhiSample = ReadonlyMap<PeerName, number>
  * One node of a gossip cluster. `V` maps each key to the type of its values, and `W` to the type that `set` takes, which differs if
  * a schema transforms its input. Without type arguments, `Gossip` stands for any node, and its values are `unknown`.
  *
- * All streams are hot and never error. They complete when the node stops, except `diagnostics$`.
+ * All streams are hot and never error. They complete when the node stops, except `diagnostics$`. A stream of state gives a new
+ * subscriber the current state first. A stream of events does not replay them, so subscribe before `start` to get them all.
  *
  * The node handles one message, timer or call at a time, and each such step follows one order:
  *
  * 1. The getters show the result of the step.
- * 2. The streams that give a new subscriber the current state emit, each at most once, in the order of their subscriptions.
- * 3. The streams without replay emit the events, in the order in which they happened.
+ * 2. The streams of state emit, each at most once, in the order of their subscriptions.
+ * 3. The streams of events emit, in the order in which they happened.
  * 4. The calls that subscribers have made take effect. A subscriber may call any method.
  *
  * So `updates$.pipe(withLatestFrom(peers$))` sees the current peers, and so does `values$(key).pipe(withLatestFrom(peers$))`.
@@ -178,7 +180,7 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
    *   `ValueError` if it is too long. `value` and `values$` do the same.
    */
   get<K extends keyof V & string>(key: K): V[K] | undefined
-  /** A member's value as this node knows it; `get` is the same for this node's own values. Values of failed peers and of peers that left remain until the peer is forgotten. */
+  /** A member's value as this node knows it. The values of a peer that has failed or left remain until the peer is forgotten. */
   value<K extends keyof V & string>(peer: PeerName, key: K): V[K] | undefined
   /** All values of a member that pass validation. Empty for an unknown name. */
   entries(member: PeerName): ReadonlyMap<keyof V & string, V[keyof V & string]>
@@ -225,15 +227,15 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
    */
   suspect(peer: PeerName): void
 
-  /** Changes of the keys of all other nodes, in the order in which their owner made them, each once. `peers` lists their peer. No replay. */
+  /** Emits an event when a value of a peer is set, is deleted or expires. The updates of one peer arrive in order, each at most once. */
   readonly updates$: Observable<Update<V>>
-  /** `peers`: the current map to a new subscriber, then one for each change. */
+  /** Emits the current `peers`, and then a new map for each change. */
   readonly peers$: Observable<ReadonlyMap<PeerName, Peer>>
-  /** `members`: the current map to a new subscriber, then one for each change. */
+  /** Emits the current `members`, and then a new map for each change. */
   readonly members$: Observable<ReadonlyMap<PeerName, Peer>>
-  /** Peers that joined, failed, recovered, left, restarted or were forgotten. No replay. */
+  /** Emits an event when a peer joins, fails, recovers, leaves, restarts or is forgotten. */
   readonly membership$: Observable<MembershipEvent>
-  /** The failures among these events, with their evidence. No replay. */
+  /** Emits the `failed` events of `membership$`, which carry the evidence for the failure. */
   readonly failures$: Observable<Failure>
   /**
    * The values of this node and all live peers under a key, in the order of their names. A new subscriber gets the current map, then
@@ -244,26 +246,26 @@ export interface Gossip<V extends object = UnknownValues, W extends object = V> 
    */
   values$<K extends keyof V & string>(key: K, options?: ValuesOptions): Observable<ReadonlyMap<PeerName, V[K]>>
   /**
-   * Live peers whose option `encryptionKeys` differs from that of this node, with the ids of their keys, first the one that encrypts;
-   * `'plain'` for no encryption. Once the map is empty, all have taken the current step of a key rotation. The current map to a new
-   * subscriber, then one for each change.
+   * Emits the live peers whose `encryptionKeys` differ from those of this node: the current map, and then one for each change. Each
+   * peer has the ids of its keys or `'plain'`, beginning with the one that encrypts. A step of a key rotation is complete when this
+   * node has taken it and the map is empty.
    */
   readonly otherKeys$: Observable<ReadonlyMap<PeerName, readonly string[]>>
   /**
-   * Problems, each with advice. No replay. The only stream that does not complete: it also reports a write to a node that has
-   * stopped.
+   * Emits an event for each problem, with advice. It never completes, so that it can also report a write to a node that has stopped.
+   * docs/reference/diagnostics.md explains each kind.
    */
   readonly diagnostics$: Observable<Diagnostic>
-  /** The gossip rounds of this node: which peers it contacted, and why. No replay. */
+  /** Emits an event for each gossip round, which says whom this node has contacted, and why. */
   readonly rounds$: Observable<Round>
-  /** This node's heartbeats. No replay. */
+  /** Emits an event each time this node raises its heartbeat. */
   readonly heartbeats$: Observable<Heartbeat>
   /**
-   * How fast this node may write, and how many of its writes wait: the current state to a new subscriber, then each change, at most
-   * one for each heartbeat and one whenever writes begin or cease to wait.
+   * Emits how fast this node may write, and how many of its writes wait. After the current state, it emits when writes begin or cease
+   * to wait, and after a heartbeat if the figures have changed.
    */
   readonly pressure$: Observable<Pressure>
-  /** Suspicion (phi) of every live peer, every 250 ms while the stream has a subscriber. */
+  /** Emits the suspicion level (phi) of every live peer, every 250 ms while the stream has a subscriber. */
   readonly phi$: Observable<PhiSample>
 }
 

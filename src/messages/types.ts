@@ -82,7 +82,7 @@ export type StreamHandler<Q, R> = (
  * Handlers and the subscribers of `of$` run in an empty `AsyncLocalStorage` context. The subscriber of a call keeps its own.
  */
 export interface Messages extends AsyncDisposable {
-  /** The live peers that take messages: the current ones to a new subscriber, then again after each change. */
+  /** Emits the live peers that take messages: first the current ones, and then again after each change. */
   readonly peers$: Observable<ReadonlySet<PeerName>>
   /** Every lost message, once for each receiver. Requests and streams end with an error instead. Hot, no replay. */
   readonly lost$: Observable<LostMessage>

@@ -92,7 +92,7 @@ export interface Presence<M = Json, W = M> extends AsyncDisposable {
    */
   list(topic: string): PresenceList<M>
   /**
-   * `list`: the current one to a new subscriber, then one for each change. The first list waits for `ready`. All entries of a peer
+   * Emits the current `list`, and then a new one for each change. The first list waits for `ready`. All entries of a peer
    * leave or return in one list, although `list` and `changes$` show a thousand in each turn of the event loop.
    */
   list$(topic: string): Observable<PresenceList<M>>

@@ -104,9 +104,9 @@ export interface SharedMap<V extends object = AnyValues, W extends object = V> e
   entries(): ReadonlyMap<keyof V & string, V[keyof V & string]>
   /** The keys of `entries`, read on demand. Unlike a copy of a large map, the iteration can be spread over time. */
   keys(): IterableIterator<keyof V & string>
-  /** `get`: the current result to a new subscriber, then each change. */
+  /** Emits the current value of a key once the map is ready, and then each change. */
   value$<K extends keyof V & string>(key: K): Observable<V[K] | Absent<W, K>>
-  /** `entries`: the current ones to a new subscriber, then an immutable map after each change. The first one is a copy, made a thousand entries in each turn of the event loop. */
+  /** Emits the current `entries` once the map is ready, and then an immutable map after each change. */
   readonly entries$: Observable<ReadonlyMap<keyof V & string, V[keyof V & string]>>
   /** The changes by all nodes, including this one. A write of an equal value is no change. No replay, not even of the first entries. */
   readonly changes$: Observable<SharedMapChange<V>>

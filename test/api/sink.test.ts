@@ -72,7 +72,8 @@ describe('sink', () => {
     load.subscribe(a.sink('load'))
     load.next(3)
     load.error(new Error('sensor gone'))
-    const message = 'the stream that writes "load" ended with an error (the last value stays): Error: sensor gone'
+    const message =
+      'the stream that writes "load" ended with an error, and the key keeps its last value: Error: sensor gone'
     expect(diagnostics).toMatchObject([{ kind: 'sink', key: 'load', message }])
     expect(a.get('load')).toBe(3)
   })

@@ -63,7 +63,7 @@ test('two processes of the README see each other and their values, its command l
   await second.prints(`set pid to ${first.pid}`)
   await first.prints(': alive')
   await first.prints(new RegExp(`running: (${first.pid}, ${second.pid}|${second.pid}, ${first.pid})\n`))
-  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000', `${port}`).split(' ')
+  const [, , ...args] = blockWith('README.md', 'npx grapevine-rx').trim().replace('9000-9009', ports).split(' ')
   const command = [...sourceFlags, 'src/cli/grapevine-rx.ts', ...args]
   const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: root })
   for (const { pid } of [first, second]) expect(stdout).toContain(`${pid}`)
