@@ -36,11 +36,17 @@ try {
     await ada.getByRole('log').getByText(`bob: ${shown}`).waitFor()
   }
   await say('hello :)', 'hello 🙂')
+  const like = async (count) => {
+    await bob.getByRole('button', { name: 'Like' }).click()
+    await ada.getByRole('button', { name: `Like (${count})` }).waitFor()
+  }
+  await like(1)
 
   process.kill(servers.get('worker-1').pid, 'SIGKILL')
   const why = 'grapevine-rx why worker-1 -c chat -s 127.0.0.1:9001'.split(' ')
   while (!/worker-1 has failed/.test(execFileSync('npx', why, { cwd, encoding: 'utf8' })));
   await say('still here', 'still here')
+  await like(2)
 
   process.kill(servers.get('web-2').pid, 'SIGTERM')
   await online(ada, 'bob').waitFor({ state: 'detached' })

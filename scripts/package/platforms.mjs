@@ -57,6 +57,8 @@ export async function checkMissingPeers() {
   const expected = {
     core: /^loads/,
     next: /^loads/,
+    'rate-limit': /^loads/,
+    graphql: missing('graphql-subscriptions'),
     inspector: missing('prom-client'),
     nestjs: missing('@nestjs/common'),
     'nestjs/inspector': missing('(@nestjs/|prom-client)'),

@@ -37,6 +37,7 @@ const peerDependencies = {
     marker: 'metrics',
     install: '@opentelemetry/api@latest',
   },
+  'graphql-subscriptions': { entryPoint: 'graphql', version: '3 or later', install: 'graphql-subscriptions@latest' },
   'prom-client': {
     entryPoint: 'inspector',
     version: '15 or later',

@@ -21,6 +21,8 @@ export interface Evidence extends Activity {
   readonly startMs: number
   readonly endMs: number
   readonly fault: Fault | undefined
+  /** The count of each room before the event. */
+  readonly likesBefore: ReadonlyMap<string, number>
 }
 
 /** Of `total` things, these went wrong. */
@@ -35,8 +37,8 @@ export interface Count {
 const isServedBy = (pod: Pod | undefined, { slot }: Exchange): boolean => pod?.role === 'web' && slot === pod.slot
 
 /** A request belongs to the faulty process if the load balancer has sent it there, or if it was calling that process. */
-export const failedRequests = ({ messages, flagWrites, lines, startMs, fault }: Evidence): Count => {
-  const requests = [...messages, ...flagWrites]
+export const failedRequests = ({ messages, flagWrites, likes, lines, startMs, fault }: Evidence): Count => {
+  const requests = [...messages, ...flagWrites, ...likes]
   const failed = requests.filter(({ isOk }) => !isOk)
   const isCallError = ({ text, atMs }: Line): boolean =>
     fault !== undefined &&
@@ -91,6 +93,30 @@ export const wrongRuns = ({ lines, startMs, endMs, fault }: Evidence): Count => 
   return { total, own, others }
 }
 
+/** Each confirmed like must have a count of its own, above that before the event. A like that has failed may count, too. */
+export const wrongLikes = ({ likes, likesBefore }: Evidence, likesAfter: ReadonlyMap<string, number>): Count => {
+  const others: string[] = []
+  for (const room of rooms) {
+    const [before, after] = [likesBefore.get(room)!, likesAfter.get(room)!]
+    const sent = likes.filter((like) => like.room === room)
+    const seen = new Set<number>()
+    for (const { body } of sent.filter(({ isOk }) => isOk)) {
+      const { count } = JSON.parse(body) as { count: number }
+      if (seen.has(count) || count <= before || count > after) others.push(`like ${count} of ${room} was lost`)
+      seen.add(count)
+    }
+    for (let count = before + sent.length; count < after; count++) others.push(`a like of ${room} counts twice`)
+  }
+  return { total: likes.filter(({ isOk }) => isOk).length, own: 0, others }
+}
+
+/** The count of each room, as a web process shows it. */
+export const likesOn = async ({ url }: Pod): Promise<Map<string, number>> => {
+  const countOf = async (room: string) =>
+    ((await firstEventOf(`${url}/rooms/${room}/likes`)) as { count: number }).count
+  return new Map(await Promise.all(rooms.map(async (room) => [room, await countOf(room)] as const)))
+}
+
 /** Compares what each web process shows to a browser with the flags that were written and the users who are there. */
 export const wrongState = async (pods: readonly Pod[], { flags, residents }: Users): Promise<Count> => {
   const others: string[] = []
@@ -114,11 +140,15 @@ export const wrongState = async (pods: readonly Pod[], { flags, residents }: Use
 
 const snapshotOf = async ({ url }: Pod): Promise<ClusterFeedMessage> => {
   const query = rooms.map((room) => `topic=${room}`).join('&')
-  const { body } = await fetch(`${url}/feed?${query}`, { headers: { authorization: 'Bearer reader' } })
+  return (await firstEventOf(`${url}/feed?${query}`)) as ClusterFeedMessage
+}
+
+const firstEventOf = async (url: string): Promise<unknown> => {
+  const { body } = await fetch(url, { headers: { authorization: 'Bearer reader' } })
   let text = ''
   for await (const part of body!.pipeThrough(new TextDecoderStream())) {
     const data = /^data: (.*)\n/m.exec((text += part))?.[1]
-    if (data !== undefined) return JSON.parse(data) as ClusterFeedMessage
+    if (data !== undefined) return JSON.parse(data)
   }
-  throw new Error(`the feed of ${url} has no snapshot: ${text}`)
+  throw new Error(`${url} has no event: ${text}`)
 }

@@ -96,6 +96,7 @@ const tableOf = (outcomes: readonly Outcome[]): string =>
       'failed requests',
       'lost or doubled chat messages',
       'skipped or doubled jobs',
+      'lost or doubled likes',
       'wrong flags or presence afterwards',
       'slowest request',
     ],

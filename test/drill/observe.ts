@@ -1,7 +1,16 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setTimeout as delay } from 'node:timers/promises'
 import { progress, seconds } from '../../bench/lib/report.js'
-import { type Count, type Fault, failedRequests, wrongDeliveries, wrongRuns, wrongState } from './damage.js'
+import {
+  type Count,
+  type Fault,
+  failedRequests,
+  likesOn,
+  wrongDeliveries,
+  wrongLikes,
+  wrongRuns,
+  wrongState,
+} from './damage.js'
 import { type Deployment, within } from './deployment.js'
 import type { DrillEvent } from './events.js'
 import type { Users } from './users.js'
@@ -29,6 +38,8 @@ export const observe = async (
 ): Promise<Outcome> => {
   console.error(`${new Date().toISOString()} ${title}`)
   await users.connected()
+  const readLikes = () => likesOn(deployment.of('web')[0]!)
+  const likesBefore = await readLikes()
   const startMs = Date.now()
   const stalls = monitorEventLoopDelay()
   stalls.enable()
@@ -46,16 +57,19 @@ export const observe = async (
     startMs,
     endMs: Date.now(),
     fault,
+    likesBefore,
   }
   const count = async (): Promise<Count[]> => [
     failedRequests(evidence),
     wrongDeliveries(evidence),
     wrongRuns(evidence),
+    wrongLikes(evidence, await readLikes()),
     await wrongState(deployment.of('web'), users),
   ]
   await within(waitMs, async () => (await count()).slice(1).every(({ others }) => others.length === 0))
   await delay(marginMs) // for a late duplicate
-  const slowestMs = Math.max(...[...activity.messages, ...activity.flagWrites].map(({ durationMs }) => durationMs))
+  const requests = [...activity.messages, ...activity.flagWrites, ...activity.likes]
+  const slowestMs = Math.max(...requests.map(({ durationMs }) => durationMs))
   const counts = await count()
   stalls.disable()
   progress(`${counts.map(cellOf).join(', ')}; the drill itself paused for at most ${seconds(stalls.max / 1e6)}`)

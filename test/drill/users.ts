@@ -23,15 +23,18 @@ export interface Exchange {
   /** The slot that the load balancer has chosen. */
   readonly slot: number | undefined
   readonly durationMs: number
+  readonly body: string
 }
 
 /** The requests during one event. */
 export interface Activity {
   readonly messages: (Exchange & { readonly room: string; readonly text: string })[]
   readonly flagWrites: Exchange[]
+  readonly likes: (Exchange & { readonly room: string })[]
 }
 
 const messageIntervalMs = 25
+const likeIntervalMs = 50
 const residentCount = 24
 
 /** Real clients of the example: they use the load balancer, and never repeat a request. */
@@ -56,9 +59,9 @@ export class Users {
     return until('all users are connected', () => this.residents.every(({ server }) => server !== undefined))
   }
 
-  /** Writes messages and flags, and lets visitors come and go, while `event` runs. */
+  /** Writes messages, likes and flags, and lets visitors come and go, while `event` runs. */
   async during(event: () => Promise<void>): Promise<Activity> {
-    const activity: Activity = { messages: [], flagWrites: [] }
+    const activity: Activity = { messages: [], flagWrites: [], likes: [] }
     let isOver = false
     const repeat = async (pauseMs: number, step: () => Promise<unknown>): Promise<void> => {
       while (!isOver) await Promise.all([step(), delay(pauseMs)])
@@ -67,6 +70,7 @@ export class Users {
     const requests: Promise<unknown>[] = []
     const load = [
       repeat(messageIntervalMs, () => Promise.resolve(requests.push(this.#say(activity)))),
+      repeat(likeIntervalMs, () => Promise.resolve(requests.push(this.#like(activity)))),
       repeat(250, async () => activity.flagWrites.push(await this.#writeFlag())),
       repeat(500, () => this.#visit()),
     ]
@@ -103,6 +107,11 @@ export class Users {
     messages.push({ ...(await this.#request('POST', `/rooms/${room}/messages`, { text })), room, text })
   }
 
+  async #like({ likes }: Activity): Promise<void> {
+    const room = rooms[Math.floor(Math.random() * rooms.length)]!
+    likes.push({ ...(await this.#request('POST', `/rooms/${room}/likes`, {})), room })
+  }
+
   /** Each flag is written three times in a row and then left alone, so that it must outlive its writers. */
   async #writeFlag(): Promise<Exchange> {
     const write = this.#flagWrites++
@@ -112,19 +121,19 @@ export class Users {
     return exchange
   }
 
-  async #request(method: string, path: string, body: object): Promise<Exchange> {
+  async #request(method: string, path: string, json: object): Promise<Exchange> {
     // On a client's second request, HAProxy passes on the crash of a server by closing silently, without naming the slot.
     const headers = { connection: 'close', authorization: 'Bearer writer', 'content-type': 'application/json' }
     const startMs = performance.now()
     try {
-      const response = await fetch(this.url + path, { method, headers, body: JSON.stringify(body) })
-      await response.text()
+      const response = await fetch(this.url + path, { method, headers, body: JSON.stringify(json) })
+      const body = await response.text()
       const slot = response.headers.get('x-slot')
       const durationMs = performance.now() - startMs
-      return { status: response.status, isOk: response.ok, slot: slot ? Number(slot) : undefined, durationMs }
+      return { status: response.status, isOk: response.ok, slot: slot ? Number(slot) : undefined, durationMs, body }
     } catch (error) {
       const status = String((error as Error).cause)
-      return { status, isOk: false, slot: undefined, durationMs: performance.now() - startMs }
+      return { status, isOk: false, slot: undefined, durationMs: performance.now() - startMs, body: '' }
     }
   }
 }

@@ -1,48 +1,13 @@
 // The recipe of docs/guides/scheduled-jobs.md against a real PostgreSQL. The cluster is simulated, so that the test can split it.
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { chownSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import type { JobLock } from 'grapevine-rx/jobs'
-import pg from 'pg'
 import { postgresLock } from '../../examples/jobs/postgres-lock.js'
 import { read } from '../docs/support.js'
+import { usePostgres } from '../support/postgres.js'
 import { Fleet, overlapping } from './fleet.js'
 
-const folder = mkdtempSync(join(tmpdir(), 'jobs-postgres-'))
-const connectionString = `postgresql://postgres@localhost/postgres?host=${folder}`
-const admin = new pg.Client({ connectionString })
-let server: ChildProcess | undefined
-
-/** Starts Debian's PostgreSQL on a Unix socket. It refuses to run as root. */
-beforeAll(async () => {
-  const version = Math.max(...readdirSync('/usr/lib/postgresql').map(Number))
-  const program = (name: string): string => `/usr/lib/postgresql/${version}/bin/${name}`
-  const nobody = { uid: 65534, gid: 65534 }
-  const isRoot = process.getuid?.() === 0
-  if (isRoot) chownSync(folder, nobody.uid, nobody.gid)
-  const options = { cwd: folder, ...(isRoot ? nobody : {}) }
-  execFileSync(program('initdb'), ['-D', 'data', '-U', 'postgres', '-A', 'trust', '--no-sync', '--no-locale'], options)
-  const child = spawn(program('postgres'), ['-D', 'data', '-k', folder, '-h', '', '-p', '5432', '-F'], options)
-  server = child
-  await new Promise((resolve, reject) => {
-    let log = ''
-    child.stderr.on(
-      'data',
-      (text: Buffer) => (log += String(text)).includes('ready to accept connections') && resolve(log),
-    )
-    child.on('exit', () => reject(new Error(`PostgreSQL has ended: ${log}`)))
-  })
-  await admin.connect()
-  await admin.query(/CREATE TABLE job_runs .*\)/.exec(read('docs/guides/scheduled-jobs.md'))![0])
-})
-
-afterAll(async () => {
-  await admin.end()
-  if (server?.kill('SIGINT') === true) await once(server, 'exit')
-  rmSync(folder, { recursive: true })
-})
+const { connectionString, admin } = usePostgres(
+  /CREATE TABLE job_runs .*\)/.exec(read('docs/guides/scheduled-jobs.md'))![0],
+)
 
 /** Three nodes with a job every 10 s. Virtual time stands still while the database answers, unless work is running. */
 const scheduling = (name: string, durationMs: number) => {

@@ -1,6 +1,7 @@
 // Prints the result of loading each entry point that needs another package. The paths are literal, so that a bundler finds them.
 const entryPoints = {
   core: () => require('grapevine-rx'),
+  graphql: () => require('grapevine-rx/graphql'),
   inspector: () => require('grapevine-rx/inspector'),
   nestjs: () => require('grapevine-rx/nestjs'),
   'nestjs/inspector': () => require('grapevine-rx/nestjs/inspector'),
@@ -8,6 +9,7 @@ const entryPoints = {
   'nestjs/socket.io': () => require('grapevine-rx/nestjs/socket.io'),
   next: () => require('grapevine-rx/next'),
   opentelemetry: () => require('grapevine-rx/opentelemetry'),
+  'rate-limit': () => require('grapevine-rx/rate-limit'),
   'socket.io': () => require('grapevine-rx/socket.io'),
 }
 

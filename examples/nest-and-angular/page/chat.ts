@@ -49,6 +49,7 @@ import { authorization, user } from './user'
       </label>
     </nav>
     <h1>{{ room() }}</h1>
+    <button (click)="like()">Like ({{ likes() }})</button>
     <ul aria-label="online">
       @for (user of online(); track user.id) {
         <li>{{ user.id }}</li>
@@ -82,6 +83,7 @@ export class Chat {
   readonly flags = injectSharedMap<Flags>('flags')
   readonly statistics = injectSharedMap<Statistics>('statistics')
   readonly messages = signal<readonly ChatMessage[]>([])
+  readonly likes = signal(0)
   readonly server = signal<string | undefined>(undefined)
   readonly problem = signal('')
 
@@ -100,10 +102,19 @@ export class Chat {
       )
       onCleanup(() => socket.close())
     })
+    effect((onCleanup) => {
+      const likes = new EventSource(`/rooms/${this.room()}/likes`)
+      likes.onmessage = ({ data }) => this.likes.set(JSON.parse(data).count)
+      onCleanup(() => likes.close())
+    })
   }
 
   async say(draft: HTMLInputElement) {
     if (await this.send('POST', `/rooms/${this.room()}/messages`, { text: draft.value })) draft.value = ''
+  }
+
+  async like() {
+    await this.send('POST', `/rooms/${this.room()}/likes`, {})
   }
 
   async setFlag(name: string, on: boolean) {

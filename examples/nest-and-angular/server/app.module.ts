@@ -1,6 +1,6 @@
 import { Module } from '@nestjs/common'
 import { TerminusModule } from '@nestjs/terminus'
-import { GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
+import { EntitiesModule, GossipModule, SharedMapModule } from 'grapevine-rx/nestjs'
 import { z } from 'zod'
 import { HealthController } from './health.controller.js'
 import { WebModule } from './web/web.module.js'
@@ -23,6 +23,10 @@ const { ROLE = 'web', NODE_NAME, LISTEN_HOST, GOSSIP_PORT = 9000, GOSSIP_SEEDS, 
     }),
     SharedMapModule.forRoot('flags', { schema: z.boolean() }),
     SharedMapModule.forRoot('statistics'),
+    EntitiesModule.forRoot('likes', {
+      initial: 0,
+      reduce: (count, by: number) => ({ state: count + by, reply: count + by }),
+    }),
     TerminusModule.forRoot({ logger: false }),
     ROLE === 'worker' ? WorkerModule : WebModule,
   ],

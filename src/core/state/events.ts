@@ -100,6 +100,7 @@ export interface Diagnostic {
     | 'entities-lost' // both copies of some entities are gone
     | 'entities-conflict' // both sides of a partition have changed an entity
     | 'entities-store' // `load` or `save` of entities has failed
+    | 'rate-limit-local' // a rate limit counts some requests on this node alone
     | 'entities-not-handed-over' // this process ends with entities that no other has taken over
     | 'handler-failed' // a function of the application threw an error that no caller can receive
     | 'leave-timeout' // the node leaves although work still runs

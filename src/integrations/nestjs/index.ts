@@ -18,3 +18,4 @@ export { GossipService, JobsService, MessagesService, PresenceService } from './
 export { GossipHealthIndicator, type GossipHealth } from './gossip.health.js'
 export { OnMembership, OnUpdate, ScheduledJob } from './handlers.js'
 export { InjectSharedMap, SharedMapModule, sharedMapToken } from './shared-map.module.js'
+export { EntitiesModule, type EntitiesModuleAsyncOptions, entitiesToken, InjectEntities } from './entities.module.js'

@@ -51,6 +51,8 @@ const nest11 = [
   ...['microservices', 'websockets', 'platform-socket.io'].map((name) => `@nestjs/${name}@11.2.12`),
   '@nestjs/platform-fastify@11.2.8',
   '@nestjs/terminus@11.1.1',
+  '@nestjs/throttler@6.8.0',
+  'graphql-subscriptions@3.1.0',
   'nssocket@0.6.0',
   'prom-client@15.1.3',
   'socket.io-client@4.8.4',
@@ -71,7 +73,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'socket.io*', 'prom-client'],
+      external: ['@nestjs/*', 'reflect-metadata', 'rxjs', 'nssocket', 'socket.io*', 'prom-client', 'graphql*'],
     })
   }, 240_000)
 
@@ -117,6 +119,19 @@ describe.each([11, 12])('NestJS %i', (major) => {
 
   it('injects a shared map whose values a hook can wait for, and becomes healthy', async () => {
     expect(await observe('sharedMap')).toEqual({ beta: true })
+  })
+
+  it('injects entities, hands them over at a shutdown, and saves them last while the database is open', async () => {
+    expect(await observe('entities')).toEqual({ counts: [1, 2, 3], saved: { visits: { state: 3, version: 3 } } })
+  })
+
+  it('lets ThrottlerGuard allow exactly 10 requests to three applications, one of which replaces another', async () => {
+    const remaining = ['9', '8', '7', '6', '5', '4', '3', '2', '1', '0']
+    expect(await observe('throttler')).toEqual([...remaining, ...Array<number>(8).fill(429)])
+  })
+
+  it('provides the PubSub for GraphQL with a factory', async () => {
+    expect(await observe('pubSub')).toEqual({ done: false, value: 'hello' })
   })
 
   it('becomes ready and owns keys only when it listens, and without listen as a worker or in a test', async () => {

@@ -42,6 +42,7 @@ type Harmless =
   | 'messages-unavailable'
   | 'messages-delayed'
   | Exclude<Diagnostic['kind'] & `entities-${string}`, 'entities-store'>
+  | 'rate-limit-local'
   | 'map-unconfirmed'
   | 'leave-timeout'
   | 'job-late'

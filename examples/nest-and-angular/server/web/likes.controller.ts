@@ -1,0 +1,25 @@
+import { BadRequestException, Controller, Param, Post, Sse } from '@nestjs/common'
+import type { Entities } from 'grapevine-rx/entities'
+import { InjectEntities } from 'grapevine-rx/nestjs'
+import { map } from 'rxjs'
+import { rooms } from '../contract.js'
+import { User } from './user.js'
+
+/** The likes of a room are an entity: one process counts them, another has a backup, and a deploy moves both. */
+@Controller('rooms/:room/likes')
+export class LikesController {
+  constructor(@InjectEntities('likes') private readonly likes: Entities<number, number, number>) {}
+
+  @Post()
+  async like(@User() _user: string, @Param('room') room: string) {
+    if (!rooms.includes(room)) throw new BadRequestException()
+    return { count: await this.likes.dispatch(room, 1) }
+  }
+
+  /** Anybody may see the count. */
+  @Sse()
+  count(@Param('room') room: string) {
+    if (!rooms.includes(room)) throw new BadRequestException()
+    return this.likes.state$(room).pipe(map((count) => ({ data: { count } })))
+  }
+}

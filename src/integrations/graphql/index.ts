@@ -1,0 +1,7 @@
+/**
+ * GraphQL subscriptions across processes: an engine for `graphql-subscriptions`.
+ *
+ * @see docs/guides/graphql.md
+ * @module
+ */
+export { createPubSub, type GossipPubSub, MissedEventsError, type PubSubOptions } from './pub-sub.js'

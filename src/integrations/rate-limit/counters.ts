@@ -1,0 +1,102 @@
+import { createHash } from 'node:crypto'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import { RateLimiter } from '../../core/lib/pacing.js'
+import { createEntities, type Entities, type EntityError } from '../../entities/index.js'
+import type { Gossip } from '../../index.js'
+import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
+import { messageOf, show } from '../../lib/show.js'
+
+/** The options of both stores. */
+export interface RateLimitOptions {
+  /** How long a request waits for the owner of its counter. Then this node counts it, and reports `rate-limit-local`. Default `250`. */
+  readonly timeoutMs?: number | undefined
+}
+
+/** The methods that both stores share with the other entry points: `ready`, `close` and `await using`. */
+export type Closable = Pick<Entities<unknown, never>, 'ready' | 'close' | typeof Symbol.asyncDispose>
+
+/** What a store knows about one key. From `endsMs` on, in Unix ms, it is the same as no counter. */
+interface Counter {
+  readonly endsMs: number
+}
+
+/** A counter after a command, and the time of that command. */
+interface Counted<S> {
+  readonly counter: S
+  readonly nowMs: number
+}
+
+/*
+ * An entity is a bucket of counters, not a single one. So the memory has a fixed bound, however many keys arrive and however long their
+ * windows are. A full bucket refuses new keys: if it dropped old ones, a flood of keys would lift the limit of a client.
+ */
+const [bucketCount, maxCountersPerBucket] = [16_384, 32]
+/** While an owner does not answer, this node goes on from the counters that it has seen last. */
+const maxLocalCounters = 10_000
+/** Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities. */
+const patienceMs = 10_000
+const reportIntervalMs = 10_000
+
+/** What sets one kind of store apart from the other. */
+interface Rules<S, C> {
+  /** The name of the public function, for errors. */
+  readonly factory: string
+  /** Precedes the name of the store in the type of its entities. */
+  readonly prefix: string
+  readonly step: (counter: S | undefined, command: C, nowMs: number) => S
+}
+
+/** The counters of a store. `count` applies `step` on the owner of a key, or on this node if that fails. */
+export const createCounters = <S extends Counter, C>(
+  gossip: Gossip,
+  name: string,
+  options: RateLimitOptions,
+  { factory, prefix, step }: Rules<S, C>,
+): Closable & { readonly count: (key: string, command: C) => Promise<Counted<S>> } => {
+  checkNode(factory, gossip)
+  checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
+  checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000) })
+  const buckets = createEntities(gossip, `${prefix}.${name}`, {
+    initial: {},
+    reduce: (bucket: Readonly<Record<string, S>>, request: readonly [string, C] | 'ping', { nowMs }) => {
+      if (request === 'ping') return {}
+      const [hash, command] = request
+      const live = Object.fromEntries(Object.entries(bucket).filter(([, { endsMs }]) => endsMs > nowMs))
+      if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) {
+        throw new Error('the cluster has no room for the counter of another key')
+      }
+      const counter = step(live[hash], command, nowMs)
+      return { state: { ...live, [hash]: counter }, reply: { counter, nowMs } }
+    },
+    timeoutMs: options.timeoutMs ?? 250,
+    patienceMs,
+  })
+  const node = gossip.namespace('rate-limit')
+  const local = new BoundedMap<string, S>(maxLocalCounters)
+  /** The buckets whose owner has not answered. It may only be paused, and would later count all requests in one window. */
+  const silent = new Set<string>()
+  const reports = new RateLimiter({ intervalMs: reportIntervalMs })
+
+  const count = async (key: string, command: C): Promise<Counted<S>> => {
+    const digest = createHash('sha256').update(key).digest()
+    const [id, hash] = [String(digest.readUInt16BE() % bucketCount), digest.toString('base64', 2, 14)]
+    let counted: Counted<S>
+    try {
+      if (silent.has(id)) await buckets.dispatch(id, 'ping')
+      silent.delete(id)
+      counted = await buckets.dispatch(id, [hash, command])
+    } catch (cause) {
+      if ((cause as EntityError).code === 'OUTCOME_UNKNOWN') silent.add(id)
+      const [last, nowMs] = [local.get(hash), node.clock().wallMs]
+      counted = { counter: step(last !== undefined && last.endsMs > nowMs ? last : undefined, command, nowMs), nowMs }
+      if (reports.tryAcquire(name, node.scheduler.now())) {
+        const message = `the rate limit ${show(name)} counts some requests on this node alone, so the cluster may allow too many: ${messageOf(cause)}`
+        node.report({ kind: 'rate-limit-local', key: name, message })
+      }
+    }
+    local.set(hash, counted.counter)
+    return counted
+  }
+  const close = (): Promise<void> => buckets.close()
+  return { count, ready: () => buckets.ready(), close, [Symbol.asyncDispose]: close }
+}

@@ -1,0 +1,9 @@
+/**
+ * One rate limit for the whole cluster: stores for `express-rate-limit` and `@nestjs/throttler`. It imports neither.
+ *
+ * @see docs/guides/rate-limit.md
+ * @module
+ */
+export type { RateLimitOptions } from './counters.js'
+export { createRateLimitStore, type RateLimitStore } from './express.js'
+export { createThrottlerStorage, type GossipThrottlerStorage } from './throttler.js'

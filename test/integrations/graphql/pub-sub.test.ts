@@ -1,0 +1,91 @@
+import { ConfigError, LifecycleError } from 'grapevine-rx'
+import { createPubSub, type PubSubOptions } from 'grapevine-rx/graphql'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { PubSub, type PubSubEngine, withFilter } from 'graphql-subscriptions'
+
+const startTwo = (options: PubSubOptions = {}) => {
+  const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+  const [a, b] = cluster.startMany(['a', 'b']).map((gossip) => createPubSub(gossip, options))
+  cluster.advanceBy(5000)
+  return { cluster, a: a!, b: b! }
+}
+
+/** The values of an iterator, and the code of its error. */
+const collect = (iterator: AsyncIterable<unknown>): unknown[] => {
+  const seen: unknown[] = []
+  const read = async (): Promise<void> => {
+    for await (const value of iterator) seen.push(value)
+  }
+  read().catch((error: unknown) => seen.push((error as { code: string }).code))
+  return seen
+}
+
+test("subscribers of all processes see what those of the library's own PubSub see", async () => {
+  const { cluster, a, b } = startTwo()
+  const play = async (publisher: PubSubEngine, subscriber: PubSubEngine) => {
+    const called: unknown[] = []
+    const id = await subscriber.subscribe('x', (payload: unknown) => called.push(payload), {})
+    const ended = subscriber.asyncIterableIterator('x')
+    const odd = withFilter(
+      () => subscriber.asyncIterableIterator<number>('x'),
+      (n?: number) => n === 1 || n === 3,
+    )
+    const iterated = [subscriber.asyncIterableIterator(['x', 'y']), ended, await odd()].map(collect)
+    for (const [n, trigger] of ['x', 'x', 'y'].entries()) await publisher.publish(trigger, n)
+    await publisher.publish('other', undefined)
+    await cluster.advanceByAsync(100)
+    subscriber.unsubscribe(id)
+    await ended.return()
+    await publisher.publish('x', 3)
+    await cluster.advanceByAsync(100)
+    return [called, ...iterated]
+  }
+  const own = new PubSub()
+  const expected = await play(own, own)
+  expect(expected.map(String)).toEqual(['0,1', '0,1,2,3', '0,1', '1,3'])
+  expect(await play(a, a)).toEqual(expected)
+  expect(await play(a, b)).toEqual(expected)
+})
+
+test('a payload arrives as JSON, also in its own process, and one without a JSON form is refused', async () => {
+  const { cluster, a, b } = startTwo()
+  const seen = [a, b].map((pubsub) => collect(pubsub.asyncIterableIterator('x')))
+  await expect(a.publish('x', 1n)).rejects.toThrow('BigInt')
+  await a.publish('x', { at: new Date(0), absent: undefined })
+  await cluster.advanceByAsync(100)
+  expect(seen).toEqual(Array(2).fill([{ at: '1970-01-01T00:00:00.000Z' }]))
+})
+
+test.each([
+  [{}, ['before', 'MISSED_EVENTS']],
+  [{ failsOnGap: false }, ['before', 'after']],
+])('with %j, an iterator that has missed an event in a long partition yields %j', async (options, expected) => {
+  const { cluster, a, b } = startTwo(options)
+  const seen = collect(b.asyncIterableIterator('x'))
+  await a.publish('x', 'before')
+  cluster.advanceBy(100)
+  cluster.network.partition(['a'], ['b'])
+  await a.publish('x', 'missed')
+  cluster.advanceBy(60_000)
+  cluster.network.heal()
+  cluster.advanceBy(30_000)
+  await a.publish('x', 'after')
+  await cluster.advanceByAsync(1000)
+  expect(seen).toEqual(expected)
+})
+
+test('close fails each iterator, also a later one, so that no client waits in vain', async () => {
+  const { cluster, a } = startTwo()
+  const earlier = collect(a.asyncIterableIterator('x'))
+  void a.close()
+  await cluster.advanceByAsync(1000)
+  const later = collect(a.asyncIterableIterator('x'))
+  await cluster.advanceByAsync(10)
+  expect([earlier, later]).toEqual([['LIFECYCLE'], ['LIFECYCLE']])
+})
+
+test('a second PubSub and an unknown option are refused', () => {
+  const gossip = startTwo().cluster.gossip('a')
+  expect(() => createPubSub(gossip)).toThrow(LifecycleError)
+  expect(() => createPubSub(gossip, { failOnGap: false } as never)).toThrow(ConfigError)
+})

@@ -1,0 +1,124 @@
+// Entities, the rate limit and the PubSub, wired as their guides show.
+import { Controller, Get, Injectable, type ModuleMetadata } from '@nestjs/common'
+import { APP_GUARD, NestFactory } from '@nestjs/core'
+import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler'
+import type { Gossip } from 'grapevine-rx'
+import type { Entities, Saved } from 'grapevine-rx/entities'
+import { createPubSub } from 'grapevine-rx/graphql'
+import { EntitiesModule, GossipService, InjectEntities } from 'grapevine-rx/nestjs'
+import { createThrottlerStorage } from 'grapevine-rx/rate-limit'
+import { PubSubEngine } from 'graphql-subscriptions'
+import { moduleOf, nodeBeside, quiet, startSeed, until } from './support.js'
+
+const listen = async (seed: Gossip, name: string, { imports = [], ...metadata }: ModuleMetadata) => {
+  const app = await NestFactory.create(moduleOf({ ...metadata, imports: [nodeBeside(seed, name), ...imports] }), quiet)
+  await app.listen(0, '127.0.0.1')
+  await until(() => app.get(GossipService).status.kind === 'ready')
+  return app
+}
+
+export const entities = async () => {
+  const saved: Record<string, Saved<number>> = {}
+
+  @Injectable()
+  class Database {
+    #isOpen = true
+
+    async save(id: string, entity: Saved<number>): Promise<void> {
+      if (!this.#isOpen) throw new Error('the database is closed')
+      saved[id] = entity
+    }
+
+    onApplicationShutdown(): void {
+      this.#isOpen = false
+    }
+  }
+
+  @Injectable()
+  class Visits {
+    constructor(@InjectEntities('counter') readonly counters: Entities<number, number, number>) {}
+  }
+
+  const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
+  const seed = await startSeed()
+  const start = (name: string) => {
+    const counters = EntitiesModule.forRootAsync('counter', {
+      imports: [moduleOf({ providers: [Database], exports: [Database] })],
+      inject: [Database],
+      useFactory: (database: Database) => ({
+        initial: 0,
+        reduce,
+        load: async (id) => saved[id],
+        save: (id, entity) => database.save(id, entity),
+      }),
+    })
+    const imports = [counters, EntitiesModule.forRoot('other', { initial: 0, reduce })]
+    return listen(seed, name, { imports, providers: [Visits] })
+  }
+  const a = await start('a')
+  const counts = [await a.get(Visits).counters.dispatch('visits', 1)]
+  const b = await start('b')
+  counts.push(await b.get(Visits).counters.dispatch('visits', 1))
+  await a.close()
+  counts.push(await b.get(Visits).counters.dispatch('visits', 1))
+  await b.close()
+  await seed.leave()
+  return { counts, saved }
+}
+
+/** The header `X-RateLimit-Remaining` of each allowed request, and the status of each other one. */
+export const throttler = async () => {
+  @Controller()
+  class Hello {
+    @Get()
+    hello(): string {
+      return 'hello'
+    }
+  }
+
+  const seed = await startSeed()
+  const start = (name: string) => {
+    const throttlers = ThrottlerModule.forRootAsync({
+      inject: [GossipService],
+      useFactory: (gossip: GossipService) => ({
+        throttlers: [{ limit: 10, ttl: 600_000 }],
+        // The owner answers in time also on a busy machine.
+        storage: createThrottlerStorage(gossip, 'api', { timeoutMs: 20_000 }),
+      }),
+    })
+    const providers = [{ provide: APP_GUARD, useClass: ThrottlerGuard }]
+    return listen(seed, name, { imports: [throttlers], controllers: [Hello], providers })
+  }
+  const apps = [await start('a'), await start('b')]
+  const answers: unknown[] = []
+  const ask = async (times: number): Promise<void> => {
+    for (let i = 0; i < times; i++) {
+      const { ok, status, headers } = await fetch(await apps[i % apps.length]!.getUrl())
+      answers.push(ok ? headers.get('x-ratelimit-remaining') : status)
+    }
+  }
+  await ask(4)
+  apps.push(await start('c'))
+  await Promise.all([apps.shift()!.close(), ask(14)])
+  for (const app of apps) await app.close()
+  await seed.leave()
+  return answers
+}
+
+export const pubSub = async () => {
+  const seed = await startSeed()
+  const publisher = createPubSub(seed)
+  const providers = [{ provide: PubSubEngine, inject: [GossipService], useFactory: createPubSub }]
+  const app = await listen(seed, 'app', { providers })
+  // Until a node has heard of the other's PubSub, its events cause a gap there.
+  await app
+    .get(GossipService)
+    .namespace('test')
+    .exchange$('seed')
+    .forEach(() => undefined)
+  const next = app.get(PubSubEngine).asyncIterableIterator('greeted').next()
+  await publisher.publish('greeted', 'hello')
+  const result = await next
+  await Promise.all([app.close(), seed.leave()])
+  return result
+}

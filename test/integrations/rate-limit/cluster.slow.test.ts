@@ -1,0 +1,146 @@
+import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { ConfigError, type Diagnostic, type Gossip, LifecycleError } from 'grapevine-rx'
+import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { sourceFlags } from '../../support/node-flags.js'
+
+type IsAllowed = (client: string) => Promise<boolean>
+
+/** Each makes a limit of 10. */
+const limiters: Record<string, (gossip: Gossip, windowMs: number) => IsAllowed> = {
+  'express-rate-limit': (gossip, windowMs) => {
+    const store = createRateLimitStore(gossip, 'api')
+    store.init({ windowMs })
+    return async (client) => (await store.increment(client)).totalHits <= 10
+  },
+  '@nestjs/throttler': (gossip, windowMs) => {
+    const storage = createThrottlerStorage(gossip, 'api')
+    return async (client) => !(await storage.increment(client, windowMs, 10, windowMs, 'default')).isBlocked
+  },
+}
+
+const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
+
+describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
+  const startThree = (windowMs = 3_600_000) => {
+    const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
+    const nodes = new Map<string, IsAllowed>()
+    const reports: Diagnostic[] = []
+    const allowed = new Map<string, number>()
+    const waitsMs: number[] = []
+    const start = (host: string): void => {
+      const gossip = cluster.start(host, { seeds: cluster.names })
+      gossip.diagnostics$.subscribe((report) => report.kind === 'rate-limit-local' && reports.push(report))
+      nodes.set(host, limiterOn(gossip, windowMs))
+    }
+    /** Each client sends one request to each host, and then some time passes. */
+    const ask = async (hosts: Iterable<string>, forMs: number, from = clients): Promise<void> => {
+      const startMs = cluster.scheduler.now()
+      for (const host of hosts) {
+        for (const client of from) {
+          void nodes.get(host)!(client).then((isAllowed) => {
+            allowed.set(client, (allowed.get(client) ?? 0) + Number(isAllowed))
+            waitsMs.push(cluster.scheduler.now() - startMs)
+          })
+        }
+      }
+      await cluster.advanceByAsync(forMs)
+    }
+    for (const host of 'abc') start(host)
+    cluster.advanceBy(5000)
+    return { cluster, start, ask, reports, allowed, waitsMs, counts: () => [...new Set(allowed.values())].sort() }
+  }
+
+  test('allows exactly 10 requests while all processes are replaced', async () => {
+    const { cluster, start, ask, reports, counts } = startThree()
+    for (const [old, next, other] of ['adb', 'bec', 'cfd']) {
+      start(next!)
+      await ask(old!, 20)
+      await ask(other!, 1000)
+      cluster.leave(old!)
+      await ask(next!, 1000)
+    }
+    await ask('def', 1000)
+    expect([cluster.names, counts(), reports]).toEqual([['d', 'e', 'f'], [10], []])
+  })
+
+  test('counts locally and reports it while a machine vanishes during a deploy, and is exact again afterwards', async () => {
+    const { cluster, start, ask, reports, allowed, waitsMs, counts } = startThree()
+    await ask('aaaaaaaa', 100)
+    start('d')
+    await ask('', 2000)
+    cluster.leave('b')
+    cluster.network.partition(['c'], ['a', 'b', 'd'])
+    for (let i = 0; i < 5; i++) await ask('a', 400)
+    // The node goes on from the counts that it has seen.
+    expect([counts(), waitsMs.length]).toEqual([[10], 13 * clients.length])
+    expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
+    expect(reports).toEqual([expect.objectContaining({ key: 'api', severity: 'warning' })])
+
+    cluster.crash('c')
+    await ask('', 30_000)
+    allowed.clear()
+    await ask(
+      'ad'.repeat(6),
+      1000,
+      clients.map((client) => `new ${client}`),
+    )
+    expect([counts(), reports.length]).toEqual([[10], 1])
+  })
+
+  test('refuses no client below the limit after the pause of an owner', async () => {
+    const { cluster, ask, counts } = startThree(1000)
+    const askSteadily = async (times: number): Promise<void> => {
+      for (let i = 0; i < times; i++) await ask('a', 200, clients.slice(0, 10))
+    }
+    await askSteadily(4)
+    cluster.pause('c')
+    await askSteadily(15)
+    cluster.resume('c')
+    await askSteadily(12)
+    expect(counts()).toEqual([31])
+  })
+})
+
+test('ever new keys fill a fixed number of counters, and take none from a client that has one', async () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  const store = createRateLimitStore(gossip, 'api')
+  const reports: string[] = []
+  gossip.diagnostics$.subscribe(({ kind, message }) => kind === 'rate-limit-local' && reports.push(message))
+  cluster.advanceBy(5000)
+  // Keys of one bucket, which stands for all.
+  const keys: string[] = []
+  for (let i = 0; keys.length < 34; i++) {
+    if (createHash('sha256').update(String(i)).digest().readUInt16BE() % 16_384 === 0) keys.push(String(i))
+  }
+  const hitsOf = async (keys: readonly string[]): Promise<number[]> => {
+    const infos = Promise.all(keys.map((key) => store.increment(key)))
+    await cluster.advanceByAsync(10)
+    return [...new Set((await infos).map(({ totalHits }) => totalHits))]
+  }
+  expect([await hitsOf(keys.slice(0, 32)), reports]).toEqual([[1], []])
+  expect([await hitsOf(keys.slice(32)), reports]).toEqual([[1], [expect.stringContaining('no room')]])
+  expect(await hitsOf(keys)).toEqual([2])
+  cluster.advanceBy(60_000)
+  expect([await hitsOf(keys.slice(32)), reports.length]).toEqual([[1], 1])
+})
+
+test('a missing name, a second store of one name and an invalid option are refused', () => {
+  const gossip = new SimulatedCluster().start('a')
+  createRateLimitStore(gossip, 'api')
+  expect(() => createRateLimitStore(gossip, 'api')).toThrow(LifecycleError)
+  expect(() => createThrottlerStorage(gossip, undefined as never)).toThrow('the name of a rate limit must be')
+  expect(() => createThrottlerStorage(gossip, 'api', { timeout: 1 } as never)).toThrow('did you mean "timeoutMs"?')
+  expect(() => createThrottlerStorage(gossip, 'api', { timeoutMs: 0 })).toThrow(ConfigError)
+})
+
+test('real Express servers with two limiters allow exactly 10 requests while one of them replaces another', async () => {
+  const program = join(__dirname, 'express-servers.ts')
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [...sourceFlags, program])
+  // The library logs what it finds wrong with a store.
+  expect([JSON.parse(stdout), stderr]).toEqual([{ allowed: 10, refused: 14, retryAfterMinutes: 10 }, ''])
+})

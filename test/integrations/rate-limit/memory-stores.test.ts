@@ -1,0 +1,83 @@
+// Each store gets the same random calls as the memory store of its library, at the same times.
+import { ThrottlerStorageService } from '@nestjs/throttler/dist/throttler.service.js'
+import { MemoryStore, type Options, type Store } from 'express-rate-limit'
+import fc from 'fast-check'
+import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+
+// Jest cannot load NestJS 12, of which the memory storage needs only this decorator.
+jest.mock('@nestjs/common', () => ({ Injectable: () => () => undefined }))
+
+/** A lone node, whose commands take no virtual time. `Date.now` shows its clock. */
+const startNode = () => {
+  const cluster = new SimulatedCluster()
+  const gossip = cluster.start('a')
+  jest.spyOn(Date, 'now').mockImplementation(() => cluster.time('a').clock().wallMs)
+  const settle = async <T>(result: T | Promise<T>): Promise<T> => {
+    await cluster.advanceByAsync(0)
+    return result
+  }
+  return { cluster, gossip, settle }
+}
+
+afterEach(() => jest.restoreAllMocks())
+
+const pausesMs = fc.constantFrom(0, 0, 1, 499, 500, 1000, 2000)
+let runs = 0
+
+test('the store of express-rate-limit answers as its MemoryStore does', async () => {
+  const { cluster, gossip, settle } = startNode()
+  const [store, memory]: [Store, Store] = [createRateLimitStore(gossip, 'api'), new MemoryStore()]
+  for (const one of [store, memory]) await one.init?.({ windowMs: 2000 } as Options)
+  cluster.advanceBy(5000)
+  const methods = fc.constantFrom('increment', 'increment', 'increment', 'decrement', 'get', 'resetKey')
+  const calls = fc.array(fc.tuple(pausesMs, methods, fc.constantFrom('a', 'b')), { minLength: 10, maxLength: 20 })
+  const property = fc.asyncProperty(calls, async (calls) => {
+    runs += 1
+    for (const [pauseMs, method, client] of calls) {
+      const key = `${runs} ${client}`
+      cluster.advanceBy(pauseMs)
+      // The middleware decrements only within a window.
+      if (method === 'decrement' && (await memory.get!(key)) === undefined) continue
+      const expected = await memory[method]!(key)
+      expect(await settle(store[method]!(key))).toEqual(expected)
+    }
+  })
+  await fc.assert(property, { numRuns: 25 })
+  await memory.shutdown?.()
+})
+
+describe('the storage of @nestjs/throttler', () => {
+  test('answers as its memory storage does', async () => {
+    const { cluster, gossip, settle } = startNode()
+    const [storage, memory] = [createThrottlerStorage(gossip, 'api'), new ThrottlerStorageService()]
+    cluster.advanceBy(5000)
+    const pauses = fc.array(pausesMs, { minLength: 15, maxLength: 20 })
+    const [limits, blocksMs] = [fc.constantFrom(0, 1, 3, Infinity), fc.constantFrom(0, 1000, 2000, 3500)]
+    const property = fc.asyncProperty(pauses, limits, blocksMs, async (pauses, limit, blockMs) => {
+      const call = [`client ${++runs}`, 2000, limit, blockMs, 'default'] as const
+      for (const pauseMs of pauses) {
+        cluster.advanceBy(pauseMs)
+        const expected = await memory.increment(...call)
+        // Without a block, the memory storage gives the negative time since 1970, which the guard ignores.
+        const timeToBlockExpire = expected.isBlocked ? expected.timeToBlockExpire : 0
+        expect(await settle(storage.increment(...call))).toEqual({ ...expected, timeToBlockExpire })
+      }
+    })
+    await fc.assert(property, { numRuns: 40 })
+    memory.onApplicationShutdown()
+  })
+
+  test('keeps a request in a high limit for at most a hundredth of the window longer', async () => {
+    const { cluster, gossip, settle } = startNode()
+    const storage = createThrottlerStorage(gossip, 'api')
+    cluster.advanceBy(5000)
+    const hits: number[] = []
+    for (let i = 0; i < 600; i++) {
+      hits.push((await settle(storage.increment('client', 300, 1000, 0, 'default'))).totalHits)
+      cluster.advanceBy(1)
+    }
+    expect(hits.slice(0, 300)).toEqual(Array.from({ length: 300 }, (_, i) => i + 1))
+    expect([Math.min(...hits.slice(300)), Math.max(...hits)]).toEqual([300, 302])
+  })
+})
