@@ -182,8 +182,8 @@ export default defineConfig(
   },
   {
     name: 'the subscription of the core',
-    // A `KeyedSubject` only passes its subscriber on.
-    files: ['src/core/node.ts', 'src/core/lib/keyed-subject.ts'],
+    // A `KeyedSubject` and an operator only pass their subscriber on.
+    files: ['src/core/node.ts', 'src/core/lib/{keyed-subject,operators}.ts'],
     rules: { 'no-restricted-syntax': ['error', ...impureSyntax] },
   },
 

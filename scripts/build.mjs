@@ -25,7 +25,7 @@ const browser = entryPointsIn('browser')
 const commands = Object.values(bin).map(nameOf)
 
 /** All other libraries are ordinary dependencies. These need `patchNssocket`. */
-const bundled = ['nssocket', 'eventemitter2', 'lazy']
+const bundled = ['nssocket', 'eventemitter2']
 
 /** Sources outside the folders of the entry points, and the libraries bundled with them. */
 const isShared = (id) =>

@@ -1,13 +1,15 @@
-// The package bundles nssocket and its two dependencies, with four expressions changed that fail or warn in a bundle. The build, Jest
-// and the child processes of the tests load the three files through this module, so the tests run the code of the package.
+// The package bundles nssocket and eventemitter2, with a few expressions changed. The build, Jest and the child processes of the tests
+// load the two files through this module, so the tests run the code of the package.
 const patches = {
   // webpack offers AMD. In that branch eventemitter2 exports something else, and nssocket throws as it loads.
   'eventemitter2/lib/eventemitter2.js': { "typeof define === 'function' && define.amd": 'false' },
-  // Node prints a warning when code outside node_modules calls the deprecated `Buffer()`.
-  'nssocket/lib/nssocket.js': { 'message = Buffer(': 'message = Buffer.from(' },
-  'lazy/lazy.js': {
-    'new Buffer(chunk)': 'Buffer.from(chunk)',
-    'new Buffer(finalBufferLength)': 'Buffer.allocUnsafe(finalBufferLength)', // the next lines fill all of it
+  'nssocket/lib/nssocket.js': {
+    // Node prints a warning when code outside node_modules calls the deprecated `Buffer()`.
+    'message = Buffer(': 'message = Buffer.from(',
+    // The transport passes one whole line at a time. The package `lazy` would search each for its end again, and copy it.
+    "Lazy = require('lazy'),": '',
+    'Lazy(sock)\n      .lines\n      .map(String)\n      .forEach(self._onData.bind(self));':
+      "sock.on('data', (line) => self._onData(line.toString('utf8', 0, line.length - 1)));",
   },
 }
 

@@ -13,13 +13,14 @@ const state = 'docs/reference/benchmarks.md'
 const socketIo = 'docs/guides/socket.io.md'
 
 const excerpts: readonly Excerpt[] = [
-  { title: 'one write arrives (median)', page: state, row: 'median latency of a single write' },
+  { title: 'one write arrives', page: state, row: 'latency of a single write' },
+  { title: 'one of 500 writes a second arrives', page: state, row: 'latency at 500 writes a second' },
+  { title: 'CPU for each of these writes', page: state, row: 'CPU for each of these writes' },
   { title: '10,000 writes arrive', page: state, row: '10,000 writes until visible everywhere' },
   { title: '100,000 writes arrive', page: state, row: '100,000 writes until visible everywhere' },
   { title: 'a new process copies 30,000 values', page: state, row: 'catching up with 30,000 entries' },
-  { title: 'CPU for a write, with five processes', page: state, row: 'CPU for a write at 500 a second, 5 nodes' },
   { title: 'heap for a value', page: state, row: 'heap for an entry' },
-  { title: 'Socket.IO: an event reaches the clients (median)', page: socketIo, row: 'latency, median' },
+  { title: 'Socket.IO: an event reaches the clients', page: socketIo, row: 'latency, median' },
   { title: 'Socket.IO: events per second', page: socketIo, row: 'messages per second', isMoreBetter: true },
   { title: 'Socket.IO: growth of a sender while a server hangs', page: socketIo, row: 'growth of a sender' },
 ]
@@ -39,12 +40,12 @@ export const besideRedis = (read: (page: string) => string): string =>
     }),
   )
 
-/** A cell of a table, without the ratio in brackets. */
+/** A cell of a table: a median and its range. */
 const figure = (page: string, row: string, column: RegExp): string => {
   const found = (page.match(/(?:^\|.*\n)+/gm) ?? []).flatMap((table) => {
     const [header = [], ...rows] = table.split('\n').map((line) => line.split('|').map((cell) => cell.trim()))
     return rows.find(([, title]) => title?.startsWith(row))?.[header.findIndex((cell) => column.test(cell))] ?? []
   })
   if (found.length === 0) throw new Error(`no table has the row "${row}" and the column ${column}`)
-  return found.at(-1)!.replace(/ \(.*/, '')
+  return found.at(-1)!
 }

@@ -32,6 +32,10 @@ export const median = (values: readonly number[]): number => {
 /** Three digits, and never an exponent. */
 export const digits = (value: number): string => (value >= 1000 ? value.toFixed(0) : value.toPrecision(3))
 
+/** The median of some runs, with their range in brackets. */
+export const medianAndRange = (values: readonly number[], unit = ''): string =>
+  `${`${digits(median(values))} ${unit}`.trim()} (${digits(Math.min(...values))} to ${digits(Math.max(...values))})`
+
 /** A time that is not finite stands for a timeout. */
 export const seconds = (ms: number): string => (Number.isFinite(ms) ? `${digits(ms / 1000)} s` : 'timeout')
 export const kilobytes = (bytes: number): string => `${digits(bytes / 1000)} KB`

@@ -17,7 +17,12 @@ type Start = (plan: Plan) => Promise<{ readonly adapter: AdapterFactory | typeof
 const gossipWith =
   (options: AdapterOptions): Start =>
   async ({ seed }) => {
-    const gossip = createGossip({ cluster: 'bench', seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`] })
+    const encryptionKeys = [Buffer.alloc(32, 'bench').toString('base64')]
+    const gossip = createGossip({
+      cluster: 'bench',
+      encryptionKeys,
+      seeds: seed === undefined ? [] : [`127.0.0.1:${seed}`],
+    })
     const adapter = createAdapter(gossip, options)
     await gossip.start()
     return { adapter, seed: gossip.address.port }

@@ -1,15 +1,4 @@
-import {
-  digits,
-  markdown,
-  median,
-  megabytes,
-  milliseconds,
-  paragraphs,
-  progress,
-  ratio,
-  type Run,
-  seconds,
-} from '../lib/report.js'
+import { markdown, median, medianAndRange, paragraphs, progress, ratio, type Run, seconds } from '../lib/report.js'
 import { startBroker } from './brokers.js'
 import { stopProcesses } from './processes.js'
 import type { Load } from './server.js'
@@ -36,14 +25,21 @@ export const run: Run = async ({ runs, quick }) => {
     fetched.push(sockets === undefined ? `fails after ${seconds(tookMs)}` : `${sockets} sockets in ${seconds(tookMs)}`)
   }
   stopProcesses()
-  server = await startBroker('redis-server')
-  // New processes: after a flood, the heap has room that would hide the growth.
-  const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
-  const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
-  stopProcesses()
-  const memory = ['growth of a sender while a server hangs for 30,000 messages of 1 KB', ...grown.map(megabytes)]
+  const growths: [number[], number[]] = [[], []]
+  for (let turn = 0; turn < (quick ? 1 : 3 * runs); turn++) {
+    server = await startBroker('redis-server')
+    // New processes: after a flood, the heap has room that would hide the growth.
+    const fresh = await Promise.all([startServers('ours', server), startServers('redis', server)])
+    const grown = await Promise.all(fresh.map((servers) => servers.growthWhileOneHangs(twelveSeconds)))
+    grown.forEach((bytes, i) => growths[i]!.push(bytes / 1e6))
+    stopProcesses()
+  }
+  const memory = [
+    'growth of a sender while a server hangs for 30,000 messages of 1 KB',
+    ...growths.map((megabytes) => medianAndRange(megabytes, 'MB')),
+  ]
   return paragraphs(
-    `One of three servers on loopback emits messages of ${flood.bytes} bytes to a room with one client on each server.`,
+    `One of three servers on loopback emits messages of ${flood.bytes} bytes to a room with one client on each server. Our adapter encrypts. The figures are medians of ${turns} turns, with their range.`,
     ...tables,
     markdown(['failures', 'ours', 'Redis'], [fetched, memory]),
   )
@@ -55,25 +51,24 @@ const sample = async (servers: Servers, withClients: boolean) => {
   return { latenciesMs, perSecond: (1000 * flood.messages) / tookMs, cpuUs: (1000 * cpuMs) / flood.messages }
 }
 
-type Samples = Awaited<ReturnType<typeof sample>>[]
+type Sample = Awaited<ReturnType<typeof sample>>
 
-const latency = (share: number) => (samples: Samples) => {
-  const sorted = samples.flatMap(({ latenciesMs }) => latenciesMs).sort((a, b) => a - b)
-  return sorted[Math.floor(sorted.length * share)]!
-}
-
-const typical = (figure: 'perSecond' | 'cpuUs') => (samples: Samples) => median(samples.map((one) => one[figure]))
+const latency =
+  (share: number) =>
+  ({ latenciesMs }: Sample) =>
+    latenciesMs.toSorted((a, b) => a - b)[Math.floor(latenciesMs.length * share)]!
 
 /** The systems take short turns, so that other work on the machine disturbs all of them alike. */
 const speedTable = async (all: readonly Servers[], withClients: boolean, turns: number): Promise<string> => {
   for (const servers of all) for (const load of [flood, warmUp]) await servers.emit(load, withClients)
-  const samples = all.map((): Samples => [])
+  const samples = all.map((): Sample[] => [])
   for (let turn = 0; turn < turns; turn++) {
     for (const [i, servers] of all.entries()) samples[i]!.push(await sample(servers, withClients))
   }
-  const row = (title: string, figure: (samples: Samples) => number, show: (value: number) => string): string[] => {
-    const [ours, theirs, bare] = samples.map(figure) as [number, number, number]
-    return [title, show(ours), show(theirs), ratio(ours / theirs), ratio(bare / theirs)]
+  const row = (title: string, figure: (sample: Sample) => number, unit?: string): string[] => {
+    const [ours = [], theirs = [], bare = []] = samples.map((turns) => turns.map(figure))
+    const ratios = [ours, bare].map((values) => ratio(median(values) / median(theirs)))
+    return [title, medianAndRange(ours, unit), medianAndRange(theirs, unit), ...ratios]
   }
   return markdown(
     [
@@ -84,10 +79,10 @@ const speedTable = async (all: readonly Servers[], withClients: boolean, turns: 
       'bare socket / Redis',
     ],
     [
-      row('latency, median', latency(0.5), milliseconds),
-      row('latency, p99', latency(0.99), milliseconds),
-      row('messages per second', typical('perSecond'), digits),
-      row('CPU per message, Redis included', typical('cpuUs'), (value) => `${digits(value)} µs`),
+      row('latency, median', latency(0.5), 'ms'),
+      row('latency, p99', latency(0.99), 'ms'),
+      row('messages per second', ({ perSecond }) => perSecond),
+      row('CPU per message, Redis included', ({ cpuUs }) => cpuUs, 'µs'),
     ],
   )
 }

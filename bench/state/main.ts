@@ -1,40 +1,46 @@
 import { type ChildProcess, fork, type ForkOptions } from 'node:child_process'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { digits, markdown, median, paragraphs, progress, ratio, type Run, sum } from '../lib/report.js'
+import {
+  digits,
+  markdown,
+  median,
+  medianAndRange,
+  paragraphs,
+  progress,
+  ratio,
+  type Run,
+  seconds,
+  sum,
+} from '../lib/report.js'
 import type { Variant } from '../lib/systems.js'
 import { startBroker } from '../messages/brokers.js'
 import { callerOf, stopProcesses, track } from '../messages/processes.js'
+import { catchUpMs } from './long-link.js'
 import type { Commands } from './node.js'
 import { type System, systems } from './systems.js'
 
 const call = callerOf<Commands>()
 const writesPerSecond = 500
 
-/** One row of the table. It is compared with Redis, unless it names another baseline. */
+/** One row of the table. */
 interface Figure {
   readonly title: string
   readonly value: number
   readonly unit: string
-  readonly baseline?: System
 }
 
 /** Replicated state beside a Redis mirror and bare sockets. */
 export const run: Run = async ({ runs, quick }) => {
   const scale = quick ? 0.1 : 1
-  const measurements = [
-    { nodes: 3, measure: burst(10_000 * scale) },
-    { nodes: 3, measure: burst(100_000 * scale) },
-    { nodes: 3, measure: catchUp(10_000 * scale) },
-    { nodes: 3, measure: steadyAndSingle(scale) },
-    { nodes: 5, measure: steady(scale) },
-  ]
+  const turns = quick ? 1 : 5 * runs
+  const measurements = [steady(scale), burst(10_000 * scale), burst(100_000 * scale), catchUp(10_000 * scale)]
   const samples: (Figure & { readonly system: System })[] = []
   const names = Object.keys(systems) as System[]
-  for (let turn = 0; turn < runs; turn++) {
-    for (const { nodes, measure } of measurements) {
+  for (let turn = 0; turn < turns; turn++) {
+    for (const measure of measurements) {
       for (const system of names) {
-        const figures = await measure(await startCluster(system, nodes))
+        const figures = await measure(await startCluster(system))
         stopProcesses()
         progress(
           `${system}: ${figures.map(({ title, value, unit }) => `${title}: ${digits(value)} ${unit}`).join('; ')}`,
@@ -44,29 +50,31 @@ export const run: Run = async ({ runs, quick }) => {
     }
   }
   const rows = [...new Map(samples.map((figure) => [figure.title, figure])).values()]
-  const cells = ({ title, unit, baseline = 'Redis' }: Figure): string[] => {
-    const typical = (system: System) =>
-      median(samples.filter((one) => one.title === title && one.system === system).map(({ value }) => value))
-    return names.map((system) => {
-      const value = typical(system)
-      if (Number.isNaN(value)) return ''
-      return `${digits(value)} ${unit}${system === baseline ? '' : ` (${ratio(value / typical(baseline))})`}`
-    })
+  const cells = ({ title, unit }: Figure): string[] => {
+    const valuesOf = (system: System) =>
+      samples.filter((one) => one.title === title && one.system === system).map(({ value }) => value)
+    const ratioOf = (system: System) => ratio(median(valuesOf(system)) / median(valuesOf('Redis')))
+    return [
+      ...names.map((system) => medianAndRange(valuesOf(system), unit)),
+      ratioOf('grapevine-rx'),
+      ratioOf('bare sockets'),
+    ]
   }
+  const entries = 30_000 * scale
   return paragraphs(
-    'Each node runs in its own process on loopback, and a value has about 100 bytes. There are three nodes, unless a row says ' +
-      'otherwise. CPU is that of all processes, the Redis server included. Each row is compared with the cell that has no brackets. ' +
-      (runs === 1 ? 'Each figure is one sample.' : `The figures are medians of ${runs} samples.`),
+    'Three nodes run in processes of their own on loopback, and a value has about 100 bytes. CPU is that of all processes, the Redis ' +
+      `server included. Each cell has the median of ${turns} runs in turn, and their range.`,
     markdown(
-      ['', ...names],
+      ['', ...names, 'grapevine-rx / Redis', 'bare sockets / Redis'],
       rows.map((row) => [row.title, ...cells(row)]),
     ),
+    `Over round trips of 80 ms, catching up with ${count(entries)} entries takes ${seconds(catchUpMs({ entries, roundTripMs: 80 }))} in virtual time.`,
   )
 }
 
 /** The time and the CPU of one burst among three nodes of a checkout. */
 export const measureBurst = async (variant: Variant, keys: number): Promise<Figure[]> => {
-  const figures = await burst(keys)(await startCluster('grapevine-rx', 3, variant))
+  const figures = await burst(keys)(await startCluster('grapevine-rx', variant))
   stopProcesses()
   return figures
 }
@@ -74,25 +82,22 @@ export const measureBurst = async (variant: Variant, keys: number): Promise<Figu
 type Cluster = Awaited<ReturnType<typeof startCluster>>
 type Measure = (cluster: Cluster) => Promise<Figure[]>
 
-const startCluster = async (system: System, size: number, variant: Variant = {}) => {
+const startCluster = async (system: System, variant: Variant = {}) => {
   const redis = system === 'Redis' ? await startBroker('redis-server') : undefined
   const ports: number[] = []
   const startProcess = () => track(fork(fileURLToPath(new URL('node.js', import.meta.url)), forkOptions))
   const create = (node: ChildProcess) => call(node, 'create', system, { variant, ports, redisPort: redis?.port ?? 0 })
-  const nodes = Array.from({ length: size }, startProcess)
+  const nodes = Array.from({ length: 3 }, startProcess)
   for (const node of nodes) {
     await create(node)
     ports.push(await call(node, 'join'))
   }
   await setTimeout(1000)
-  const total = async (command: 'cpuMs' | 'sentBytes') =>
-    sum(await Promise.all(nodes.map((node) => call(node, command))))
   return {
     nodes,
     writer: nodes[0]!,
     readers: nodes.slice(1),
-    cpuMs: async () => (await total('cpuMs')) + (redis?.cpuMs() ?? 0),
-    sentBytes: () => total('sentBytes'),
+    cpuMs: async () => sum(await Promise.all(nodes.map((node) => call(node, 'cpuMs')))) + (redis?.cpuMs() ?? 0),
     /** Starts a further node, which does not join yet. */
     async prepareNode() {
       const node = startProcess()
@@ -102,8 +107,7 @@ const startCluster = async (system: System, size: number, variant: Variant = {})
   }
 }
 
-/** The advanced serialization keeps `NaN`. */
-const forkOptions = { execArgv: [...process.execArgv, '--expose-gc'], serialization: 'advanced' } satisfies ForkOptions
+const forkOptions = { execArgv: [...process.execArgv, '--expose-gc'] } satisfies ForkOptions
 const count = (value: number): string => value.toLocaleString('en')
 
 /** One node sets new keys in one loop. */
@@ -135,41 +139,30 @@ const catchUp =
     const heapBytes = (await call(newcomer, 'heapBytes')) - heapBefore
     return [
       { title: `catching up with ${count(entries)} entries`, value: ms, unit: 'ms' },
-      { title: 'heap for an entry', value: heapBytes / entries, unit: 'B', baseline: 'bare sockets' },
+      { title: 'heap for an entry', value: heapBytes / entries, unit: 'B' },
     ]
   }
 
-/** One node writes at a constant rate over 5,000 keys: 4 s to warm up, and then 6 s. */
+/** One node writes at a constant rate over 5,000 keys: 4 s to warm up, and then 6 s. Single writes follow. */
 const steady =
   (scale: number): Measure =>
-  async ({ nodes, writer, cpuMs, sentBytes }) => {
+  async ({ writer, readers, cpuMs }) => {
+    const takeLatencyMs = async () =>
+      median((await Promise.all(readers.map((reader) => call(reader, 'takeLatenciesMs')))).flat())
     const write = (writes: number) =>
       call(writer, 'writeSteadily', writes, writesPerSecond, 5000).then(() => setTimeout(300))
     const writes = Math.round(6 * scale * writesPerSecond)
+    await takeLatencyMs()
     await write(Math.round(4 * scale * writesPerSecond))
-    const before = { cpuMs: await cpuMs(), bytes: await sentBytes() }
+    await takeLatencyMs()
+    const cpuBeforeMs = await cpuMs()
     await write(writes)
-    const used = { cpuMs: (await cpuMs()) - before.cpuMs, bytes: (await sentBytes()) - before.bytes }
-    const load = `at ${writesPerSecond} a second, ${nodes.length} nodes`
-    return [
-      { title: `CPU for a write ${load}`, value: (1000 * used.cpuMs) / writes, unit: 'µs' },
-      { title: `bytes for a write ${load}`, value: used.bytes / writes, unit: 'B', baseline: 'bare sockets' },
-    ]
-  }
-
-/** The same, followed by single writes. */
-const steadyAndSingle =
-  (scale: number): Measure =>
-  async (cluster) => {
-    const { writer, readers } = cluster
-    const takeLatenciesMs = async () =>
-      (await Promise.all(readers.map((reader) => call(reader, 'takeLatenciesMs')))).flat()
-    await takeLatenciesMs()
-    const figures = await steady(scale)(cluster)
-    await takeLatenciesMs()
+    const usedMs = (await cpuMs()) - cpuBeforeMs
+    const steadyMs = await takeLatencyMs()
     await call(writer, 'writeSteadily', Math.round(25 * scale), 7, 1)
     return [
-      { title: 'median latency of a single write', value: median(await takeLatenciesMs()), unit: 'ms' },
-      ...figures,
+      { title: `latency at ${writesPerSecond} writes a second`, value: steadyMs, unit: 'ms' },
+      { title: 'CPU for each of these writes', value: (1000 * usedMs) / writes, unit: 'µs' },
+      { title: 'latency of a single write', value: await takeLatencyMs(), unit: 'ms' },
     ]
   }

@@ -2,18 +2,11 @@
 import { setTimeout } from 'node:timers/promises'
 import { cpuMs } from '../lib/usage.js'
 import { serve } from '../messages/processes.js'
-import { type Place, type Replicator, type System, systems, type Value } from './systems.js'
+import { type Place, type Replicator, type System, systems } from './systems.js'
+import { valueOf } from './values.js'
 
 /** All processes of a machine share this clock. */
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6
-
-const valueOf = (i: number): Value => ({
-  user: `user-${1e7 + i}`,
-  room: `room-${100 + (i % 900)}`,
-  status: 'online',
-  device: 'mobile',
-  at: Math.round(nowMs() * 1000),
-})
 
 let replicator: Replicator
 let id = 0
@@ -21,7 +14,7 @@ let keysOfOthers = 0
 let latenciesMs: number[] | undefined
 let goal: { readonly keys: number; readonly reached: (atMs: number) => void } | undefined
 
-const set = (key: number, i: number): void => replicator.set(`socket-${id}-${1e6 + key}`, valueOf(i))
+const set = (key: number, i: number): void => replicator.set(`socket-${id}-${1e6 + key}`, valueOf(i, nowMs()))
 
 const commands = {
   create(system: System, place: Place): void {
@@ -61,7 +54,6 @@ const commands = {
   /** Returns the latencies since the last call. */
   takeLatenciesMs: () => (latenciesMs ??= []).splice(0),
   cpuMs,
-  sentBytes: () => replicator.sentBytes(),
   heapBytes(): number {
     globalThis.gc!()
     globalThis.gc!()

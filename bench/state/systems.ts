@@ -1,14 +1,12 @@
+import { createCipheriv, createDecipheriv, randomFillSync } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { createInterface } from 'node:readline'
-import { sum } from '../lib/report.js'
 import { loadLibrary, type Variant } from '../lib/systems.js'
 import { loadClient } from '../messages/brokers.js'
+import { key, type Value } from './values.js'
 
 const host = '127.0.0.1'
-
-/** About 100 bytes as JSON. `at` is the time of the write in microseconds. */
-export type Value = Readonly<Record<'user' | 'room' | 'status' | 'device', string> & { at: number }>
 
 /** Where a node finds the others. */
 export interface Place {
@@ -27,26 +25,22 @@ export interface Replicator {
   /** Resolves to the port at which the node listens. */
   readonly join: () => Promise<number>
   readonly set: (key: string, value: Value) => void
-  /** `NaN` if the system does not count them. */
-  readonly sentBytes: () => number
 }
 
-const grapevine =
-  (encryptionKeys?: readonly string[]) =>
-  ({ ports, variant }: Place, seen: Seen): Replicator => {
-    const seeds = ports.slice(0, 1).map((port) => `${host}:${port}`)
-    const gossip = loadLibrary(variant)({ cluster: 'state', name: `n${ports.length}`, seeds, encryptionKeys })
-    gossip.updates$.subscribe(({ value, previous }) => seen(value as Value, previous === undefined))
-    return {
-      async join() {
-        await gossip.start()
-        await gossip.joined()
-        return gossip.address.port
-      },
-      set: (key, value) => gossip.set(key, value),
-      sentBytes: () => gossip.traffic.sent.bytes,
-    }
+const grapevine = ({ ports, variant }: Place, seen: Seen): Replicator => {
+  const seeds = ports.slice(0, 1).map((port) => `${host}:${port}`)
+  const encryptionKeys = [key.toString('base64')]
+  const gossip = loadLibrary(variant)({ cluster: 'state', name: `n${ports.length}`, seeds, encryptionKeys })
+  gossip.updates$.subscribe(({ value, previous }) => seen(value as Value, previous === undefined))
+  return {
+    async join() {
+      await gossip.start()
+      await gossip.joined()
+      return gossip.address.port
+    },
+    set: (key, value) => gossip.set(key, value),
   }
+}
 
 /** One plain Map for each node. */
 const mirror = (self: number, seen: Seen) => {
@@ -96,11 +90,23 @@ const redis = ({ ports: { length: id }, redisPort: port }: Place, seen: Seen): R
       commands.hset(`node:${id}`, key, text)
       commands.publish('changes', `[${id},${JSON.stringify(key)},${text}]`)
     },
-    sentBytes: () => NaN,
   }
 }
 
-/** The floor: one line of JSON for each turn of the event loop, without checks and without repair. */
+/** Encrypts a line with AES-256-GCM, as the library does. A counter would be no safe nonce, because all nodes use the key as it is. */
+const seal = (text: string): string => {
+  const nonce = randomFillSync(Buffer.allocUnsafe(12))
+  const cipher = createCipheriv('aes-256-gcm', key, nonce)
+  return Buffer.concat([nonce, cipher.update(text), cipher.final(), cipher.getAuthTag()]).toString('base64')
+}
+
+const unseal = (line: string): string => {
+  const record = Buffer.from(line, 'base64')
+  const decipher = createDecipheriv('aes-256-gcm', key, record.subarray(0, 12)).setAuthTag(record.subarray(-16))
+  return Buffer.concat([decipher.update(record.subarray(12, -16)), decipher.final()]).toString()
+}
+
+/** The floor: one encrypted line of JSON for each turn of the event loop, without checks and without repair. */
 const bare = ({ ports }: Place, seen: Seen): Replicator => {
   const id = ports.length
   const { mapOf, apply } = mirror(id, seen)
@@ -108,7 +114,7 @@ const bare = ({ ports }: Place, seen: Seen): Replicator => {
   const batch: [string, Value][] = []
   const send = (to: readonly Socket[], entries: typeof batch): void => {
     for (let i = 0; i < entries.length; i += 500) {
-      const line = Buffer.from(`${JSON.stringify([id, entries.slice(i, i + 500)])}\n`)
+      const line = `${seal(JSON.stringify([id, entries.slice(i, i + 500)]))}\n`
       for (const socket of to) socket.write(line)
     }
   }
@@ -121,7 +127,7 @@ const bare = ({ ports }: Place, seen: Seen): Replicator => {
       const lines = createInterface({ input: socket }).on('error', () => undefined)
       lines.on('line', (line) => {
         if (line === '') return resolve()
-        const [peer, entries] = JSON.parse(line) as [number, typeof batch]
+        const [peer, entries] = JSON.parse(unseal(line)) as [number, typeof batch]
         for (const [key, value] of entries) apply(peer, key, value)
       })
     })
@@ -136,15 +142,9 @@ const bare = ({ ports }: Place, seen: Seen): Replicator => {
       apply(id, key, value)
       if (batch.push([key, value]) === 1) setImmediate(() => send(sockets, batch.splice(0)))
     },
-    sentBytes: () => sum(sockets.map(({ bytesWritten }) => bytesWritten)),
   }
 }
 
-export const systems = {
-  Redis: redis,
-  'bare sockets': bare,
-  'grapevine-rx': grapevine(),
-  'with keys': grapevine([Buffer.alloc(32, 'a key for benchmarks').toString('base64')]),
-}
+export const systems = { 'grapevine-rx': grapevine, Redis: redis, 'bare sockets': bare }
 
 export type System = keyof typeof systems

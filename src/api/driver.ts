@@ -52,8 +52,10 @@ export class Driver {
   /** Emits when a peer does not answer in time. */
   readonly unanswered$ = this.#unanswered.asObservable()
   readonly #sources = new Subscription()
-  #wakeMs = Infinity
-  #wakeTimer: Subscription | undefined
+  /** The timer for the next deadline in the future. */
+  #timer: { readonly wakeMs: number; readonly action: Subscription } | undefined
+  /** Set while a deadline has passed, and the node waits for the end of the turn. */
+  #immediate: Subscription | undefined
   #isClosed = false
 
   constructor(
@@ -74,7 +76,7 @@ export class Driver {
     const received$ = admitted(transport.received$, config.admit)
     const inputs$ = merge(received$.pipe(map(receivedInput)), transport.problems$.pipe(map(problemInput)))
     this.follow(inputs$, (input) => this.feed(input))
-    this.#setWakeTimer(node.nextWakeMs)
+    this.#wakeAt(node.nextWakeMs, this.environment.clock())
   }
 
   /** Subscribes to a source until the node stops. An error of the source, or of `next`, stops the node. */
@@ -104,19 +106,19 @@ export class Driver {
     this.#isClosed = true
     // A task of its own, because the teardown of a custom transport may throw.
     this.queue.run(() => {
-      this.#wakeTimer?.unsubscribe()
+      this.#timer?.action.unsubscribe()
+      this.#immediate?.unsubscribe()
       this.#sources.unsubscribe()
     })
   }
 
-  #step(input: Input): void {
+  #step(input: Input, now = this.environment.clock()): void {
     const { node, environment } = this
     if (node === undefined || this.#isClosed) return
-    const effects = node.step(input, environment.clock())
+    const effects = node.step(input, now)
     environment.watch(node, input, effects)
-    const { nextWakeMs } = node
-    if (nextWakeMs !== this.#wakeMs) this.#setWakeTimer(nextWakeMs)
     for (const effect of effects) this.#perform(effect)
+    this.#wakeAt(node.nextWakeMs, now)
     this.listener.stepped(effects)
   }
 
@@ -131,21 +133,29 @@ export class Driver {
     }
   }
 
-  /** This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for each. */
-  #setWakeTimer(wakeMs: number): void {
+  /**
+   * This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for
+   * each. A deadline that has passed leaves the timer running, because the node usually returns to that timer's deadline afterwards.
+   */
+  #wakeAt(wakeMs: number, { monotonicMs }: Instant): void {
     const { clock, scheduler } = this.environment
-    this.#wakeTimer?.unsubscribe()
-    this.#wakeMs = wakeMs
-    if (wakeMs === Infinity) return
-    const delayMs = Math.max(0, Math.min(maxDelayMs, Math.ceil(wakeMs - clock().monotonicMs)))
-    this.#wakeTimer = scheduler.schedule(() => this.queue.run(() => this.#wake()), delayMs)
+    if (wakeMs <= monotonicMs) {
+      this.#immediate ??= scheduler.schedule(() => this.#wake(() => (this.#immediate = undefined)))
+    } else if (wakeMs !== this.#timer?.wakeMs) {
+      this.#timer?.action.unsubscribe()
+      const delayMs = Math.max(0, Math.min(maxDelayMs, Math.ceil(wakeMs - clock().monotonicMs)))
+      this.#timer = { wakeMs, action: scheduler.schedule(() => this.#wake(() => (this.#timer = undefined)), delayMs) }
+    }
   }
 
-  #wake(): void {
-    if (this.#isClosed) return
-    const isEarly = this.environment.clock().monotonicMs < this.#wakeMs
-    this.#setWakeTimer(isEarly ? this.#wakeMs : Infinity)
-    if (!isEarly) this.#step({ kind: 'wake' })
+  #wake(forgetTimer: () => void): void {
+    forgetTimer()
+    this.queue.run(() => {
+      if (this.node === undefined || this.#isClosed) return
+      const [{ nextWakeMs }, now] = [this.node, this.environment.clock()]
+      if (now.monotonicMs < nextWakeMs) this.#wakeAt(nextWakeMs, now)
+      else this.#step({ kind: 'wake' }, now)
+    })
   }
 }
 

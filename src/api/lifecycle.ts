@@ -249,7 +249,7 @@ export abstract class Lifecycle<V extends object> {
   }
 
   #stepped(effects: readonly Effect[]): void {
-    for (const effect of effects) if (effect.kind === 'own-update') this.own.changed(effect.key)
+    for (const effect of effects) if (effect.kind === 'own-update' && !effect.isSet) this.own.changed(effect.key)
     this.streams.emit(effects)
     const yielded = effects.find((effect) => effect.kind === 'yielded')
     if (yielded !== undefined) void this.#stopBecause(new NameConflictError(yielded.message, yielded.rival))

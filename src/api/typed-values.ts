@@ -4,6 +4,7 @@ import { copyJson, deepFreeze, type Json } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import { UnknownKeyError, ValueError } from '../lib/errors.js'
 import { reasonOf, show } from '../lib/show.js'
+import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/deltas.js'
 import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
@@ -54,7 +55,7 @@ export class TypedValues<V extends object> {
         `the key ${show(key)} is not in the schema (it has ${known}); add it there or fix the name`,
       )
     }
-    if (Buffer.byteLength(key) > maxKeyBytes) {
+    if (!fitsBytes(key, maxKeyBytes)) {
       throw new ValueError(
         `a key of ${Buffer.byteLength(key)} bytes: at most maxKeyBytes = ${maxKeyBytes} are allowed`,
         { limit: { name: 'maxKeyBytes', max: maxKeyBytes } },

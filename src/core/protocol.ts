@@ -40,7 +40,7 @@ import { answers } from './replication/answers.js'
 import { pullAnswers } from './replication/flow-control.js'
 import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
 import { hearsayChecks } from './replication/hearsay.js'
-import { incomingDeltas, type Merged } from './replication/incoming-deltas.js'
+import { hasOnlyWrites, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
 import { pushes } from './replication/pushes.js'
 import { requestedExchanges } from './replication/requested-exchanges.js'
@@ -73,6 +73,8 @@ interface Streams extends Sources {
   readonly heartbeats$: Observable<unknown>
   /** Each message of this cluster, after it has been merged. */
   readonly merged$: Observable<Merged>
+  /** The same without the messages that only bring writes. Few parts need those, so a write takes a short path. */
+  readonly control$: Observable<Merged>
   /** The outcomes of all exchanges that this node has started. */
   readonly outcomes$: Observable<Outcome>
   readonly ask: Exchange
@@ -94,13 +96,14 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     share(),
   )
   const unrequested$ = admitted$.pipe(
-    ofKind('message'),
-    filter(({ message }) => message.type !== 'reply'),
+    filterMap((admitted) => (admitted.kind === 'message' && admitted.message.type !== 'reply' ? admitted : undefined)),
   )
   const arrivals$ = merge(unrequested$, outcomes$.pipe(ofKind('replied'))).pipe(
     map((arrival) => withoutStaleLeases(state, arrival)),
   )
-  const merged$ = incomingDeltas(arrivals$, state).pipe(
+  const merged$ = incomingDeltas(arrivals$, state).pipe(share())
+  const control$ = merged$.pipe(
+    filter((merged) => !hasOnlyWrites(merged)),
     tap((merged) => checkOwnName(state, merged)),
     tap((merged) => recordJoinProgress(state, merged)),
     share(),
@@ -112,6 +115,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     newSeeds$,
     heartbeats$,
     merged$,
+    control$,
     outcomes$,
     ask: askThrough(asked, outcomes$),
   }
@@ -119,7 +123,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
   const detecting = detection(streams, replicating.pushes$, state, scheduler)
   const joiningCluster = membership(streams, detecting.failures$, state, scheduler)
 
-  const initiators$ = merged$.pipe(
+  const initiators$ = control$.pipe(
     filterMap(({ message }) => (message.type === 'digest' ? message.sender.name : undefined)),
   )
   // The parts that wait for a copy, such as `joining`, look at it after each message. The round brings one.
@@ -132,7 +136,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     map((): Effect => ({ kind: 'unanswered' })),
   )
 
-  // Replication subscribes first, so all other parts see a reply after it has been merged.
+  // Replication subscribes first, so all other parts see a reply after it has been merged and checked.
   const outputs$ = merge(replicating.outputs$, detecting.outputs$, joiningCluster.outputs$).pipe(share())
   return merge(
     outputs$.pipe(filter((output) => output.kind !== 'rumor')),
@@ -144,33 +148,37 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
 }
 
 /** Answers each message, pulls what is missing, and pushes this node's own writes. */
-const replication = ({ inputs, steps$, merged$, ask }: Streams, state: NodeState, scheduler: SchedulerLike) => {
+const replication = (
+  { inputs, steps$, merged$, control$, ask }: Streams,
+  state: NodeState,
+  scheduler: SchedulerLike,
+) => {
   const leaves$ = inputs('command').pipe(
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
   )
   const pushes$ = pushes(steps$, state, scheduler).pipe(share())
   const outputs$ = merge(
-    answers(merged$, state),
-    pullAnswers(merged$, state, scheduler),
+    answers(control$, state),
+    pullAnswers(control$, state, scheduler),
     pulls(merged$, state, scheduler),
     pushes$,
     rumorsOfNews(merged$, state),
-    goodbyes(leaves$, merged$, state),
-    requestedExchanges(inputs('exchange'), merged$, ask, state, scheduler),
+    goodbyes(leaves$, control$, state),
+    requestedExchanges(inputs('exchange'), control$, ask, state, scheduler),
   )
-  const requests$ = merge(hearsayChecks(merged$, state), missedGoodbyeChecks(merged$, state, scheduler))
+  const requests$ = merge(hearsayChecks(control$, state), missedGoodbyeChecks(control$, state, scheduler))
   return { outputs$, requests$, pushes$: pushes$.pipe(ofKind('send')) }
 }
 
 /** A doubt leads to evaluations, a high phi to indirect probes, their failure to a suspicion, and its expiry to a failure. */
 const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeState, scheduler: SchedulerLike) => {
-  const { inputs, delays$, heartbeats$, merged$, outcomes$, ask } = streams
-  const heard$ = heardSuspicions(merged$, state).pipe(share())
-  const probeMessages$ = probeMessages(merged$, state).pipe(share())
+  const { inputs, delays$, heartbeats$, merged$, control$, outcomes$, ask } = streams
+  const heard$ = heardSuspicions(control$, state).pipe(share())
+  const probeMessages$ = probeMessages(control$, state).pipe(share())
   const reported$ = suspectedByOthers(heard$, state).pipe(share())
 
-  const doubts$ = merge(doubts(outcomes$, merged$, state), reported$)
+  const doubts$ = merge(doubts(outcomes$, control$, state), reported$)
   const evaluations$ = phiEvaluations(doubts$, state, scheduler).pipe(share())
   const indirect$ = indirectProbes(evaluations$, probeMessages$, ask, state, scheduler).pipe(share())
   const unreached$ = indirect$.pipe(ofKind('unreached'))
@@ -198,24 +206,24 @@ const detection = (streams: Streams, pushes$: Observable<Outgoing>, state: NodeS
     reports(merge(addressFaults(merged$, heard$, heartbeats$, state), stuckConnections(outcomes$, state)), state),
     inputs('sample').pipe(map((): Effect => ({ kind: 'phi', phis: phisOfLivePeers(state) }))),
   )
-  return { outputs$, failures$, requests$: viewRefreshes(delays$, merged$, state, scheduler) }
+  return { outputs$, failures$, requests$: viewRefreshes(delays$, control$, state, scheduler) }
 }
 
 /** Finds a member through the seeds, and makes sure that no other process has this node's name. */
 const membership = (streams: Streams, failures$: Observable<unknown>, state: NodeState, scheduler: SchedulerLike) => {
-  const { inputs, steps$, admitted$, newSeeds$, heartbeats$, merged$, outcomes$, ask } = streams
+  const { inputs, steps$, admitted$, newSeeds$, heartbeats$, merged$, control$, outcomes$, ask } = streams
   const addresses$ = inputs('moved').pipe(map(({ address }) => address))
   const firstRound$ = timer(state.settings.roundJitterMs, scheduler)
   const misses$ = outcomes$.pipe(ofKind('late', 'unreachable'))
   const outputs$ = merge(
     seedSearch(merge(firstRound$, misses$, heartbeats$, failures$), newSeeds$, ask, state, scheduler),
     reports(seedResults(outcomes$, state), state),
-    joining(merged$, steps$, state, scheduler),
+    joining(control$, steps$, state, scheduler),
     membersOfSoleSeed(steps$, state, scheduler),
     selfChecks(outcomes$, ask, state),
-    establishment(merged$, state),
+    establishment(control$, state),
     nameRefusals(outcomes$, state),
-    laterProcesses(merged$, ask, state, scheduler),
+    laterProcesses(control$, ask, state, scheduler),
   )
   const requests$ = merge(
     joinRequests(merged$, state),

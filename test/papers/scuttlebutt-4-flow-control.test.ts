@@ -2,33 +2,40 @@ import { Congestion } from '../../src/core/state/peers/congestion.js'
 import { Window } from '../../src/core/replication/window.js'
 
 describe('flow control (Scuttlebutt, section 4): the window of a sender', () => {
-  const makeWindow = (): Window => new Window(250, 65_536)
+  const makeWindow = (): Window => new Window(250)
 
-  it('doubles with each full answer that is quick, up to the size of a message', () => {
+  it('grows eightfold with each full answer that is quick, up to 2 MiB', () => {
     const window = makeWindow()
-    const next = (): number => (window.measured(window.bytes, 100), window.bytes)
-    expect([next(), next(), next()]).toEqual([32_768, 65_536, 65_536])
+    const next = (): number => (window.measured(window.bytes, 10, 0), window.bytes)
+    expect([next(), next(), next(), next()]).toEqual([131_072, 1_048_576, 2_097_152, 2_097_152])
   })
 
   it('grows after a short answer only as far as that answer proves the bandwidth', () => {
     const window = makeWindow()
-    const next = (delayMs: number): number => (window.measured(2000, delayMs), window.bytes)
-    expect([40, 25, 1].map(next)).toEqual([16_384, 80 * 250 + 1024, 2 * (80 * 250 + 1024)])
+    const next = (delayMs: number): number => (window.measured(2000, delayMs, 0), window.bytes)
+    expect([40, 25, 1].map(next)).toEqual([16_384, 80 * 250 + 1024, 8 * (80 * 250 + 1024)])
   })
 
   it('shrinks to what a slow link carries within the target delay', () => {
     const window = makeWindow()
-    for (let i = 0; i < 3; i++) window.measured(window.bytes, window.bytes / 20) // 20 bytes per millisecond
+    for (let i = 0; i < 3; i++) window.measured(window.bytes, window.bytes / 20, 0) // 20 bytes per millisecond
     expect(window.bytes).toBe(20 * 250 + 1024)
+  })
+
+  it('grows over a long round trip, and does not take its own queue for a longer one', () => {
+    const window = makeWindow()
+    window.measured(window.bytes, 300 + window.bytes / 1000, 300) // 1,000 bytes per millisecond
+    for (let i = 0; i < 9; i++) window.measured(window.bytes, 300 + window.bytes / 1000, 300 + window.bytes / 1000)
+    expect(window.bytes).toBe(1000 * 250 + 1024)
   })
 
   it('converges on the window of another sender that shares the link', () => {
     const windows = [makeWindow(), makeWindow()] as const
-    windows[0].measured(16_384, 1)
-    windows[1].measured(16_384, 10_000)
+    windows[0].measured(16_384, 1, 0)
+    windows[1].measured(16_384, 10_000, 0)
     for (let i = 0; i < 40; i++) {
       const delayMs = (windows[0].bytes + windows[1].bytes) / 50
-      for (const window of windows) window.measured(window.bytes, delayMs)
+      for (const window of windows) window.measured(window.bytes, delayMs, 0)
     }
     expect(windows[0].bytes / windows[1].bytes).toBeCloseTo(1, 1)
   })

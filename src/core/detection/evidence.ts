@@ -1,5 +1,5 @@
-import { merge, mergeMap, type Observable, filter } from 'rxjs'
-import { filterMap } from '../lib/operators.js'
+import { merge, type Observable } from 'rxjs'
+import { filterMap, mapToMany } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Outcome, Reply } from '../rounds/exchange.js'
 import type { State } from '../state/node-state.js'
@@ -22,8 +22,8 @@ export const doubts = (
   merge(
     outcomes$.pipe(filterMap((outcome) => record(state, outcome))),
     merged$.pipe(
-      filter(({ changes }) => changes.length > 0),
-      mergeMap(({ changes }) => changes.filter(({ kind }) => kind === 'reported-failed').map(({ peer }) => peer)),
+      mapToMany(({ changes }) => changes),
+      filterMap(({ kind, peer }) => (kind === 'reported-failed' ? peer : undefined)),
     ),
   )
 

@@ -13,9 +13,8 @@ import {
   takeWhile,
   tap,
   timer,
-  identity,
 } from 'rxjs'
-import { exhaustMapBy, filterMap } from '../lib/operators.js'
+import { exhaustMapBy, mapToMany } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Exchange, Outcome } from '../rounds/exchange.js'
 import type { IndirectProbe, PeerName, RumorMessage } from '../state/messages/message.js'
@@ -50,13 +49,12 @@ type ProbeState = State<'own' | 'peers' | 'budget' | 'lossRate' | 'roundTrips'>
 /** The requests and results of indirect probes that concern a known peer. */
 export const probeMessages = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<ProbeMessage> =>
   merged$.pipe(
-    filterMap(({ message, origin }) =>
+    mapToMany(({ message, origin }) =>
       (message as RumorMessage).probes?.flatMap(({ name, generation, result, version }) => {
         const peer = peers.get(name)
         return peer?.generation === generation ? { peer, result, version, sender: message.sender.name, origin } : []
       }),
     ),
-    mergeMap(identity),
   )
 
 /**

@@ -1,6 +1,6 @@
-import { defer, filter, identity, map, merge, mergeMap, type Observable } from 'rxjs'
+import { defer, filter, map, merge, mergeMap, type Observable } from 'rxjs'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { filterMap } from '../lib/operators.js'
+import { filterMap, mapToMany } from '../lib/operators.js'
 import type { Merged } from '../replication/incoming-deltas.js'
 import type { Rumor } from '../replication/rumors.js'
 import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
@@ -33,7 +33,7 @@ export interface HeardSuspicion {
 /** The plausible suspicions in the messages of other nodes. */
 export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'peers'>): Observable<HeardSuspicion> =>
   merged$.pipe(
-    filterMap(({ message, origin }) =>
+    mapToMany(({ message, origin }) =>
       (message as RumorMessage).suspicions?.flatMap((report) => {
         const suspect = peers.stateOf(report.name)
         if (suspect?.status !== 'alive' || suspect.generation !== report.generation) return []
@@ -42,7 +42,6 @@ export const heardSuspicions = (merged$: Observable<Merged>, { peers }: State<'p
         return isPlausible ? { suspect, report, origin } : []
       }),
     ),
-    mergeMap(identity),
   )
 
 /** Records the suspicions of other nodes. Emits a suspect if the report says anything new. */

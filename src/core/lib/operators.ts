@@ -3,11 +3,11 @@ import {
   exhaustMap,
   filter,
   finalize,
-  map,
   mergeMap,
-  type Observable,
+  Observable,
   type OperatorFunction,
   type SchedulerLike,
+  type Subscriber,
   takeWhile,
   timer,
   expand,
@@ -19,16 +19,34 @@ export const ofKind = <T extends { readonly kind: string }, const K extends T['k
 ): OperatorFunction<T, T & { readonly kind: K }> =>
   filter((value): value is T & { readonly kind: K } => kinds.includes(value.kind as K))
 
-/** Maps each value, and drops the results that are `undefined`. Most values are dropped, and these pass only one operator. */
-export const filterMap =
-  <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
-  (source$) => {
-    let result: R | undefined
-    return source$.pipe(
-      filter((value) => (result = project(value)) !== undefined),
-      map(() => result as R),
+/** An operator that handles each value synchronously. Every message passes these, so each is a single subscription. */
+const eachValue =
+  <T, R>(handle: (value: T, subscriber: Subscriber<R>) => void): OperatorFunction<T, R> =>
+  (source$) =>
+    new Observable((subscriber) =>
+      source$.subscribe({
+        next: (value) => {
+          try {
+            if (!subscriber.closed) handle(value, subscriber)
+          } catch (error) {
+            subscriber.error(error)
+          }
+        },
+        error: (error: unknown) => subscriber.error(error),
+        complete: () => subscriber.complete(),
+      }),
     )
-  }
+
+/** Maps each value, and drops the results that are `undefined`. */
+export const filterMap = <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
+  eachValue((value, subscriber) => {
+    const result = project(value)
+    if (result !== undefined) subscriber.next(result)
+  })
+
+/** `mergeMap` for lists, without a subscription for each list. */
+export const mapToMany = <T, R>(project: (value: T) => readonly R[] | undefined): OperatorFunction<T, R> =>
+  eachValue((value, subscriber) => project(value)?.forEach((result) => subscriber.next(result)))
 
 /** `exhaustMap` for each key: ignores a value while the inner stream of an earlier value with its key still runs. */
 export const exhaustMapBy =

@@ -1,4 +1,5 @@
-import { mergeMap, type Observable, filter } from 'rxjs'
+import { type Observable } from 'rxjs'
+import { mapToMany } from '../lib/operators.js'
 import { compare, missedGoodbyes, rememberedGeneration } from '../state/digests/comparison.js'
 import { declinedNames, type DigestState } from '../state/digests/digest.js'
 import { RowList } from '../state/digests/message-budget.js'
@@ -22,10 +23,7 @@ type AnswerState = DigestState & State<'joining' | 'claim'>
 
 /** Gives each node what its digest or its reply shows it to lack. */
 export const answers = (merged$: Observable<Merged>, state: AnswerState): Observable<Outgoing> =>
-  merged$.pipe(
-    filter(({ message }) => message.type !== 'rumor'),
-    mergeMap(({ message, origin }) => answersTo(state, message).map((answer) => replyTo(origin, answer))),
-  )
+  merged$.pipe(mapToMany(({ message, origin }) => answersTo(state, message).map((answer) => replyTo(origin, answer))))
 
 const answersTo = (state: AnswerState, message: Merged['message']): Message[] => {
   if (message.type === 'digest') return [...goodbyesFor(state, message.rows), replyToDigest(state, message)]
@@ -54,17 +52,13 @@ const replyToDigest = (state: AnswerState, digest: DigestMessage): ReplyMessage 
   }
 }
 
-/** Answers a pull with as many writes as its window takes, and at least one. A pull of this node's own writes makes room for those that wait. */
-export const answerToPull = (
-  state: AnswerState & State<'writes'>,
-  { pull, windowBytes, rows }: PullMessage,
-): DeltasMessage => {
-  const { own, writes, settings, sizes, budget } = state
+/** The deltas for one message of the answer to a pull, with at least one write. A pull of this node's own writes makes room for those that wait. */
+export const deltasForPull = (state: AnswerState & State<'writes'>, { windowBytes, rows }: PullMessage): Delta[] => {
+  const { own, writes, sizes, budget } = state
   const ownRow = rows.find(({ name, generation }) => name === own.name && generation === own.generation)
-  if (ownRow !== undefined) writes.fillWindow(ownRow.maxVersion, Math.min(windowBytes, settings.maxMessageBytes))
+  if (ownRow !== undefined) writes.fillWindow(ownRow.maxVersion, Math.min(windowBytes, budget.bytes))
   const missing = withoutSecrets(state, compare(state, { rows }).missing)
-  const bytes = Math.min(budget.bytes, Math.max(windowBytes, minUsefulBytes(missing[0], sizes)))
-  return { type: 'deltas', ...envelopeOf(state), pull, deltas: packInOrder(missing, bytes, state) }
+  return packInOrder(missing, Math.min(budget.bytes, Math.max(windowBytes, minUsefulBytes(missing[0], sizes))), state)
 }
 
 const goodbyesFor = (state: AnswerState, heard: readonly (DigestRow | Delta)[]): DeltasMessage[] => {

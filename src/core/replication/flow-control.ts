@@ -1,53 +1,90 @@
 import {
+  defer,
   EMPTY,
+  expand,
   ignoreElements,
   map,
   merge,
   type Observable,
+  of,
   type SchedulerLike,
   share,
   switchMap,
-  tap,
   timer,
 } from 'rxjs'
-import { filterMap } from '../lib/operators.js'
+import { exhaustMapBy, filterMap } from '../lib/operators.js'
 import type { DigestState } from '../state/digests/digest.js'
-import type { DeltasMessage, PullMessage } from '../state/messages/message.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import type { Delta, DeltasMessage, DigestRow, PullMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
-import { type Outgoing, replyTo } from '../state/routing.js'
-import { answerToPull } from './answers.js'
+import { envelopeOf, type Outgoing, replyTo } from '../state/routing.js'
+import { entriesPerTurn, maxWindowBytes, minWindowBytes, turnPauseMs } from '../state/tuning.js'
+import { deltasForPull } from './answers.js'
 import type { Merged } from './incoming-deltas.js'
 import { directTargets } from './targets.js'
+
+type AnswerState = DigestState & State<'joining' | 'claim' | 'writes' | 'pushTargets'>
 
 /**
  * Answers pulls, and adapts this node's writes to them. A pull renews the credit for pushes, and shows how fast the peer takes writes.
  *
- * The application's writes wait while the ways to all targets are congested, so a slow peer does not delay the others. They go out at
- * once when one target catches up or stops pulling.
+ * The application's writes wait while the ways to all targets are congested, so a slow peer does not delay the others. They go out
+ * when one target catches up or stops pulling.
  */
 export const pullAnswers = (
   merged$: Observable<Merged>,
-  state: DigestState & State<'joining' | 'claim' | 'writes' | 'pushTargets'>,
+  state: AnswerState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing> => {
   const answers$ = merged$.pipe(
-    filterMap(({ message, origin }) => {
-      if (message.type !== 'pull') return undefined
-      const answer = answerToPull(state, message)
-      renewCredit(state, message, answer)
-      return replyTo(origin, answer)
-    }),
+    filterMap(({ message, origin }) => (message.type === 'pull' ? { pull: message, origin } : undefined)),
+    exhaustMapBy(
+      ({ origin }) => origin.from,
+      ({ pull, origin }) => answerTo(pull, state, scheduler).pipe(map((message) => replyTo(origin, message))),
+    ),
     share(),
   )
+  const release$ = defer(() => (state.writes.release(entriesPerTurn) ? timer(turnPauseMs, scheduler) : EMPTY))
   const throttle$ = answers$.pipe(
     map(() => congestionOf(state)),
     switchMap(({ remainingMs, writesPerSecond }) => {
-      state.writes.limitTo(remainingMs > 0 ? writesPerSecond : Infinity)
-      return remainingMs > 0 ? timer(remainingMs, scheduler) : EMPTY
+      if (remainingMs > 0) state.writes.limitTo(writesPerSecond)
+      const end$ = remainingMs > 0 ? timer(remainingMs, scheduler) : of(0)
+      return end$.pipe(expand(() => release$))
     }),
-    tap(() => state.writes.limitTo(Infinity)),
   )
   return merge(answers$, throttle$.pipe(ignoreElements()))
+}
+
+/**
+ * The answer to a pull: as many messages as its window takes. They are all on their way at once, so a long round trip does not limit
+ * the rate. The node packs one at a time, so that the application runs in between.
+ */
+const answerTo = (pull: PullMessage, state: AnswerState, scheduler: SchedulerLike): Observable<DeltasMessage> => {
+  const next = (request: PullMessage): { message: DeltasMessage; rest: PullMessage } => {
+    const deltas = deltasForPull(state, request)
+    const windowBytes = Math.min(request.windowBytes, maxWindowBytes) - state.budget.bytes
+    const hasMore = (windowBytes >= minWindowBytes && deltas.some(isCut)) || undefined
+    const message: DeltasMessage = { type: 'deltas', ...envelopeOf(state), pull: pull.pull, hasMore, deltas }
+    renewCredit(state, request, message)
+    return { message, rest: { ...request, windowBytes, rows: request.rows.flatMap((row) => rowAfter(row, deltas)) } }
+  }
+  return of(next(pull)).pipe(
+    expand(({ message, rest }) =>
+      message.hasMore ? timer(turnPauseMs, scheduler).pipe(map(() => next(rest))) : EMPTY,
+    ),
+    map(({ message }) => message),
+  )
+}
+
+const isCut = ({ toVersion, senderMaxVersion }: Delta): boolean => toVersion < senderMaxVersion
+
+/** The row with which the peer would pull again after these deltas; none if it then lacks nothing. */
+const rowAfter = (row: DigestRow, deltas: readonly Delta[]): DigestRow[] => {
+  const delta = deltas.find(({ name }) => name === row.name)
+  if (delta === undefined) return [row]
+  if (delta.generation !== row.generation || !isCut(delta)) return []
+  return [{ ...row, maxVersion: delta.toVersion, gcVersion: Math.max(row.gcVersion, delta.gcVersion) }]
 }
 
 const renewCredit = (
@@ -59,13 +96,12 @@ const renewCredit = (
   const pushed = peer?.generation === sender.generation ? peer.pushed : undefined
   const delta = answer.deltas.find(({ name }) => name === own.name)
   if (delta === undefined || pushed?.generation !== own.generation) return
-  const isCut = delta.toVersion < delta.senderMaxVersion
   pushed.sentVersion = Math.max(pushed.sentVersion, delta.toVersion)
   pushed.toldVersion = delta.senderMaxVersion
-  pushed.creditBytes = isCut ? 0 : delta.entries.reduce((bytes, entry) => bytes - entry.bytes, windowBytes)
-  pushed.congestion.pulled(delta.entries.length, isCut, now.awakeMs)
+  pushed.creditBytes = isCut(delta) ? 0 : Math.min(windowBytes, maxWindowBytes) - entryBytesOf([delta])
+  pushed.congestion.pulled(delta.entries.length, isCut(delta), now.awakeMs)
   // After a cut answer the peer pulls again, and needs no announcement.
-  if (isCut) pushed.announcements.failed(now.awakeMs)
+  if (isCut(delta)) pushed.announcements.failed(now.awakeMs)
   else pushed.announcements.succeeded()
 }
 

@@ -11,7 +11,7 @@ import type { Merged } from './incoming-deltas.js'
 import { lastPushes } from './pushes.js'
 import { packRumor, rumorBytes } from './rumors.js'
 
-type LeaveState = State<'own' | 'peers' | 'writes' | 'claim' | 'pushTargets'>
+type LeaveState = State<'own' | 'peers' | 'writes' | 'claim' | 'pushTargets' | 'budget'>
 
 /**
  * The last messages of a node that leaves: its unsent writes, and its goodbye. A node whose name is contested sends none, because the
@@ -36,7 +36,7 @@ export const goodbyes = (
 
 const leave = (state: LeaveState, alsoTo: readonly Sender[]): Outgoing[] => {
   const { own, peers, writes, sizes, now, random, settings } = state
-  writes.limitTo(Infinity)
+  writes.release()
   let freeBytes = rumorBytes(state)
   const pushes = sizes.deltaHeader(own) + own.entries.bytes > freeBytes ? lastPushes(state) : []
   own.leave(now.monotonicMs)

@@ -39,6 +39,14 @@ export const incomingDeltas = (
   state: MergeState & State<'offers'>,
 ): Observable<Merged> => arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
 
+/** Whether a message has brought nothing but writes of known peers, as most messages of a busy cluster do. */
+export const hasOnlyWrites = ({ message, changes, aboutOwnName, hearsay }: Merged): boolean =>
+  message.type === 'rumor' &&
+  message.suspicions === undefined &&
+  message.probes === undefined &&
+  aboutOwnName.length + hearsay.length === 0 &&
+  changes.every(({ kind }) => kind === 'written')
+
 const mergeMessage = (state: MergeState & State<'offers'>, { message, origin, request }: Arrival): Merged => {
   const { own, peers, offers } = state
   const sender = message.sender.name

@@ -3,7 +3,6 @@ import {
   expand,
   filter,
   map,
-  mergeMap,
   type Observable,
   type SchedulerLike,
   take,
@@ -13,6 +12,7 @@ import {
   timer,
   takeUntil,
 } from 'rxjs'
+import { mapToMany } from '../lib/operators.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import { RowList } from '../state/digests/message-budget.js'
 import { entryBytesOf } from '../state/maps/entry.js'
@@ -64,8 +64,8 @@ export const pulls = (merged$: Observable<Merged>, state: PullState, scheduler: 
     const duePulls = (): Pull[] => takeDuePulls(state, sources)
     return merged$.pipe(
       filter((merged) => noteOffers(state, sources, merged)),
-      mergeMap(duePulls),
-      expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(mergeMap(duePulls))),
+      mapToMany(duePulls),
+      expand((pull) => progressOf(pull, merged$, state, scheduler).pipe(mapToMany(duePulls))),
       map(({ source: { origin, sender }, message }) => (origin ? replyTo(origin, message) : sendTo(sender, message))),
     )
   })
@@ -83,7 +83,7 @@ const progressOf = (
   const answer$ = merged$.pipe(
     map((merged) => merged.message),
     filter((answer) => answer.type === 'deltas'),
-    filter((answer) => answer.pull === message.pull && answer.sender.name === source.sender.name),
+    filter(({ pull, sender, hasMore }) => pull === message.pull && sender.name === source.sender.name && !hasMore),
     take(1),
   )
   // A full window takes about one ack timeout to arrive.
@@ -137,7 +137,7 @@ const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender:
   if (known?.sender.generation === sender.generation) return Object.assign(known, { sender })
   // A source keeps its last connection in memory, with the buffers.
   for (const [name, { pull }] of sources) if (peers.get(name)?.status !== 'alive' && !pull) sources.delete(name)
-  const window = new Window(settings.probeTimeoutMs, settings.maxMessageBytes)
+  const window = new Window(settings.probeTimeoutMs)
   const source = { sender, origin: undefined, window, pull: undefined, unanswered: 0 }
   sources.set(sender.name, source)
   return source
@@ -188,7 +188,7 @@ const settle = (
   source.pull = undefined
   source.unanswered = answer === undefined ? source.unanswered + 1 : 0
   if (answer === undefined) source.origin = undefined
-  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs)
+  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs, state.roundTrips.medianMs)
   const served = message.rows.filter(({ name, maxVersion }) => {
     const replica = peers.get(name)
     return replica !== undefined && digestMaxVersion(replica) !== maxVersion

@@ -1,5 +1,5 @@
-import { defer, filter, mergeMap, type Observable, type SchedulerLike } from 'rxjs'
-import { paced } from '../lib/operators.js'
+import { audit, auditTime, defer, filter, merge, type Observable, type SchedulerLike, timer } from 'rxjs'
+import { mapToMany } from '../lib/operators.js'
 import { Backoff } from '../lib/pacing.js'
 import { packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
@@ -8,7 +8,7 @@ import type { State } from '../state/node-state.js'
 import { Congestion } from '../state/peers/congestion.js'
 import type { Pushed, Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { initialWindowBytes, maxLastPushes } from '../state/tuning.js'
+import { initialWindowBytes, maxLastPushes, pushPauseMs } from '../state/tuning.js'
 import { directTargets, reachesAllPeers } from './targets.js'
 import type { Rumor } from './rumors.js'
 
@@ -23,37 +23,46 @@ interface Push {
  * Pushes this node's own writes, each once to each target: the eager push of Plumtree (Leitão, Pereira and Rodrigues 2007). In a large
  * cluster it also emits a rumor, from which the other nodes learn of the writes.
  *
- * - The first write goes out as soon as the application returns to the event loop. Further ones are collected for `rumorDelayMs`.
+ * - A write goes out as soon as the application returns to the event loop. Only a busy writer collects its writes: each message that it
+ *   has sent delays the next push by `pushPauseMs`.
  * - A target gets writes up to the window of its last pull. Beyond that it gets an announcement, and its pull confirms what has
  *   arrived. So little waits in the network, and a target that does not read costs no memory.
  *
- * @param changes$ Emits when this node's map may have changed.
+ * @param changes$ Emits after each input, which may have changed this node's map.
  */
 export const pushes = (
   changes$: Observable<unknown>,
-  state: State<'own' | 'peers' | 'joining' | 'claim' | 'pushTargets'>,
+  state: State<'own' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>,
   scheduler: SchedulerLike,
 ): Observable<Outgoing | Rumor> =>
   defer(() => {
     const { own, settings } = state
     let isAnnouncementOwed = false
-    const hasWork = (): boolean => own.status === 'alive' && (own.maxVersion > own.pushedVersion || isAnnouncementOwed)
-    return changes$.pipe(
-      filter(() => settings.rumorFanout > 0 && hasWork()),
-      paced({ delayMs: 0, pauseMs: () => settings.rumorDelayMs, hasWork }, scheduler),
-      filter(() => mayAnnounce(state)),
-      mergeMap(() => {
+    let pauseEndsMs = -Infinity
+    const mayPush = (): boolean => own.status === 'alive' && settings.rumorFanout > 0 && mayAnnounce(state)
+    const writes$ = changes$.pipe(
+      filter(() => own.maxVersion > own.pushedVersion && mayPush()),
+      audit(() => timer(pauseEndsMs - scheduler.now(), scheduler)),
+    )
+    const announcements$ = changes$.pipe(
+      filter(() => isAnnouncementOwed && mayPush()),
+      auditTime(settings.rumorDelayMs, scheduler),
+    )
+    return merge(writes$, announcements$).pipe(
+      filter(mayPush),
+      mapToMany((): (Outgoing | Rumor)[] => {
         const targets = directTargets(state)
         const needsRumor = own.maxVersion > own.pushedVersion && !reachesAllPeers(state)
         const messages = pushTo(state, targets)
+        pauseEndsMs = scheduler.now() + Math.min(settings.rumorDelayMs, messages.length * pushPauseMs)
         isAnnouncementOwed = targets.some((peer) => pushedTo(state, peer).toldVersion < own.maxVersion)
-        return needsRumor ? [...messages, { kind: 'rumor', topic: 'urgent', peer: own } as const] : messages
+        return needsRumor ? [...messages, { kind: 'rumor', topic: 'urgent', peer: own }] : messages
       }),
     )
   })
 
 /** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
-export const lastPushes = (state: State<'own' | 'peers' | 'pushTargets'>): Outgoing[] =>
+export const lastPushes = (state: State<'own' | 'peers' | 'pushTargets' | 'budget'>): Outgoing[] =>
   directTargets(state).flatMap((peer) => {
     const messages: Outgoing[] = []
     let { sentVersion } = pushedTo(state, peer)
@@ -79,7 +88,7 @@ const pushedTo = ({ own, settings }: State<'own'>, peer: Replica): Pushed => {
   })
 }
 
-const pushTo = (state: State<'own'>, targets: readonly Replica[]): Outgoing[] => {
+const pushTo = (state: State<'own' | 'budget'>, targets: readonly Replica[]): Outgoing[] => {
   const { own, now } = state
   const { maxVersion } = own
   // Most targets lack the same writes. They get the same message, so that it is packed and encoded once.
@@ -106,12 +115,10 @@ const pushTo = (state: State<'own'>, targets: readonly Replica[]): Outgoing[] =>
 }
 
 /** Packs the writes after a version, as far as they fit into a message. Without writes it is an announcement. */
-const pack = (state: State<'own'>, fromVersion: number): Push | undefined => {
-  const { own, settings, sizes, now } = state
-  const { cluster, sender } = envelopeOf(state)
-  const budget = settings.maxMessageBytes - sizes.envelope(cluster, sender, '')
-  const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget, sizes, now.monotonicMs)
+const pack = (state: State<'own' | 'budget'>, fromVersion: number): Push | undefined => {
+  const { own, budget, sizes, now } = state
+  const packed = packDelta({ peer: own, fromVersion, isWholeMap: false }, budget.bytes, sizes, now.monotonicMs)
   if (packed === undefined) return undefined
   const { delta, bytes } = packed
-  return { message: { type: 'rumor', cluster, sender, deltas: [delta] }, toVersion: delta.toVersion, bytes }
+  return { message: { type: 'rumor', ...envelopeOf(state), deltas: [delta] }, toVersion: delta.toVersion, bytes }
 }

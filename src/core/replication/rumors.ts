@@ -1,5 +1,5 @@
-import { defer, filter, merge, mergeMap, type Observable, type SchedulerLike, tap } from 'rxjs'
-import { paced } from '../lib/operators.js'
+import { defer, filter, merge, type Observable, type SchedulerLike, tap } from 'rxjs'
+import { filterMap, mapToMany, paced } from '../lib/operators.js'
 import { announcementOf, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
 import type { PeerState } from '../state/maps/peer-state.js'
@@ -28,8 +28,8 @@ export interface Rumor {
 /** The rumors with which this node passes on the news that it has merged. */
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
   merged$.pipe(
-    filter(({ news }) => news.length > 0),
-    mergeMap(({ news }) => news.flatMap((change) => rumorOf(state, change) ?? [])),
+    mapToMany(({ news }) => news),
+    filterMap((change) => rumorOf(state, change)),
   )
 
 const rumorOf = (state: State<'peers'>, { kind, peer }: PeerChange): Rumor | undefined => {
@@ -66,7 +66,7 @@ export const rumorPushes = (
         tap(({ peer: { name }, pushes = rumorRepeats }) => queue.set(name, Math.max(pushes, queue.get(name) ?? 0))),
         paced(pace, scheduler),
         filter(() => mayAnnounce(state)),
-        mergeMap(() => pushQueue(state, queue, topic, targets)),
+        mapToMany(() => pushQueue(state, queue, topic, targets)),
       )
     }
     return merge(

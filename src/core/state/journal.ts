@@ -11,7 +11,7 @@ export type Effect =
   | Outgoing
   | { readonly kind: 'update'; readonly update: Update }
   /** A published value of this node was set, was deleted or expired. */
-  | { readonly kind: 'own-update'; readonly key: string }
+  | { readonly kind: 'own-update'; readonly key: string; readonly isSet: boolean }
   | { readonly kind: 'membership'; readonly event: MembershipEvent }
   | { readonly kind: 'diagnostic'; readonly diagnostic: Diagnostic }
   | { readonly kind: 'round'; readonly round: Round }

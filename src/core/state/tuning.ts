@@ -18,6 +18,15 @@ export const unreachableQuorum = 2
 /** The window for a node that has not been measured yet. It takes a third of a second on a link of 50 kB/s. */
 export const initialWindowBytes = 16_384
 
+/** The largest window. It allows about 20 MB/s over round trips of 80 ms, and is half of what the TCP transport queues. */
+export const maxWindowBytes = 2_097_152
+
+/** A window grows at most by this factor with each answer. */
+export const maxWindowGrowth = 8
+
+/** The pause between two parts of long work, in which the application runs. A timer without a delay would run in the same turn. */
+export const turnPauseMs = 1
+
 /** The smallest window, and what a window may grow by when its answers are late. */
 export const minWindowBytes = 1024
 
@@ -111,6 +120,12 @@ export const maxLagRounds = 20
 export const maxDirectPeers = 32
 
 /**
+ * Each pushed message delays the next push by this time, up to `rumorDelayMs` in all. So a writer sends at most about 1,000 messages a
+ * second, however many peers it has.
+ */
+export const pushPauseMs = 1
+
+/**
  * How many pushes in a row go to different peers. In a cluster of n nodes about n * e^(-targets) nodes are a target of nobody:
  * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
  */
@@ -131,7 +146,7 @@ export const smallClusterPauses = 12
 /** A rumor about a peer that left repeats this many of its last writes. */
 export const repeatedLastWrites = 16
 
-/** A node that leaves sends each target at most this many messages with writes that it lacks. The TCP transport queues twice as much. */
+/** A node that leaves sends each target at most this many messages with writes that it lacks. The TCP transport queues them beside a full window. */
 export const maxLastPushes = 8
 
 /** Each waiting rumor extends the collection time by this multiple of `rumorDelayMs`. */

@@ -22,12 +22,15 @@ export type SecretUse = `${'gossip' | 'channel'} ${'dialler' | 'acceptor'}`
  */
 export class ClusterKey {
   readonly #secret: KeyObject
+  /** The id as a record carries it. */
+  readonly idBytes: Buffer
 
   constructor(
     secret: Buffer,
     readonly id: KeyId = createHash('sha256').update('grapevine-rx key id\n').update(secret).digest('hex').slice(0, 8),
   ) {
     this.#secret = createSecretKey(secret)
+    this.idBytes = Buffer.from(id, 'hex')
   }
 
   /**

@@ -9,6 +9,7 @@ const algorithm = 'aes-256-gcm'
 const nonceBytes = 12
 const tagBytes = 16
 const sealedHeaderBytes = 1 + keyIdBytes
+const sealedKind = Buffer.of(kinds.sealed)
 const plainHeader = Buffer.of(kinds.plain)
 const maxReasonLength = 500
 
@@ -37,7 +38,7 @@ export const otherKey = (keyring: Keyring | undefined, received: KeyId): Refusal
 }
 
 /** No JSON text starts with the first byte of a record. */
-export const isRecord = ([first = Infinity]: Uint8Array): boolean => first <= kinds.refusal
+export const isRecord = (frame: Uint8Array): boolean => (frame[0] ?? Infinity) <= kinds.refusal
 
 export const refusalRecord = (reason: string): Buffer[] => [
   Buffer.of(kinds.refusal),
@@ -111,14 +112,12 @@ export class Records {
   }
 
   /** Returns the parts of the next record. */
-  wrap(frame: Buffer): Buffer[] {
+  wrap(frame: Buffer | string): Buffer[] {
     const key = this.keyring?.sending ?? plain
     const nonce = this.#sending.nextNonce()
-    if (key === plain) return [plainHeader, frame]
-    const header = Buffer.alloc(sealedHeaderBytes, kinds.sealed)
-    header.write(key.id, 1, 'hex')
+    if (key === plain) return [plainHeader, typeof frame === 'string' ? Buffer.from(frame) : frame]
     const cipher = createCipheriv(algorithm, this.#sending.secretOf(key, this.#salts), nonce)
-    return [header, cipher.update(frame), cipher.final(), cipher.getAuthTag()]
+    return [sealedKind, key.idBytes, cipher.update(frame), cipher.final(), cipher.getAuthTag()]
   }
 
   /** Returns the frame in the next record. Throws a `Refusal`. */

@@ -1,9 +1,9 @@
-import { chain, type Either, left, match, right, tryCatch } from 'fp-ts/lib/Either.js'
-import { pipe } from 'fp-ts/lib/function.js'
+import { type Either, isLeft, left, right, tryCatch } from 'fp-ts/lib/Either.js'
 import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.js'
 import type { Message } from '../../core/state/messages/message.js'
 import { type Keyring, plain } from './keyring.js'
+import { asBuffer } from '../../lib/as-buffer.js'
 import {
   isRecord,
   otherKey,
@@ -106,16 +106,14 @@ class GossipSession implements Session {
   receive(frame: Encoded): void {
     if (this.#stage === 'closed') return
     this.context.count('received', Buffer.byteLength(frame))
-    pipe(
-      typeof frame === 'string' || !isRecord(frame) ? this.#readPlain(frame) : this.#readRecord(Buffer.from(frame)),
-      chain((text): Either<WireError, Message | undefined> =>
-        text === undefined ? right(undefined) : this.context.codec.decode(text),
-      ),
-      match(
-        (error) => this.#refuse(error),
-        (message) => message && this.#deliver(message),
-      ),
-    )
+    const text =
+      typeof frame === 'string' || !isRecord(frame) ? this.#readPlain(frame) : this.#readRecord(asBuffer(frame))
+    if (isLeft(text)) return this.#refuse(text.left)
+    if (text.right === undefined) return
+    const content = this.context.codec.decode(text.right)
+    if (isLeft(content)) return this.#refuse(content.left)
+    this.#toleratedInARow = 0
+    this.connection.received(content)
   }
 
   end(): void {
@@ -142,7 +140,7 @@ class GossipSession implements Session {
   #sendText(text: string): void {
     const records = this.#records
     if (records === undefined || !this.#encrypts) return this.#write(text)
-    const writeRecord = (content: string): void => this.#write(Buffer.concat(records.wrap(Buffer.from(content))))
+    const writeRecord = (content: string): void => this.#write(Buffer.concat(records.wrap(content)))
     const { dialled } = this.connection
     if (!this.#isAddressed && dialled !== undefined && this.context.isPeerAt(dialled)) {
       this.#isAddressed = true
@@ -182,11 +180,6 @@ class GossipSession implements Session {
     if (!text.startsWith(addressMark)) return text
     if (!this.context.isOwnAddress(text.slice(addressMark.length))) this.#close()
     return undefined
-  }
-
-  #deliver(message: Message): void {
-    this.#toleratedInARow = 0
-    this.connection.received(right(message))
   }
 
   #refuse(error: WireError): void {

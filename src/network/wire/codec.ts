@@ -1,11 +1,11 @@
-import { chain, type Either, left, mapLeft, right } from 'fp-ts/lib/Either.js'
-import { pipe } from 'fp-ts/lib/function.js'
+import { type Either, isLeft, left, right } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 import type { Codec, Encoded, WireError } from '../../core/state/messages/codec.js'
 import type { Message } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
+import { asBuffer } from '../../lib/as-buffer.js'
 import { fitsBytes, wireLimits } from './bytes.js'
-import { describe, firstError, optional, tuple } from './combinators.js'
+import { describe, firstError, object, optional, tuple } from './combinators.js'
 import { messages } from './messages.js'
 import { integer } from './scalars.js'
 
@@ -17,7 +17,10 @@ import { integer } from './scalars.js'
 export const jsonCodec = (maxMessageBytes: number = wireLimits.maxMessageBytes): Codec => ({
   maxMessageBytes,
   encode: rememberingLast(encode),
-  decode: (data) => pipe(parse(data, maxMessageBytes), chain(decode)),
+  decode: (data) => {
+    const json = parse(data, maxMessageBytes)
+    return isLeft(json) ? json : decode(json.right)
+  },
 })
 
 /** The size of a message without encryption. */
@@ -37,7 +40,7 @@ const rememberingLast = (encode: Codec['encode']): Codec['encode'] => {
 }
 
 const parse = (data: Encoded, maxBytes: number): Either<WireError, unknown> => {
-  const text = typeof data === 'string' ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString()
+  const text = typeof data === 'string' ? data : asBuffer(data).toString()
   if (!fitsBytes(text, maxBytes)) {
     return left({ kind: 'out-of-bounds', detail: `a message of more than ${maxBytes} bytes` })
   }
@@ -55,20 +58,20 @@ const protocolVersion = integer('a protocol version')
  * What a node can read of a message in any version. `v` is the version of this message. `vs` is the range that its sender speaks,
  * left out if that is `v` alone.
  */
-const header = t.type(
+const header = object(
   { v: protocolVersion, vs: optional(tuple('a range of versions', [protocolVersion, protocolVersion])), t: t.string },
   'a message',
 )
 
 const knownType = t.keyof(messages)
 
-const decode = (json: unknown): Either<WireError, Message> =>
-  pipe(
-    header.decode(json),
-    mapLeft(wrongShape),
-    chain(readableType),
-    chain((type) => pipe(codecOf(type).decode(json), mapLeft(wrongShape))),
-  )
+const decode = (json: unknown): Either<WireError, Message> => {
+  const head = header.decode(json)
+  const type = isLeft(head) ? left(wrongShape(head.left)) : readableType(head.right)
+  if (isLeft(type)) return type
+  const message = codecOf(type.right).decode(json)
+  return isLeft(message) ? left(wrongShape(message.left)) : message
+}
 
 /** The type of a message, if this release can read it. A refusal has the same form in every version. */
 const readableType = ({ v, vs, t: type }: t.TypeOf<typeof header>): Either<WireError, Message['type']> => {

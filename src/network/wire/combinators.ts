@@ -1,12 +1,20 @@
-import { isLeft } from 'fp-ts/lib/Either.js'
+import { isLeft, type Left } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
 
 // The io-ts combinators that input from the network needs beyond the standard ones.
 //
-// `validate` of io-ts allocates a path for each value, and a message may hold thousands of values. So `list` and `tuple` first try
-// `is`, which allocates nothing. That is enough for a codec that converts nothing.
+// The combinators of io-ts allocate a path for each value, and a message may hold thousands of values. These add the path only to an
+// error, and stop at the first one. Otherwise the errors could take far more memory than the input.
 
 const convertsNothing = (codec: t.Mixed): boolean => codec.encode === t.identity
+
+const noPath: t.Context = []
+
+/** The error of a part, as an error of the whole. */
+const within = (context: t.Context, key: string | number, type: t.Mixed, { left: errors }: Left<t.Errors>) =>
+  t.failures<never>(
+    errors.map((error) => ({ ...error, context: [...context, { key: String(key), type }, ...error.context] })),
+  )
 
 /** A value that passes a test. An error reads "expected `name`". */
 export const guard = <A>(name: string, test: (input: unknown) => boolean): t.Type<A> => {
@@ -30,24 +38,38 @@ export const optional = <A, O>(codec: t.Type<A, O>): t.Type<A | undefined, O | u
       : (value) => (value === undefined ? undefined : codec.encode(value)),
   )
 
-/** Like `t.readonlyArray`, but it stops at the first error. Otherwise the errors could take far more memory than the input. */
+/** Like `t.readonlyArray`. */
 export const list = <A, O>(item: t.Type<A, O>): t.Type<readonly A[], readonly O[]> => {
   const { is, encode } = t.readonlyArray(item)
   const validate: t.Validate<unknown, readonly A[]> = (input, context) => {
     if (!Array.isArray(input)) return t.failure(input, context)
-    if (convertsNothing(item) && is(input)) return t.success(input)
     const items: A[] = []
-    for (const part of input as readonly unknown[]) {
-      const result = item.validate(part, context)
-      // Only the invalid item needs its own path, so it is validated twice.
-      if (isLeft(result)) {
-        return item.validate(part, t.appendContext(context, String(items.length), item)) as typeof result
-      }
+    for (let i = 0; i < input.length; i++) {
+      const result = item.validate(input[i], noPath)
+      if (isLeft(result)) return within(context, i, item, result)
       items.push(result.right)
     }
     return t.success(items)
   }
   return new t.Type('a list', is, validate, encode)
+}
+
+/** Like `t.type`: it ignores unknown properties. */
+export const object = <Props extends t.Props>(props: Props, name?: string): t.Type<t.TypeOfProps<Props>, unknown> => {
+  const standard = t.type(props, name)
+  const parts = Object.entries(props).map(([key, codec]) => ({ key, codec, converts: !convertsNothing(codec) }))
+  const validate: t.Validate<unknown, t.TypeOfProps<Props>> = (input, context) => {
+    if (!t.UnknownRecord.is(input)) return t.failure(input, context)
+    const values = convertsNothing(standard) ? input : { ...input }
+    for (const { key, codec, converts } of parts) {
+      if (!converts && codec.is(input[key])) continue
+      const result = codec.validate(input[key], noPath)
+      if (isLeft(result)) return within(context, key, codec, result)
+      values[key] = result.right
+    }
+    return t.success(values as t.TypeOfProps<Props>)
+  }
+  return new t.Type(standard.name, standard.is, validate, standard.encode)
 }
 
 /** The values of a tuple's parts. */
@@ -64,15 +86,20 @@ export const tuple = <const Parts extends readonly t.Mixed[]>(
 ): t.Type<Values<Parts>, unknown> => {
   // The types of `t.tuple` end at five parts.
   const standard = t.tuple(parts as unknown as [t.Mixed]) as unknown as t.Type<Values<Parts>, unknown>
-  const fits = (input: unknown): input is readonly unknown[] => Array.isArray(input) && input.length <= parts.length
-  const is = (input: unknown): input is Values<Parts> => {
-    if (!fits(input)) return false
-    for (let i = 0; i < parts.length; i++) if (!(parts[i] as t.Mixed).is(input[i])) return false
-    return true
-  }
+  const isPlain = convertsNothing(standard)
+  const fits = (input: unknown): input is unknown[] => Array.isArray(input) && input.length <= parts.length
+  const is = (input: unknown): input is Values<Parts> => fits(input) && parts.every((part, i) => part.is(input[i]))
   const validate: t.Validate<unknown, Values<Parts>> = (input, context) => {
-    if (convertsNothing(standard) && is(input)) return t.success(input)
-    return fits(input) ? standard.validate(input, context) : t.failure(input, context)
+    if (!fits(input)) return t.failure(input, context)
+    const values = isPlain ? input : [...input]
+    for (let i = 0; i < parts.length; i++) {
+      const part = parts[i] as t.Mixed
+      if (convertsNothing(part) && part.is(input[i])) continue
+      const result = part.validate(input[i], noPath)
+      if (isLeft(result)) return within(context, i, part, result)
+      values[i] = result.right
+    }
+    return t.success(values as unknown as Values<Parts>)
   }
   return new t.Type(name, is, validate, standard.encode)
 }

@@ -1,3 +1,4 @@
+import { catchUpMs } from '../../../bench/state/long-link.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 import { differences } from '../../../src/testing/views.js'
 import { messageBytes } from '../../../src/network/wire/codec.js'
@@ -41,6 +42,10 @@ describe('a newcomer', () => {
     expect(cluster.runUntil(() => newcomer.peers.size === names.length, 10_000)).toBeLessThanOrEqual(300)
     expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(1000)
     expect(sent.bytes).toBeLessThan(1.5 * stateBytes)
+  })
+
+  it('copies 3.6 MB within a second over round trips of 80 ms, with keys', () => {
+    expect(catchUpMs({ entries: 30_000, roundTripMs: 80 })).toBeLessThanOrEqual(1000)
   })
 
   it('does not push old state as rumors', () => {

@@ -25,15 +25,15 @@ describe('a node that writes', () => {
     expect(entriesIn(sent)).toHaveLength(others.length)
   })
 
-  test('collects further writes for `rumorDelayMs`, and sends each once', () => {
-    const { cluster, gossip, b, sent } = writer({ rumorDelayMs: 50 })
+  test('delivers steady writes after the latency of the link, and sends each once', () => {
+    const { cluster, gossip, b, sent } = writer()
     for (const load of [1, 2, 3]) {
       gossip.set('load', load)
-      cluster.advanceBy(10)
+      cluster.advanceBy(3)
+      expect(b.valuesOf('a')).toEqual({ load })
     }
-    expect(b.valuesOf('a')).toEqual({ load: 1 })
-    cluster.advanceBy(30)
-    expect([b.valuesOf('a'), entriesIn(sent)]).toEqual([{ load: 3 }, ['load=1', 'load=3']])
+    cluster.advanceBy(100)
+    expect(entriesIn(sent)).toEqual(['load=1', 'load=2', 'load=3'])
   })
 
   test('sends neither a value that it overwrites before it returns to the event loop, nor an equal value', () => {

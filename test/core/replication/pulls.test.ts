@@ -4,7 +4,7 @@ import { map, share, Subject, VirtualTimeScheduler } from 'rxjs'
 import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import { pulls } from '../../../src/core/replication/pulls.js'
 import { declinedNames } from '../../../src/core/state/digests/digest.js'
-import type { Delta, PullMessage } from '../../../src/core/state/messages/message.js'
+import type { Delta, DeltasMessage, PullMessage } from '../../../src/core/state/messages/message.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
 import { deltas, reply, rumor } from '../support/scene.js'
 import { delta, set } from '../support/make.js'
@@ -57,6 +57,20 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, { ...firstPulls, r: 'connection a: p1' })
     }))
 
+  it('again only after the last message of an answer', () =>
+    inVirtualTime((time) => {
+      const arriving = 'a12-3|'
+      const expected = 'a-r--|'
+      const first = answer('a', 1, 'p', 1, 3)
+      const { pulls$ } = node(time, arriving, {
+        a: announces('a', announcement('p', 3)),
+        1: { ...first, message: { ...(first.message as DeltasMessage), hasMore: true } },
+        2: answer('a', 1, 'p', 2, 3),
+        3: answer('a', 2, 'p', 3, 3),
+      })
+      time.expectObservable(pulls$).toBe(expected, { ...firstPulls, r: 'connection a: p2' })
+    }))
+
   it('the rest of a cut reply from the address of its sender', () =>
     inVirtualTime((time) => {
       const arriving = '-r-1|'
@@ -97,13 +111,13 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe('-|')
     }))
 
-  it('with a window that doubles while answers are fast, and shrinks to what arrives in an ack timeout', () =>
+  it('with a window that grows while answers are fast, and shrinks to what arrives in an ack timeout', () =>
     inVirtualTime((time) => {
       const arriving = 'a123-------4-5|'
-      const expected = 'abcc-------d--|'
+      const expected = 'abcd-------e--|'
       const answers = Object.fromEntries([1, 2, 3, 4, 5].map((pull) => [pull, answer('a', pull, 'p', pull, 5)]))
       const { sent$ } = node(time, arriving, { a: announces('a', announcement('p', 5)), ...answers })
-      const windows = { a: 16_384, b: 32_768, c: 65_536, d: 65_536 / 4 + 1024 }
+      const windows = { a: 16_384, b: 33_792, c: 68_608, d: 138_240, e: 138_240 / 4 + 1024 }
       time.expectObservable(sent$.pipe(map(({ windowBytes }) => windowBytes))).toBe(expected, windows)
     }))
 })

@@ -1,9 +1,9 @@
-import { distinctUntilChanged, map, merge, observeOn, share, tap, timer } from 'rxjs'
+import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, share, take, tap, timer } from 'rxjs'
 import { pullAnswers } from '../../../src/core/replication/flow-control.js'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import { pushes } from '../../../src/core/replication/pushes.js'
 import type { Rumor } from '../../../src/core/replication/rumors.js'
-import type { RumorMessage } from '../../../src/core/state/messages/message.js'
+import type { DeltasMessage, RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { Outgoing } from '../../../src/core/state/routing.js'
 import type { Settings } from '../../../src/core/state/settings.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'
@@ -21,7 +21,7 @@ interface Setup {
   readonly settings?: Partial<Settings>
 }
 
-/** A node that collects writes for 4 ms. */
+/** A node that collects writes for at most 4 ms. */
 const writer = (
   { hot, scheduler }: VirtualTime,
   { writes, pulls = '', windowBytes = 16_384, peers = 1, settings }: Setup,
@@ -36,7 +36,9 @@ const writer = (
     map((version) => pull('p0', { windowBytes, rows: [row({ name, generation, maxVersion: Number(version) })] })),
   )
   const answers$ = pullAnswers(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
-  return { state, sent$: merge(answers$, pushes(merge(writes$, answers$), state, scheduler)) }
+  // A node makes a step after each of its timers, too.
+  const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
+  return { state, sent$: merge(answers$, pushes(steps$, state, scheduler)).pipe(mergeWith(NEVER)) }
 }
 
 /** The keys that a message carries, or else the version that it announces. */
@@ -48,12 +50,21 @@ const contentOf = (sent: Outgoing | Rumor): string => {
 }
 
 describe('a node pushes', () => {
-  it('a write at once and only once, and collects the next ones for `rumorDelayMs`', () =>
+  // prettier-ignore
+  it.each([
+    ['each write at once and only once', 1,
+      '-abc--d-------e',
+      '-abc--d-------e'],
+    ['less often to more peers, and collects the writes in between', 3,
+      '-abc--d-------e',
+      '-a--x--d------e'],
+    ['at least once in `rumorDelayMs`', 30,
+      '-abc--d-------e',
+      '-a---x---d----e'],
+  ])('%s', (_, peers, writes, pushed) =>
     inVirtualTime((time) => {
-      const writes = '-abc--d-------e'
-      const pushed = '-a---x---d----e'
-      const { sent$ } = writer(time, { writes })
-      time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { a: 'a', x: 'bc', d: 'd', e: 'e' })
+      const toFirstPeer$ = writer(time, { writes, peers }).sent$.pipe(filter((sent) => 'to' in sent && sent.to.host === 'p0'))
+      time.expectObservable(toFirstPeer$.pipe(map(contentOf))).toBe(pushed, { a: 'a', b: 'b', c: 'c', x: 'bc', d: 'd', e: 'e' })
     }))
 
   it('the writes of one turn of the event loop in one message, to each peer of a small cluster', () =>
@@ -84,7 +95,7 @@ describe('a node pushes', () => {
     inVirtualTime((time) => {
       const writes = ' -a----b---'
       const settled = '-------s--'
-      const pushed = ' ---------x'
+      const pushed = ' -------x--'
       const { state, sent$ } = writer(time, { writes })
       state.claim.holder = senderOf('me')
       time.hot(settled).subscribe(() => (state.claim.holder = undefined))
@@ -98,7 +109,7 @@ describe('beyond its credit, a target', () => {
   it('gets only announcements, with a backoff, and the last version is always announced', () =>
     inVirtualTime((time) => {
       const writes = 'A----B----C----d----e----f-------------'
-      const pushed = 'A----B----3----4--------5---------------6'
+      const pushed = 'A----B----3----4--------5----------------6'
       time.expectObservable(writer(time, { writes }).sent$.pipe(map(contentOf))).toBe(pushed, contents)
     }))
 
@@ -118,6 +129,22 @@ describe('beyond its credit, a target', () => {
       const pushed = '3a-b----'
       const { sent$ } = writer(time, { writes, pulls, windowBytes: 1024 })
       time.expectObservable(sent$.pipe(map(contentOf))).toBe(pushed, { ...contents, a: 'answer A', b: 'answer B' })
+    }))
+})
+
+describe('the answer to a pull', () => {
+  // prettier-ignore
+  it.each([
+    ['takes several messages if the window allows it, one in each turn', 60_000, '-abc', 'EF'],
+    ['ends with the window, so that the peer pulls the rest', 32_000, '-ay-', ''],
+  ])('%s', (_, windowBytes, answered, last) =>
+    inVirtualTime((time) => {
+      const { sent$ } = writer(time, { writes: '(ABCDEF)', pulls: '-0', windowBytes, settings: { maxMessageBytes: 16_384 } })
+      const answers$ = sent$.pipe(
+        filter((sent) => sent.kind === 'reply'),
+        map((sent) => contentOf(sent) + ((sent.message as DeltasMessage).hasMore ? ' and more' : '')),
+      )
+      time.expectObservable(answers$).toBe(answered, { a: 'answer AB and more', b: 'answer CD and more', c: `answer ${last}`, y: 'answer CD' })
     }))
 })
 

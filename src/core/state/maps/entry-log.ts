@@ -39,13 +39,12 @@ export class EntryLog {
     return typeof first === 'string' ? this.#versionAt(index) === entry.version : first === entry
   }
 
-  /** Appends an entry whose version is higher than all before. Returns its index. */
-  push(entry: Entry): number {
+  /** Appends an entry whose version is higher than all before. */
+  push(entry: Entry): void {
     const index = this.length
     if (index * row.length === this.#rows.byteLength) this.#grow()
     this.#cells.push(undefined, null)
     this.set(index, entry)
-    return index
   }
 
   /** Replaces an entry by another with the same version. */
@@ -60,6 +59,16 @@ export class EntryLog {
   erase(index: number): void {
     this.#cells[2 * index] = undefined
     this.#cells[2 * index + 1] = null
+  }
+
+  /** A copy with the entries only. */
+  withoutHoles(): EntryLog {
+    const copy = new EntryLog()
+    for (let index = 0; index < this.length; index++) {
+      const entry = this.at(index)
+      if (entry !== undefined) copy.push(entry)
+    }
+    return copy
   }
 
   /** The first index above `version`. */

@@ -41,8 +41,11 @@ export const expired = (entry: Entry, sizes: Sizes): Entry => {
 }
 
 /** An upper bound of the encoded bytes of the entries of these deltas. */
-export const entryBytesOf = (deltas: readonly Delta[]): number =>
-  deltas.flatMap(({ entries }) => entries).reduce((sum, { bytes }) => sum + bytes, 0)
+export const entryBytesOf = (deltas: readonly Delta[]): number => {
+  let sum = 0
+  for (const { entries } of deltas) for (const { bytes } of entries) sum += bytes
+  return sum
+}
 
 /** A change of one key that subscribers see. */
 export interface Change {

@@ -8,21 +8,20 @@ const spare = 16
  * The keys of one node, by key and by version. Scuttlebutt needs "all entries newer than version v" (van Renesse et al. 2008, section
  * 3.2).
  *
- * A log holds the entries in the order of their versions. An overwritten entry leaves a hole until the log is compacted. So a write
- * takes constant time on average, and finding a version takes logarithmic time.
+ * A log holds the entries in the order of their versions. An overwritten entry leaves a hole until the log is compacted. A key leads
+ * to its version and not to its index, so compaction only copies an array, and finding a key or a version takes logarithmic time.
  *
  * Two reads of one entry may return different objects. Use `holds` to see whether an entry is current.
  */
 export class VersionedMap {
-  /** The index of each key in the log. */
-  readonly #indexes = new Map<string, number>()
+  readonly #versions = new Map<string, number>()
   #log = new EntryLog()
   #bytes = 0
   #valueCount = 0
 
   /** The number of keys, tombstones included. */
   get size(): number {
-    return this.#indexes.size
+    return this.#versions.size
   }
 
   /** The number of keys that have a value. */
@@ -40,7 +39,7 @@ export class VersionedMap {
   }
 
   get(key: string): Entry | undefined {
-    const index = this.#indexes.get(key)
+    const index = this.#indexOf(key)
     return index === undefined ? undefined : this.#log.at(index)
   }
 
@@ -52,15 +51,16 @@ export class VersionedMap {
 
   /** Whether this is the current entry of its key. */
   holds(entry: Entry): boolean {
-    const index = this.#indexes.get(entry.key)
+    const index = this.#indexOf(entry.key)
     return index !== undefined && this.#log.has(index, entry)
   }
 
   /** Adds a write. Its version must be higher than all before. Returns the entry that it replaces. */
   put(entry: Entry): Entry | undefined {
-    const index = this.#indexes.get(entry.key)
+    const index = this.#indexOf(entry.key)
     const before = index === undefined ? undefined : this.#erase(index)
-    this.#indexes.set(entry.key, this.#log.push(entry))
+    this.#log.push(entry)
+    this.#versions.set(entry.key, entry.version)
     this.#count(entry, 1)
     if (before !== undefined) this.#compact()
     return before
@@ -70,14 +70,14 @@ export class VersionedMap {
   replace(before: Entry, after: Entry): void {
     this.#count(before, -1)
     this.#count(after, 1)
-    this.#log.set(this.#indexes.get(before.key) as number, after)
+    this.#log.set(this.#indexOf(before.key) as number, after)
   }
 
   /** Removes a key without a tombstone. Only for versions that the gc version covers, and for a copy that is not visible yet. */
   drop(entry: Entry): void {
     if (!this.holds(entry)) return
-    this.#erase(this.#indexes.get(entry.key) as number)
-    this.#indexes.delete(entry.key)
+    this.#erase(this.#indexOf(entry.key) as number)
+    this.#versions.delete(entry.key)
     this.#compact()
   }
 
@@ -93,7 +93,7 @@ export class VersionedMap {
   /** Frees the memory. Deadlines may still refer to a map that is no longer used. */
   clear(): void {
     this.#log = new EntryLog()
-    this.#indexes.clear()
+    this.#versions.clear()
     this.#valueCount = 0
     this.#bytes = 0
   }
@@ -125,6 +125,11 @@ export class VersionedMap {
     }
   }
 
+  #indexOf(key: string): number | undefined {
+    const version = this.#versions.get(key)
+    return version === undefined ? undefined : this.#log.indexAfter(version) - 1
+  }
+
   #erase(index: number): Entry {
     const entry = this.#log.at(index) as Entry
     this.#log.erase(index)
@@ -138,9 +143,6 @@ export class VersionedMap {
   }
 
   #compact(): void {
-    if (this.#log.length <= 2 * this.size + spare) return
-    const log = new EntryLog()
-    for (const entry of this) this.#indexes.set(entry.key, log.push(entry))
-    this.#log = log
+    if (this.#log.length > 2 * this.size + spare) this.#log = this.#log.withoutHoles()
   }
 }

@@ -115,6 +115,8 @@ export interface DeltasMessage extends Envelope {
   readonly type: 'deltas'
   /** The number of the pull that it answers. */
   readonly pull?: number | undefined
+  /** Set if the answer continues in another message. */
+  readonly hasMore?: true | undefined
   readonly deltas: readonly Delta[]
 }
 

@@ -53,8 +53,8 @@ export class WriteThrottle {
     const nowMs = now.monotonicMs
     const isChange = own.wouldChange(write, nowMs)
     if (isChange) this.#wanted.add(nowMs)
-    if (this.#limitPerSecond === Infinity) return isChange ? this.#publish(write) : undefined
     const wasWaiting = this.#queues.size > 0
+    if (this.#limitPerSecond === Infinity && !wasWaiting) return isChange ? this.#publish(write) : undefined
     const namespace = namespaceOf(write.key)
     const queue = this.#queues.get(namespace) ?? new WriteQueue()
     if (isChange) queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
@@ -69,12 +69,17 @@ export class WriteThrottle {
     journal.report({ kind: 'write-pressure', message })
   }
 
-  /** Lets writes wait, because the fastest peer takes only so many a second. `Infinity` ends that, and publishes the waiting writes. */
+  /** Lets writes wait, because the fastest peer takes only so many a second. */
   limitTo(limitPerSecond: number): void {
     this.#limitPerSecond = limitPerSecond
-    if (limitPerSecond < Infinity) return
-    while (this.#queues.size > 0) this.#publishNext()
+  }
+
+  /** Ends the limit, and publishes at most so many of the waiting writes. Returns whether any still wait. */
+  release(maxWrites = Infinity): boolean {
+    this.#limitPerSecond = Infinity
+    for (let count = 0; count < maxWrites && this.#queues.size > 0; count++) this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
+    return this.#queues.size > 0
   }
 
   /** A peer pulls the writes after `version`. Publishes waiting writes until there are more than its window takes. */
@@ -105,7 +110,7 @@ export class WriteThrottle {
     const { own } = this
     const { now, journal } = this.environment
     own.expire(entry, now.monotonicMs)
-    journal.emit({ kind: 'own-update', key: entry.key })
+    journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
   }
 
   /** Emits the pressure, if it changed. */
@@ -139,7 +144,8 @@ export class WriteThrottle {
     const { maxVersion } = own
     own.write(write, now.monotonicMs)
     const hasExpired = write.deadlineMs <= now.monotonicMs
-    if (own.maxVersion > maxVersion || hasExpired) journal.emit({ kind: 'own-update', key: write.key })
+    const isSet = write.value !== undefined && !hasExpired
+    if (own.maxVersion > maxVersion || hasExpired) journal.emit({ kind: 'own-update', key: write.key, isSet })
   }
 }
 

@@ -6,6 +6,7 @@ import type { Message } from '../../../core/state/messages/message.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
 import type { Connection, Handler } from './connection.js'
+import { asBuffer } from '../../../lib/as-buffer.js'
 import { isBinary } from './frame.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
@@ -18,7 +19,7 @@ export const maxLineBytes = ({ maxFrameBytes }: Sessions): number =>
 
 /** JSON text stays as it is. The default encoder of nssocket would encode it a second time, as a string. */
 export const toLine = (message: Encoded): string =>
-  typeof message === 'string' ? `${prefix}${message}]` : `${prefix}"${Buffer.from(message).toString('base64')}"]`
+  typeof message === 'string' ? `${prefix}${message}]` : `${prefix}"${asBuffer(message).toString('base64')}"]`
 
 /** Extracts the message from a line without parsing it. */
 export const fromLine = (line: string): Either<WireError, Encoded> => {
@@ -48,11 +49,15 @@ class GuardedSocket extends EventEmitter {
   }
 }
 
+/** After so many bytes a connection waits for the next turn of the event loop. Node would read up to 2 MB in one turn. */
+const bytesPerTurn = 65_536
+
 /** Gossip over one connection. An `NsSocket` sends and receives each frame of its session. */
 export class GossipConnection {
   /** The part of the connection's handler that is the same in both directions. */
   readonly handler: Pick<Handler, 'maxFrameBytes' | 'received' | 'stop'>
   readonly #session: Session
+  #bytesSincePause = 0
 
   /** @param dialled Left out for an inbound connection. */
   constructor(
@@ -72,8 +77,11 @@ export class GossipConnection {
     lines.data(event, (frame) => (isRight(frame) ? this.#session.receive(frame.right) : this.#refuse(frame.left)))
     this.handler = {
       maxFrameBytes: maxLineBytes(sessions),
-      received: (line) =>
-        isBinary(line) || line.length <= prefix.length ? this.#refuse(notGossip) : void socket.emit('data', line),
+      received: (line) => {
+        if (isBinary(line) || line.length <= prefix.length) return this.#refuse(notGossip)
+        socket.emit('data', line)
+        if ((this.#bytesSincePause += line.length) >= bytesPerTurn) this.#pauseForThisTurn()
+      },
       stop: () => this.#session.end(),
     }
   }
@@ -92,6 +100,13 @@ export class GossipConnection {
     } catch (cause) {
       connection.report(cause instanceof RangeError ? 'oversized' : 'not-sent', messageOf(cause))
     }
+  }
+
+  #pauseForThisTurn(): void {
+    const { stream } = this.connection.socket
+    this.#bytesSincePause = 0
+    stream.pause()
+    setImmediate(() => stream.resume())
   }
 
   #take(content: Either<WireError, Message>): void {

@@ -41,8 +41,8 @@ export interface NssocketTransportOptions {
    */
   readonly maxOutboundConnections: number
   /**
-   * How many bytes may wait on an established connection. Beyond that, messages are lost and the peer is dropped. Keep it at several
-   * times `maxMessageBytes`. Default 1048576.
+   * How many bytes may wait on an established connection. Beyond that, messages are lost and the peer is dropped. A peer may request
+   * half of the default at once, so do not lower it, and keep it at several times `maxMessageBytes`. Default 4194304.
    */
   readonly maxQueuedBytes: number
   /** Resolves a host name for each new connection. The default is the system's resolver. While lookups fail, the last addresses stay in use. */
@@ -62,7 +62,7 @@ export const nssocketDefaults: NssocketTransportOptions = {
   maxInboundConnections: 2048,
   maxUnprovenConnections: 256,
   maxOutboundConnections: 256,
-  maxQueuedBytes: 1_048_576,
+  maxQueuedBytes: 4_194_304,
   lookup: lookUp,
   random: systemRandom,
 }

@@ -14,7 +14,7 @@ const make = () => {
 test('the application and the namespaces take turns, each in the order of its writes', () => {
   const { own, flow, offer } = make()
   for (const key of ['\0big/1', '\0big/2', '\0big/3', '\0small/1', 'a', 'b']) offer(key)
-  flow.limitTo(Infinity)
+  flow.release()
   const published = [...own.entries].map(({ key }) => key.replace('\0', ''))
   expect(published).toEqual(['first', 'big/1', 'small/1', 'a', 'big/2', 'b', 'big/3'])
 })
@@ -23,8 +23,8 @@ test('a write that expires while it waits is reported, although it publishes not
   const { clock, journal, flow } = make()
   flow.write({ key: 'lease', value: 1, deadlineMs: 1000, bytes: 10 })
   clock.frame = 1000
-  flow.limitTo(Infinity)
-  expect(journal.take()).toContainEqual({ kind: 'own-update', key: 'lease' })
+  flow.release()
+  expect(journal.take()).toContainEqual({ kind: 'own-update', key: 'lease', isSet: false })
 })
 
 test('pressure is emitted at once when writes begin and cease to wait', () => {
@@ -36,7 +36,7 @@ test('pressure is emitted at once when writes begin and cease to wait', () => {
   expect(toldBy(() => undefined)).toEqual([])
   expect(toldBy(() => offer('second'))).toEqual([1])
   expect(toldBy(() => offer('third'))).toEqual([])
-  expect(toldBy(() => flow.limitTo(Infinity))).toEqual([0])
+  expect(toldBy(() => flow.release())).toEqual([0])
 })
 
 test('a pull publishes waiting writes until they exceed its window', () => {
