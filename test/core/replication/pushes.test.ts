@@ -148,6 +148,20 @@ describe('the answer to a pull', () => {
     }))
 })
 
+test('after congestion, a node publishes 1,000 waiting writes in each turn', () =>
+  inVirtualTime((time) => {
+    const { state, sent$ } = writer(time, { writes: '', pulls: '-0' })
+    state.writes.limitTo(1)
+    for (let i = 0; i < 2500; i++) state.writes.write({ key: `k${i}`, value: 1, deadlineMs: Infinity, bytes: 20_000 })
+    sent$.subscribe()
+    const waiting$ = timer(0, 1, time.scheduler).pipe(
+      observeOn(time.scheduler),
+      map(() => state.writes.pressure.waitingKeys),
+      take(4),
+    )
+    time.expectObservable(waiting$).toBe('abc(d|)', { a: 2500, b: 1499, c: 499, d: 0 })
+  }))
+
 // A round takes 8 ms, and each pull takes one write. A target that is silent for 10 ms has stopped pulling.
 describe('the writes of a node', () => {
   // prettier-ignore

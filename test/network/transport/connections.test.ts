@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
+import { skip } from 'rxjs'
 import { lineOf, message } from './messages.js'
 import { jsonCodec, keyring } from './json-codec.js'
 import {
@@ -26,6 +27,23 @@ const exchange = async (node: Node, server: RawServer, number: number): Promise<
   server.accepted[0]!.socket.write(lineOf(message(number)))
   await answered
 }
+
+test('a node reads a flood in parts, and lets the event loop turn in between', async () => {
+  const server = await rawServer()
+  const node = await listening()
+  await exchange(node, server, 1)
+  const line = lineOf(message(2))
+  const count = Math.ceil(3_000_000 / line.length)
+  let [inThisTurn, mostInOneTurn] = [0, 0]
+  node.transport.received$.subscribe(() => {
+    if (inThisTurn++ === 0) setImmediate(() => (inThisTurn = 0))
+    mostInOneTurn = Math.max(mostInOneTurn, inThisTurn)
+  })
+  const last = next(node.transport.received$.pipe(skip(count - 1)))
+  server.accepted[0]!.socket.write(line.repeat(count))
+  await last
+  expect(mostInOneTurn * line.length).toBeLessThan(300_000)
+})
 
 describe('connection reuse', () => {
   test('one connection serves many exchanges', async () => {

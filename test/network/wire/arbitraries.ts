@@ -189,7 +189,7 @@ export const message: fc.Arbitrary<Message> = fc.oneof(
   ),
   fc.record({ type: fc.constant('pull' as const), ...envelope, pull: count, windowBytes: count, rows }),
   fc.record(
-    { type: fc.constant('deltas' as const), ...envelope, pull: count, deltas },
+    { type: fc.constant('deltas' as const), ...envelope, pull: count, hasMore: fc.constant(true as const), deltas },
     { requiredKeys: ['type', 'cluster', 'sender', 'deltas'] },
   ),
   fc.record(

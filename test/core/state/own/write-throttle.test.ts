@@ -19,6 +19,15 @@ test('the application and the namespaces take turns, each in the order of its wr
   expect(published).toEqual(['first', 'big/1', 'small/1', 'a', 'big/2', 'b', 'big/3'])
 })
 
+test('a write does not overtake those that are still waiting after the limit has ended', () => {
+  const { own, flow, offer } = make()
+  for (const key of 'abc') offer(key)
+  expect(flow.release(1)).toBe(true)
+  offer('d')
+  expect(flow.release(3)).toBe(false)
+  expect([...own.entries].map(({ key }) => key)).toEqual(['first', 'a', 'b', 'c', 'd'])
+})
+
 test('a write that expires while it waits is reported, although it publishes nothing', () => {
   const { clock, journal, flow } = make()
   flow.write({ key: 'lease', value: 1, deadlineMs: 1000, bytes: 10 })
