@@ -26,6 +26,7 @@ const errors: readonly Reported['kind'][] = [
   'internal-error',
 ]
 const infos: readonly Reported['kind'][] = [
+  'seed-unresolved',
   'self-as-seed',
   'address-changed',
   'generation-raised',

@@ -45,8 +45,8 @@ const joinedIntervalMs = 30_000
 
 const answerTimeoutMs = 10_000
 
-/** The IP addresses of host names. A name without an entry stands for itself. */
-type Resolved = ReadonlyMap<string, readonly string[]>
+/** The IP addresses of host names, or `undefined` if each lookup has failed. A name without addresses stands for itself. */
+type Resolved = ReadonlyMap<string, readonly string[] | undefined>
 
 /** Replaces names by their IP addresses, and marks the addresses of this node and of this machine. */
 export const describeSeeds = (
@@ -60,12 +60,13 @@ export const describeSeeds = (
     (port === advertised.port && advertisedHosts.includes(host)) ||
     (port === bound.port && (isWildcard(bound.host) ? isOfThisMachine(host) : host === canonicalIp(bound.host)))
   return seeds.flatMap((seed) => {
-    const name = resolved.has(seed.host) && !isLoopback(seed.host) ? seed.host : undefined
+    const isUnresolved = resolved.has(seed.host) && resolved.get(seed.host) === undefined
+    const name = resolved.has(seed.host) && !isUnresolved && !isLoopback(seed.host) ? seed.host : undefined
     return hostsOf(seed.host).map((host, _, hosts) => {
       // One machine may have an address of each IP version.
       const isOneOfSeveral = name !== undefined && hosts.some((other) => other !== host && isIP(other) === isIP(host))
       const isLocal = isLoopback(host) || advertisedHosts.includes(host)
-      return { ...seed, host, name, isOneOfSeveral, isOwn: isOwn(host, seed.port), isLocal }
+      return { ...seed, host, name, isOneOfSeveral, isUnresolved, isOwn: isOwn(host, seed.port), isLocal }
     })
   })
 }
@@ -96,14 +97,16 @@ export interface SeedContext extends Place {
 export function seedLists(context: SeedContext): Observable<readonly SeedAddress[]> {
   const { config, joined$, advertised } = context
   // It outlasts a list. Otherwise each new list would hide the node's own address, and restart its wait before a bootstrap.
-  const resolved = new Map<string, readonly string[]>()
+  const resolved = new Map<string, readonly string[] | undefined>()
   return (config.seedSource === undefined ? of(config.seeds) : listsOf(config.seedSource, context)).pipe(
     distinctUntilChanged(isDeepStrictEqual, (seeds) => new Set(seeds.map(formatAddress))),
     switchMap((seeds) => {
       const hosts =
         seeds.length === 0 || config.settings.isObserver ? [] : [advertised, ...seeds].map(({ host }) => host)
       const whileJoining$ = lookUp(hosts, context).pipe(
-        map(([host, ips]) => (ips.length === 0 ? resolved.delete(host) : resolved.set(host, ips))),
+        map(([host, ips]) =>
+          ips?.length === 0 ? resolved.delete(host) : resolved.set(host, ips ?? resolved.get(host)),
+        ),
         startWith(undefined),
         map(() => describeSeeds(seeds, context, resolved)),
         takeUntil(joined$),
@@ -114,18 +117,18 @@ export function seedLists(context: SeedContext): Observable<readonly SeedAddress
   )
 }
 
-/** Looks the names up again and again. A lookup that fails emits nothing; the transport reports that when it dials. */
+/** Looks the names up again and again. A lookup that fails gives `undefined`. */
 function lookUp(
   hosts: readonly string[],
   { transport, scheduler }: SeedContext,
-): Observable<readonly [host: string, ips: readonly string[]]> {
+): Observable<readonly [host: string, ips: readonly string[] | undefined]> {
   const names = [...new Set(hosts)].filter((host) => isIP(host) === 0)
   return merge(
     ...names.map((host) =>
       defer(() => transport.resolve?.(host) ?? EMPTY).pipe(
-        catchError(() => EMPTY),
-        repeat({ delay: () => timer(joiningIntervalMs, scheduler) }),
         map((ips) => [host, [...ips].sort()] as const),
+        catchError(() => of([host, undefined] as const)),
+        repeat({ delay: () => timer(joiningIntervalMs, scheduler) }),
       ),
     ),
   )

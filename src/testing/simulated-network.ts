@@ -83,7 +83,9 @@ export class SimulatedNetwork extends Links {
 
   /** @internal The hosts behind a DNS name; empty for any other host. */
   resolve(name: string): readonly string[] {
-    return this.#names.get(name) ?? []
+    const hosts = this.#names.get(name)
+    if (hosts?.length === 0) throw new Error(`the name ${name} has no address`)
+    return hosts ?? []
   }
 
   /** @internal Where a new connection to the address leads. */

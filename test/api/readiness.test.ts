@@ -64,21 +64,21 @@ describe('delayReady', () => {
     a.delayReady('database', Promise.reject(cause))
     await a.start()
     await expect(a.ready()).rejects.toMatchObject({ name: 'LifecycleError', cause })
-    cluster.run(15_000)
+    cluster.run(45_000)
     expect([a.status.kind, a.owner('key')]).toEqual(['starting', undefined])
     expect(diagnostics).toEqual([
       expect.stringMatching(/^start-failed: the start of "database" failed: .*no database; /),
-      expect.stringMatching(/^not-ready: .* after 15 s: the start of "database" failed/),
+      expect.stringMatching(/^not-ready: .* after 45 s: the start of "database" failed/),
     ])
   })
 
-  test('names the work after 15 s and then each minute, until the node is ready', async () => {
+  test('names the work after 45 s and then each minute, until the node is ready', async () => {
     const a = cluster.make('a')
     const messages = record(a.diagnostics$, ({ message }) => message)
     const cache = new Subject<void>()
     a.delayReady('cache', cache)
     await a.start()
-    cluster.run(80_000)
+    cluster.run(110_000)
     cache.complete()
     cluster.run(80_000)
     expect(messages).toEqual([expect.stringContaining('waits for "cache"'), expect.stringContaining('waits for')])

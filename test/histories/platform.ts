@@ -88,8 +88,7 @@ export class Platform {
     gossip.diagnostics$.pipe(takeUntil(ended$)).subscribe((diagnostic) => {
       diagnostics.push({ ...diagnostic, atMs: history.nowMs })
       // The text after the semicolon is advice.
-      if (diagnostic.kind !== 'self-as-seed')
-        history.note(`${id} reports ${diagnostic.kind}: ${diagnostic.message.split(';')[0]}`)
+      history.note(`${id} reports ${diagnostic.kind}: ${diagnostic.message.split(';')[0]}`)
     })
     gossip.membership$.subscribe((event) => membership.push({ ...event, atMs: history.nowMs }))
     gossip.membership$

@@ -80,6 +80,9 @@ export const reasonNotToBootstrap = (state: BootstrapState): string => {
   if (refusing.length > 0) {
     return `${listOf(refusing)} refuses it; correct the mismatch that "refused-by-peer" names, or remove the seed`
   }
+  if (seeds.unresolved.length > 0) {
+    return `DNS has no address for ${seeds.unresolved[0]}; correct "seeds", or let the name list nodes that are not ready`
+  }
   const searching = `it has reached no member${seeds.others.length > 0 ? ` at ${listOf(seeds.others)}` : ''}`
   if (!mayBootstrap(state)) {
     return (

@@ -26,8 +26,8 @@ import { bootstrapMs, maxReportedNames, reasonNotToBootstrap, settleMs } from '.
 
 type JoinState = DigestState & State<'joining' | 'seeds' | 'claim'>
 
-/** Longer than a usual bootstrap takes, so that a healthy start reports nothing. */
-export const firstReportMs = 15_000
+/** Longer than a bootstrap takes behind the DNS cache of Kubernetes (30 s), so that a healthy start warns of nothing. */
+export const firstReportMs = 45_000
 export const reportIntervalMs = 60_000
 
 /**

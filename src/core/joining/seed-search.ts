@@ -96,6 +96,10 @@ export const seedResults = (
       const address = formatAddress(outcome.request.to)
       const failed = (result: Failure, detail: string): Diagnostic | undefined => {
         if (!seeds.failed(address, result, joining.hasJoined) || !isSearching(state)) return undefined
+        if (seeds.unresolved.includes(address)) {
+          const message = `the seed ${address} has no address (${detail}): wait if a DNS cache hides new nodes, or correct "seeds"`
+          return { kind: 'seed-unresolved', message, address }
+        }
         const message = `the seed ${address} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
         return { kind: 'unreachable', message, address }
       }
@@ -116,7 +120,9 @@ export const seedResults = (
           return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)
         case 'echoed': {
           const message = `the seed ${address} was this node itself: it is asked again, as it may stand for several; if not, leave it out`
-          return seeds.recordSelf(address) ? { kind: 'self-as-seed', message, address } : undefined
+          return seeds.recordSelf(address) && isSearching(state)
+            ? { kind: 'self-as-seed', message, address }
+            : undefined
         }
         default:
           return undefined

@@ -18,6 +18,8 @@ export interface SeedAddress extends Address {
   readonly name?: string | undefined
   /** Whether that name stands for several machines. */
   readonly isOneOfSeveral?: boolean
+  /** Whether the host is a name for which DNS has given no address yet. */
+  readonly isUnresolved?: boolean
 }
 
 const longestHost = 253

@@ -72,6 +72,7 @@ export interface Diagnostic {
     | 'start-failed' // work from `delayReady` failed, so the node stays unready
     | 'unreachable' // a seed does not answer, and the node knows no member
     | 'transport' // a connection was dropped (slow reader, stalled, oversized, too many), or nothing could be sent
+    | 'seed-unresolved' // DNS has no address for the name of a seed yet
     | 'self-as-seed' // a seed leads to this node
     | 'address-unreachable' // no peer reaches this node at the address that it advertises
     | 'address-changed' // the automatically discovered address has changed

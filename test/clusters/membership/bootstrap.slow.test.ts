@@ -93,14 +93,14 @@ test.each([
   expect(tookMs && Math.round(tookMs / 10_000) * 10_000).toBe(afterMs)
 })
 
-test('a node that cannot join reports that after 15 s, and again each minute', () => {
+test('a node that cannot join reports that after 45 s, and again each minute', () => {
   const cluster = new SimulatedCluster()
   const seconds: number[] = []
   cluster.start('worker', { seeds: ['nowhere'] }).diagnostics$.subscribe(({ kind }) => {
     if (kind === 'not-joined') seconds.push(Math.floor(cluster.scheduler.now() / 1000))
   })
-  cluster.advanceBy(150_000)
-  expect(seconds).toEqual([15, 75, 135])
+  cluster.advanceBy(180_000)
+  expect(seconds).toEqual([45, 105, 165])
 })
 
 test('a node bootstraps a cluster at once beside another cluster in its range of ports', () => {

@@ -118,6 +118,29 @@ describe('a pod whose seed lists other pods', () => {
     expect(joinOf(cluster, pod, 3000).members).toBe(3)
   })
 
+  test('warns of nothing while a DNS cache of 30 s hides the first pods', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', [])
+    const pod = cluster.start('a', behindDns)
+    cluster.start('b', behindDns)
+    const reports = record(pod.diagnostics$, ({ severity, kind }) => `${severity} ${kind}`)
+    cluster.advanceBy(30_000)
+    cluster.network.setDns('pods', ['a', 'b'])
+    expect(joinOf(cluster, pod).members).toBe(2)
+    cluster.advanceBy(120_000)
+    expect(reports).toEqual(['info seed-unresolved'])
+  })
+
+  test('warns if the name has no address for longer than a DNS cache explains', () => {
+    const cluster = newCluster()
+    cluster.network.setDns('pods', [])
+    const warnings = warningsOf(cluster.start('a', behindDns))
+    cluster.advanceBy(45_000)
+    expect(warnings).toEqual([
+      expect.stringMatching(/^not-joined: .* DNS has no address for pods:7000; correct "seeds"/),
+    ])
+  })
+
   test('bootstraps as soon as DNS drops the stale addresses', () => {
     const { cluster, pod } = besideRunningPods('pods:7000')
     cluster.advanceBy(30_000)
@@ -131,7 +154,7 @@ describe('a pod whose seed lists other pods', () => {
     cluster.network.setDns('proxy', ['not-up-yet'])
     const pod = cluster.start('new', { ...behindDns, options: { advertise: 'proxy:7000' } })
     const warnings = warningsOf(pod)
-    expect(joinOf(cluster, pod).afterMs).toBeUndefined()
+    expect(joinOf(cluster, pod, 50_000).afterMs).toBeUndefined()
     expect(warnings.at(-1)).toMatch(/^not-joined: .* cannot even connect to its own address proxy:7000/)
     cluster.network.setDns('proxy', ['new'])
     expect(Math.floor(joinOf(cluster, pod).afterMs! / 2500)).toBe(4)
@@ -219,10 +242,10 @@ describe('a node that is none of its seeds', () => {
     const cluster = newCluster()
     const worker = cluster.start('worker', { seeds: ['a'] })
     const warnings = warningsOf(worker)
-    cluster.advanceBy(30_000)
+    cluster.advanceBy(45_000)
     expect([worker.status.kind, worker.owner('job')]).toEqual(['joining', undefined])
     expect(warnings.at(-1)).toMatch(
-      /^not-joined: .* 15 s: it has reached no member at a:7000, .* not one of its own seeds/,
+      /^not-joined: .* 45 s: it has reached no member at a:7000, .* not one of its own seeds/,
     )
     cluster.start('a', { seeds: [] })
     expect(joinOf(cluster, worker, 5000).members).toBe(2)
@@ -257,7 +280,7 @@ describe('nodes that a running cluster refuses', () => {
   ])('for %s bootstrap no cluster with each other, until that cluster is gone', (_, ofOld, ofNew) => {
     const { cluster, a, b } = refused(ofOld, ofNew)
     const warnings = warningsOf(a)
-    cluster.advanceBy(20_000)
+    cluster.advanceBy(50_000)
     expect([a.status.kind, b.status.kind, a.owner('job')]).toEqual(['joining', 'joining', undefined])
     expect(warnings).toContainEqual(expect.stringMatching(/^not-joined: .*old:7000 \(pods\) refuses it/))
     cluster.crash('old')

@@ -67,7 +67,21 @@ test('a node without peers asks all its seeds within 0.5 s, without waiting for 
 })
 
 describe('a seed that leads to this node', () => {
-  test('is reported once, and retried at most every 2 s after the node has joined', () => {
+  test('is reported once while the node knows no member', () => {
+    const cluster = new RecordedCluster()
+    cluster.network.setDns('service', ['b'])
+    cluster.add('b')
+    const a = cluster.add('a', { seeds: ['service'] })
+    cluster.advanceBy(1000)
+    cluster.leave('b')
+    cluster.advanceBy(100)
+    cluster.network.setDns('service', ['a'])
+    cluster.advanceBy(30_000)
+    const message = expect.stringContaining('the seed service:7000 was this node itself') as string
+    expect(a.reported('self-as-seed')).toMatchObject([{ message, address: 'service:7000' }])
+  })
+
+  test('is retried at most every 2 s, and not reported, while the node knows a member', () => {
     const cluster = new RecordedCluster()
     cluster.network.setDns('service', ['b'])
     cluster.add('b')
@@ -75,8 +89,7 @@ describe('a seed that leads to this node', () => {
     cluster.advanceBy(1000)
     cluster.network.setDns('service', ['a'])
     cluster.advanceBy(30_000)
-    const message = expect.stringContaining('the seed service:7000 was this node itself') as string
-    expect(a.reported('self-as-seed')).toMatchObject([{ message, address: 'service:7000' }])
+    expect(a.reported('self-as-seed')).toEqual([])
     const toItself = cluster.messagesWithin(20_000).filter(({ from, to }) => from === 'a' && to !== 'b').length
     expect(toItself).toBeGreaterThan(0)
     expect(toItself).toBeLessThanOrEqual(20_000 / 2000 + 1)

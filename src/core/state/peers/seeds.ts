@@ -70,6 +70,8 @@ export class Seeds {
   ownSinceMs = Infinity
   /** When this node first reached a node, or itself at its advertised address; `Infinity` if it has not. */
   firstContactMs = Infinity
+  /** The seeds whose names have no address yet, as `host:port`. */
+  unresolved: readonly string[] = []
   #seeds: readonly SeedState[] = []
   #hasNames = false
   /** The DNS names that stand for several machines. */
@@ -102,6 +104,7 @@ export class Seeds {
     this.hasList = true
     this.#hasNames = addresses.some(({ name }) => name !== undefined)
     this.#groupNames = new Set(addresses.filter(({ isOneOfSeveral }) => isOneOfSeveral).map(({ name }) => name))
+    this.unresolved = addresses.filter(({ isUnresolved }) => isUnresolved).map(formatAddress)
     this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
     this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
       (seed) => this.#find(formatAddress(seed)) ?? untried(seed, new Backoff(this.firstBackoffMs, this.maxBackoffMs)),

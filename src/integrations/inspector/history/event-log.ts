@@ -25,6 +25,7 @@ type Harmless =
   | 'not-joined'
   | 'unreachable'
   | 'transport'
+  | 'seed-unresolved'
   | 'self-as-seed'
   | 'address-unreachable'
   | 'address-changed'

@@ -171,7 +171,7 @@ export const slowHybridStart = async () => {
   const gossip = app.get<GossipService>(GossipService)
   app.connectMicroservice(gossipTransport())
   await app.startAllMicroservices()
-  await cluster.advanceByAsync(15_000)
+  await cluster.advanceByAsync(45_000)
   const before = { status: gossip.status.kind, logged: logged.filter((line) => line.startsWith('not-ready')) }
   await app.listen(0, '127.0.0.1')
   const after = gossip.status.kind
