@@ -1,7 +1,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-export const root = join(__dirname, '..', '..')
+/** Jest and the scripts of the repository start there. */
+export const root = process.cwd()
 
 export const read = (path: string): string => readFileSync(join(root, path), 'utf8')
 

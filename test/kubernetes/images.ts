@@ -1,0 +1,45 @@
+/** Builds images with buildah and hands them to containerd, because the sandbox reaches no registry. */
+import { writeFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { shell } from './programs.js'
+import { tools } from './tools.js'
+
+export const pauseImage = 'localhost/pause:1'
+
+const buildah = 'TMPDIR=$PWD buildah --root "$PWD/images" --runroot /run/buildah --storage-driver overlay'
+const quietly = '--quiet --signature-policy policy.json'
+
+/** Builds the image that holds the namespaces of a pod, and the one that the Dockerfile of the guide begins with. */
+export const buildBaseImages = async (): Promise<void> => {
+  writeFileSync('policy.json', JSON.stringify({ default: [{ type: 'insecureAcceptAnything' }] }))
+  await commitFolder(tools.nodeImage, 'docker.io/library/node:22-slim', 'node')
+  await commitFolder(tools.pauseImage, pauseImage, 'sleep 1000000')
+  await load(pauseImage)
+}
+
+/** Builds the Dockerfile of a folder. Its `npm ci` finds the packages that `createProject` has fetched and packed. */
+export const buildImage = async (folder: string, name: string): Promise<void> => {
+  const registry = await shell('npm config get registry')
+  writeFileSync('npmrc', `offline=true\naudit=false\nupdate-notifier=false\ncache=/npm-cache\nregistry=${registry}\n`)
+  const mounts = [
+    `${tools.npmCache}:/npm-cache`,
+    `${resolve('npmrc')}:/root/.npmrc`,
+    `${resolve('packages')}:/packages`,
+  ]
+  const flags = `--isolation chroot --network host --pull-never ${mounts.map((mount) => `-v '${mount}'`).join(' ')}`
+  await shell(`${buildah} build ${quietly} ${flags} --tag ${name} ${folder}`)
+  await load(name)
+}
+
+const commitFolder = (folder: string, name: string, command: string): Promise<string> =>
+  shell(`
+    container=$(${buildah} from ${quietly} scratch)
+    cp -a '${folder}/.' "$(${buildah} mount $container)"
+    ${buildah} config --env PATH=/usr/local/bin:/usr/bin:/bin --cmd '${command}' $container
+    ${buildah} commit ${quietly} --rm $container ${name}`)
+
+const load = (name: string): Promise<string> =>
+  shell(`
+    ${buildah} push ${quietly} ${name} docker-archive:image.tar:${name}
+    ctr --namespace k8s.io images import image.tar
+    rm image.tar`)

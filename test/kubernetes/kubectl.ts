@@ -1,0 +1,50 @@
+/** What an operator does with the pods of the guide. */
+import { setTimeout as delay } from 'node:timers/promises'
+import type { V1Pod, V1PodList } from '@kubernetes/client-node'
+import { shell } from './programs.js'
+
+export interface Pod {
+  readonly name: string
+  readonly ip: string
+  readonly isReady: boolean
+  readonly isTerminating: boolean
+}
+
+export const apply = (manifest: string): Promise<string> => shell('kubectl apply --filename=-', manifest)
+
+const podOf = ({ metadata, status }: V1Pod): Pod => ({
+  name: metadata?.name ?? '',
+  ip: status?.podIP ?? '',
+  isReady: status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True',
+  isTerminating: metadata?.deletionTimestamp !== undefined,
+})
+
+export const listPods = async (): Promise<Pod[]> =>
+  (JSON.parse(await shell('kubectl get pods --output=json')) as V1PodList).items.map(podOf)
+
+/** Resolves when all new pods are ready, and all old ones have ended. */
+export const rolledOut = async (workload = 'deploy/orders'): Promise<void> => {
+  await shell(`kubectl rollout status ${workload} --timeout=180s`)
+  while ((await listPods()).some(({ isTerminating }) => isTerminating)) await delay(1000)
+}
+
+export const restart = async (workload = 'deploy/orders'): Promise<void> => {
+  await shell(`kubectl rollout restart ${workload}`)
+  await rolledOut(workload)
+}
+
+export const deleteWorkload = (): Promise<string> =>
+  shell('kubectl delete deployments,statefulsets --all --cascade=foreground')
+
+/** Drops the packets of pods that match an expression of nftables, while `during` runs. The bridge enforces no NetworkPolicy. */
+export const whileDropping = async <T>(packets: string, during: () => Promise<T>): Promise<T> => {
+  await shell(
+    'nft -f -',
+    `table bridge drill { chain drops { type filter hook prerouting priority 0; ${packets} drop; }; }`,
+  )
+  try {
+    return await during()
+  } finally {
+    await shell('nft delete table bridge drill')
+  }
+}

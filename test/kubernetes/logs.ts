@@ -1,0 +1,48 @@
+import { openSync, readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { interval } from 'rxjs'
+
+/** A line that a pod has printed. */
+export interface Line {
+  readonly pod: string
+  readonly atMs: number
+  readonly stream: string
+  readonly text: string
+}
+
+/** Gives all that the pods have printed so far, in the order of time. */
+export type Logs = () => readonly Line[]
+
+const folder = '/var/log/pods'
+
+/**
+ * Follows the files in which containerd keeps the output of the pods. Unlike `kubectl logs`, this works for deleted pods and without the
+ * API server.
+ */
+export const followLogs = (): Logs => {
+  const files = new Map<string, { readonly descriptor: number; content: string }>()
+  // The kubelet removes the files of a pod that has ended, but an open file stays readable.
+  interval(250).subscribe(() => {
+    try {
+      for (const path of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+        if (!path.endsWith('.log') || files.has(path)) continue
+        files.set(path, { descriptor: openSync(join(folder, path), 'r'), content: '' })
+      }
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
+    }
+  })
+  return () =>
+    [...files]
+      .flatMap(([path, file]) => {
+        file.content += readFileSync(file.descriptor, 'utf8')
+        const pod = path.split('_')[1]! // the path is NAMESPACE_POD_UID/CONTAINER/ATTEMPT.log
+        return [...file.content.matchAll(/^(\S+) (\S+) \S (.*)\n/gm)].map(([, time = '', stream = '', text = '']) => ({
+          pod,
+          atMs: Date.parse(time),
+          stream,
+          text,
+        }))
+      })
+      .sort((a, b) => a.atMs - b.atMs)
+}

@@ -1,0 +1,41 @@
+// npm run test:kubernetes: fetches all that needs a network, runs drill.ts in a sandbox, and removes what that has made.
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { progress } from '../../bench/lib/report.js'
+import { parseFlags } from './flags.js'
+import { createProject, packPackages } from './guides.js'
+import { runInSandbox } from './sandbox.js'
+import { installTools, missingRequirements } from './tools.js'
+
+const args = process.argv.slice(2)
+const { build, names } = parseFlags(args)
+const missing = missingRequirements()
+if (missing.length > 0) {
+  console.error(['The drill cannot run on this machine.', ...missing].join('\n'))
+  process.exit(1)
+}
+
+installTools()
+if (build) {
+  progress('building the package')
+  execFileSync(process.execPath, ['scripts/build.mjs'])
+}
+
+const interruption = new AbortController()
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => interruption.abort())
+const folder = mkdtempSync(join(tmpdir(), 'grapevine-rx-kubernetes-'))
+try {
+  progress('following the Docker guide')
+  packPackages(folder)
+  createProject(folder, 'dns')
+  if (names.includes('api-server')) createProject(folder, 'api-server')
+  const drill = [process.execPath, '--import=tsx', join(import.meta.dirname, 'drill.ts'), folder, ...args]
+  process.exitCode = await runInSandbox(folder, drill, interruption.signal)
+} catch (error) {
+  if (!interruption.signal.aborted) throw error
+  process.exitCode = 130
+} finally {
+  rmSync(folder, { recursive: true })
+}

@@ -1,0 +1,67 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { until } from '../drill/deployment.js'
+import { searchPath, tools } from './tools.js'
+
+const controllers = ['cpu', 'cpuacct', 'cpuset', 'memory', 'devices', 'freezer', 'blkio', 'pids', 'systemd']
+const namespaces = ['--net', '--mount', '--pid', '--ipc', '--uts', '--cgroup']
+
+/**
+ * Runs a command in namespaces and cgroups of its own, without a route to the outside. It may write to `folder`.
+ *
+ * Resolves to its exit code when all its processes have ended and the cgroups are removed. The signal ends them at once.
+ */
+export const runInSandbox = async (
+  folder: string,
+  command: readonly string[],
+  signal: AbortSignal,
+): Promise<number> => {
+  const cgroups = cgroupsNamed(basename(folder))
+  try {
+    cgroups.forEach(createCgroup)
+    const enterCgroups = cgroups.map((cgroup) => `echo $$ >'${cgroup}/cgroup.procs'`).join(' && ')
+    // With these flags the sandbox ends even if this process is killed.
+    const unshare = ['setpriv', '--pdeathsig=KILL', 'unshare', '--kill-child', '--mount-proc', ...namespaces]
+    const sandbox = ['bash', join(import.meta.dirname, 'sandbox.sh'), folder, tools.debian]
+    const child = spawn('sh', ['-c', `${enterCgroups} && exec "$@"`, 'sh', ...unshare, ...sandbox, ...command], {
+      env: { ...process.env, PATH: searchPath, CGROUP_CONTROLLERS: controllers.join(' ') },
+      stdio: ['ignore', 'inherit', 'inherit'],
+      detached: true, // so that Ctrl-C reaches only this process
+      signal,
+      killSignal: 'SIGKILL',
+    })
+    const [code] = (await once(child, 'exit')) as [number | null]
+    return code ?? 1
+  } finally {
+    await until('the processes of the cluster have ended', () => cgroups.filter(existsSync).every(removeCgroup))
+  }
+}
+
+/** One folder in each hierarchy, below the cgroup of this process. containerd also uses the unified one, if it is mounted. */
+const cgroupsNamed = (name: string): string[] =>
+  [...readFileSync('/proc/self/cgroup', 'utf8').matchAll(/^\d+:(?:name=)?(.*?):(.*)$/gm)]
+    .map(([, hierarchy = '', path = '']) => join('/sys/fs/cgroup', hierarchy || 'unified', path, name))
+    .filter((cgroup) => existsSync(dirname(cgroup)))
+
+const createCgroup = (cgroup: string): void => {
+  mkdirSync(cgroup)
+  // A new cpuset has no CPU and no memory.
+  for (const file of ['cpuset.cpus', 'cpuset.mems'].filter((name) => existsSync(join(cgroup, name)))) {
+    writeFileSync(join(cgroup, file), readFileSync(join(cgroup, '..', file)))
+  }
+}
+
+/** Returns false while the cgroup or one below it still has a process. */
+const removeCgroup = (cgroup: string): boolean => {
+  const children = readdirSync(cgroup, { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  if (!children.every(({ name }) => removeCgroup(join(cgroup, name)))) return false
+  try {
+    rmdirSync(cgroup)
+    return true
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EBUSY') return false
+    throw error
+  }
+}
