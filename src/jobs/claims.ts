@@ -14,19 +14,17 @@ import {
   of,
   repeat,
   subscribeOn,
-  type Subscription,
   switchMap,
   take,
   tap,
   timer,
 } from 'rxjs'
-import { filterMap } from '../core/lib/operators.js'
+import { fnv, mixed } from '../lib/hash.js'
 import { isoOf, type Job } from './job.js'
 import { hasEnded, lineageOf, type RunRecord } from './records.js'
-import type { Timetable } from './timetable.js'
 
-/** Timers use the monotonic clock, so a waiting job looks this often whether the wall clock has jumped. */
-const maxSleepMs = 10_000
+/** Timers use the monotonic clock, so a waiting job looks every 5 to 10 s whether the wall clock has jumped. Jobs differ, so that many do not wake in one turn. */
+const maxSleepMs = ({ key }: Job): number => 10_000 - (mixed(fnv(key)) % 5000)
 /** The second node in line waits this long, the fourth twice as long, and so on. */
 const turnMs = 500
 /** How long the first attempt may block its process if the job has no `timeoutMs`. It doubles with each interruption. */
@@ -47,7 +45,7 @@ const step$ = (job: Job): Observable<RunRecord> => {
   if (clock.isInFuture(record?.atMs ?? 0)) return replica.confirm$(job.key).pipe(switchMap(() => begin$(job, record)))
   const dueMs = dueMsOf(job, record)
   const waitMs = dueMs - clock.nowMs()
-  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs), node.scheduler).pipe(ignoreElements())
+  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), node.scheduler).pipe(ignoreElements())
   // The process may have been paused while it waited.
   const thenAwake$ = <T>(wait$: Observable<T>) =>
     wait$.pipe(
@@ -158,16 +156,13 @@ const claim$ = (job: Job, last: RunRecord | undefined, dueMs: number): Observabl
 }
 
 /** Reports the times of this node that a claim by another expression has passed over. The claimer cannot know them. */
-export const reportGaps = (job: Job, timetable: Timetable): Subscription => {
-  const { records } = job.context
-  const gaps$ = records.changesOf$(job.key).pipe(
-    filterMap(() => records.last(job.key)?.gap),
-    distinctUntilChanged((one, other) => one[1] === other[1]),
-  )
-  return gaps$.subscribe(([fromMs, untilMs]) => {
-    const dueMs = timetable.after(Math.max(fromMs, job.registeredAt))
-    reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
-  })
+export const reportGap = (job: Job): void => {
+  const [fromMs, untilMs] = job.context.records.last(job.key)?.gap ?? []
+  if (job.timetable === undefined || fromMs === undefined || untilMs === undefined || untilMs === job.checkedGapMs)
+    return
+  job.checkedGapMs = untilMs
+  const dueMs = job.timetable.after(Math.max(fromMs, job.registeredAt))
+  reportSkipped(job, dueMs, untilMs, 'a node with another expression has claimed a later run')
 }
 
 /** A record that begins a new epoch. */

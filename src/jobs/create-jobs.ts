@@ -18,7 +18,7 @@ import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
 import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
-import { claims$, reportGaps, retryDelayMs } from './claims.js'
+import { claims$, reportGap, retryDelayMs } from './claims.js'
 import { ClusterClock } from './cluster-clock.js'
 import { Job, type JobContext } from './job.js'
 import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
@@ -72,10 +72,12 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
     if (jobs.has(job.key)) throw new LifecycleError(`this node has a job ${show(name)} already`)
     jobs.set(job.key, job)
     job.add(() => jobs.delete(job.key))
-    const search$ = () => claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))
-    const turns$ = records.changesOf$(job.key).pipe(switchMap(() => (attempts.has(job.key) ? EMPTY : search$())))
+    const search$ = () => {
+      reportGap(job)
+      return attempts.has(job.key) ? EMPTY : claims$(job).pipe(retry({ delay: (cause) => pauseAfter$(job, cause) }))
+    }
+    const turns$ = records.changesOf$(job.key).pipe(switchMap(search$))
     job.add(turns$.subscribe((claim) => begin(job, claim)))
-    if (timetable !== undefined) job.add(reportGaps(job, timetable))
     records.touch(job.key)
     return job
   }

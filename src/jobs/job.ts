@@ -22,6 +22,8 @@ export class Job extends Subscription {
   readonly key: string
   /** What the work has thrown on this node. */
   thrown: unknown
+  /** The end of the last gap in its record that this node has checked. */
+  checkedGapMs: number | undefined
   /** On the monotonic clock, because the wall clock may be wrong. */
   readonly #registeredMs: number
 

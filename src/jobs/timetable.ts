@@ -7,7 +7,7 @@ const minuteMs = 60_000
 const dayMs = 86_400_000
 
 /** A parsed expression takes 80 kB, so timetables share the latest ones and keep none. */
-const parsed = new BoundedMap<string, Cron>(32)
+const parsed = new BoundedMap<string, Cron>(4)
 
 const nextMatch = (expression: string, timezone: string, afterMs: number): number => {
   const key = `${timezone} ${expression}`

@@ -1,5 +1,6 @@
 import * as fc from 'fast-check'
 import type { GossipEnvironment } from '../../src/api/environment.js'
+import { VersionedMap } from '../../src/core/state/maps/versioned-map.js'
 import { rankedByScore } from '../../src/lib/rendezvous.js'
 import { record, VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -194,4 +195,17 @@ test('owner returns undefined directly after a subscriber has called leave', asy
   })
   cluster.run(2000)
   expect(owners).toEqual(['a', undefined])
+})
+
+test('owner reads the state of the peers again only after they have changed', async () => {
+  const cluster = new VirtualCluster()
+  const { a, b } = await cluster.pair()
+  a.owner('job')
+  const reads = jest.spyOn(VersionedMap.prototype, 'get')
+  const owners = new Set(keys.map((key) => a.owner(key)))
+  expect([owners.size, reads.mock.calls.length]).toEqual([2, 0])
+  reads.mockRestore()
+  void b.leave()
+  cluster.run(1000)
+  expect(a.owners('job')).toEqual(['a'])
 })

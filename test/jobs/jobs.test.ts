@@ -11,6 +11,8 @@ import {
 } from 'grapevine-rx/jobs'
 import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
 import { Subject, timer } from 'rxjs'
+import { Timetable } from '../../src/jobs/timetable.js'
+import { countPerTurn } from '../support/turns.js'
 import { Fleet } from './fleet.js'
 
 const nothing = (): void => undefined
@@ -40,6 +42,26 @@ test('statuses$ tells a node without the job about its runs, and a late subscrib
   expect(early.map(({ lastRun }) => lastRun?.state)).toEqual([undefined, 'running', 'completed'])
   const lastRun = { scheduledAt: new Date('2026-01-01T00:00:05Z'), attempt: 1, node: 'a:7000', state: 'completed' }
   expect(late).toEqual([{ name: 'report', kind: 'schedule', lastRun, nextRunAt: new Date('2026-01-01T00:00:10Z') }])
+})
+
+test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn', async () => {
+  const cluster = new SimulatedCluster()
+  const jobs = createJobs(cluster.start('a'))
+  for (let i = 0; i < 1001; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
+  cluster.advanceBy(4000)
+  const turns = countPerTurn(jobs.statuses$)
+  await cluster.advanceByAsync(1)
+  expect(turns).toEqual([1000, 1])
+
+  const looksByMs = new Map<number, number>()
+  const after = jest.spyOn(Timetable.prototype, 'after').mockImplementation(() => {
+    looksByMs.set(cluster.scheduler.now(), (looksByMs.get(cluster.scheduler.now()) ?? 0) + 1)
+    return Infinity
+  })
+  cluster.advanceBy(10_000)
+  after.mockRestore()
+  expect(looksByMs.size).toBeGreaterThan(800)
+  expect(Math.max(...looksByMs.values())).toBeLessThan(10)
 })
 
 describe('registration', () => {

@@ -142,6 +142,20 @@ describe('a shared map', () => {
     expect(snapshots.map((entries) => Object.fromEntries(entries))).toEqual([{ x: 1 }, { x: 1, y: 2 }, { y: 2 }])
   })
 
+  it('builds the first map of entries$ over several turns, and emits it whole, with the changes of that time', () => {
+    const a = cluster.join('a')
+    for (let i = 0; i < 2500; i++) a.set(`k${i}`, 1)
+    cluster.until(() => a.isReady)
+    const snapshots: ReadonlyMap<string, unknown>[] = []
+    a.entries$.subscribe((entries) => snapshots.push(entries))
+    const keys = [...a.keys()]
+    for (const key of [keys[0]!, keys[2499]!]) a.delete(key)
+    for (const key of [keys[1]!, keys[2498]!, 'new']) a.set(key, 2)
+    expect(snapshots).toEqual([])
+    cluster.advanceBy(0)
+    expect(snapshots.map((entries) => new Map(entries))).toEqual([a.entries()])
+  })
+
   it('hands its entries over when it closes, and can then be created again', async () => {
     const [a, b] = cluster.joinAll('a', 'b')
     a.set('x', 1)

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Browser, Route } from 'playwright-core'
-import { EMPTY, type Observable } from 'rxjs'
+import { EMPTY, type Observable, ReplaySubject } from 'rxjs'
 import { clusterFeed, createGossip } from '../../../src/index.js'
 import { createPresence } from '../../../src/presence/index.js'
 import { createSharedMap } from '../../../src/shared-map/index.js'
@@ -177,7 +177,8 @@ it.each([
   240_000,
 )
 
-it('a page keeps a user in the list while both move to a server that has just started', async () => {
+/** A page that appends the ids in the lobby to its text after each change. */
+const lobbySite = (): Site => {
   const contents = `
     import '@angular/compiler'
     import { effect, provideZonelessChangeDetection, runInInjectionContext } from '@angular/core'
@@ -190,6 +191,32 @@ it('a page keeps a user in the list while both move to a server that has just st
     }))`
   const stdin = { contents, resolveDir: join(__dirname, '../../..') }
   const [script] = buildSync({ bundle: true, write: false, stdin }).outputFiles
+  return { html: '<body><script src=/page.js></script>', script: script!.text }
+}
+
+it('a page shows a list that comes in several messages only when it is whole', async () => {
+  const messages = new ReplaySubject<object>()
+  const send = (kind: string, id: string, hasMore: boolean) =>
+    messages.next({
+      kind,
+      hasMore,
+      presence: [{ name: 'lobby', isWhole: kind === 'all', set: [[id, [1]]], deleted: [] }],
+    })
+  const server = await serve(lobbySite(), () => messages)
+  const page = await browser.newPage()
+  await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
+  send('all', 'ada', false)
+  await page.getByText('ada;').waitFor()
+  send('all', 'bob', true)
+  await page.waitForTimeout(200) // gives the page the time to show too much
+  send('changes', 'cem', false)
+  await page.getByText('bob,cem;').waitFor()
+  expect(await page.locator('body').innerText()).toMatch(/^;*ada;bob,cem;$/)
+  await page.close()
+  server.close().closeAllConnections()
+})
+
+it('a page keeps a user in the list while both move to a server that has just started', async () => {
   const startServer = async (...seeds: string[]) => {
     const gossip = createGossip({ cluster: 'deploy', seeds })
     const presence = createPresence(gossip, { graceMs: 4000 })
@@ -199,7 +226,7 @@ it('a page keeps a user in the list while both move to a server that has just st
   const survivor = await startServer()
   let current = await startServer(survivor.seed)
   for (const user of ['ada', 'bob']) current.presence.track('lobby', user, {})
-  const server = await serve({ html: '<body><script src=/page.js></script>', script: script!.text }, (url) =>
+  const server = await serve(lobbySite(), (url) =>
     clusterFeed(current.gossip, { presence: { from: current.presence, url, allow: () => true, select: 'all' } }),
   )
   const page = await browser.newPage()

@@ -1,0 +1,25 @@
+import { buildSync } from 'esbuild'
+import { execFileSync } from 'node:child_process'
+
+// In a process of its own, because the heap of Jest holds other tests.
+const scriptFor = (expressions: number): string => `
+  import { createJobs } from './src/jobs/index.ts'
+  import { SimulatedCluster } from './src/testing/index.ts'
+  const heapBytes = () => (gc(), gc(), process.memoryUsage().heapUsed)
+  const cluster = new SimulatedCluster()
+  const jobs = (globalThis.jobs = createJobs(cluster.start('a')))
+  cluster.advanceBy(5000)
+  const before = heapBytes()
+  for (let i = 0; i < 1000; i++) {
+    const minute = i % ${expressions}
+    jobs.schedule('tenant-' + i, [minute % 60, 3 + Math.floor(minute / 60), '* * *'].join(' '), () => {})
+  }
+  cluster.advanceBy(200)
+  process.stdout.write(String((heapBytes() - before) / 1000))`
+
+test.each([1, 1000])('each of 1,000 schedules with %i expressions takes less than 10 kB of heap', (expressions) => {
+  const stdin = { contents: scriptFor(expressions), resolveDir: '.' }
+  const [bundle] = buildSync({ stdin, bundle: true, write: false, platform: 'node', logLevel: 'error' }).outputFiles
+  const bytes = execFileSync(process.execPath, ['--expose-gc'], { input: bundle!.text, encoding: 'utf8' })
+  expect(parseFloat(bytes)).toBeLessThan(10_000)
+})
