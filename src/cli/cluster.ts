@@ -15,6 +15,7 @@ import {
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import { createGossip, nssocketTransport } from '../index.js'
 import type { Address, Diagnostic, Gossip, PeerName, Transport } from '../index.js'
+import { wireLimits } from '../network/wire/bytes.js'
 import type { Message } from '../protocol/index.js'
 import { collect, readSecret, UsageError, whenAborted } from './command.js'
 
@@ -51,14 +52,8 @@ export const nodeOptions = ({ cluster, seed = [], key }: ClusterFlags) => {
 export const replyTimeoutMs = 3500
 
 /** The cluster may have raised its limits, so an observer accepts the most that a node can send. */
-const limits = {
-  maxMessageBytes: 2 ** 24,
-  maxEntryBytes: 2 ** 22,
-  maxKeyBytes: 4096,
-  maxDepth: 500,
-  maxKeysPerPeer: 10_000_000,
-  maxStateBytes: 2 ** 30,
-}
+const { maxNameBytes: _, ...largestSizes } = wireLimits
+const limits = { ...largestSizes, maxKeysPerPeer: 10_000_000, maxStateBytes: 2 ** 30 }
 
 /**
  * Calls `use` with a node that observes the cluster and already knows its members. Stops the node afterwards.

@@ -5,46 +5,32 @@ import type { LinkRule } from '../../testing/link.js'
 export const simulatedOptions = ['pauseToleranceMs', 'limits', 'tuning'] as const
 
 /** The cluster, the network and the experiments of a simulation. */
-export interface SimulationSetup {
-  readonly nodes: number
-  /** Seeds all random numbers. Each repeat uses the next seed. */
-  readonly seed: number
-  readonly link: Partial<LinkRule>
-  /** The CPU time of each message and timer, on one shared core. */
-  readonly inputCostMs: number
-  /** The configuration of every node. */
-  readonly options: Pick<GossipOptions, (typeof simulatedOptions)[number]>
-  /** For how long traffic and false failures are counted while nothing else happens. */
-  readonly idleMs: number
-  /** Whole runs, each with the next seed. */
-  readonly repeats: number
-  /** Writes, one after the other, in each run. */
-  readonly writes: number
-  /** Nodes that join, one after the other, in each run. */
-  readonly newcomers: number
-  /** For how long the network is split in two in each run, after the newcomers; 0 for never. */
-  readonly splitMs: number
-  /** The share of the nodes on one side of the split. Each side has at least one node. */
-  readonly splitShare: number
-  /** Nodes that are killed in each run; never more than a fifth of all. */
-  readonly crashes: number
-  /** The time limit of each measurement. */
-  readonly withinMs: number
-}
+export type SimulationSetup = Readonly<typeof defaultSetup>
 
-export const defaultSetup: SimulationSetup = {
+export const defaultSetup = {
   nodes: 100,
+  /** Seeds all random numbers. */
   seed: 1,
-  link: { latencyMs: 2, jitterMs: 2 },
+  link: { latencyMs: 2, jitterMs: 2 } as Partial<LinkRule>,
+  /** The CPU time of each message and timer, on one shared core. */
   inputCostMs: 0,
-  options: {},
+  /** The configuration of every node. */
+  options: {} as Pick<GossipOptions, (typeof simulatedOptions)[number]>,
+  /** For how long traffic and false failures are counted while nothing else happens. */
   idleMs: 60_000,
+  /** Whole runs, each with the next seed. */
   repeats: 1,
+  /** Writes, one after the other, in each run. */
   writes: 5,
+  /** Nodes that join, one after the other, in each run. */
   newcomers: 5,
+  /** For how long the network is split in two in each run, after the newcomers; 0 for never. */
   splitMs: 0,
+  /** The share of the nodes on one side of the split. Each side has at least one node. */
   splitShare: 0.5,
+  /** Nodes that are killed in each run; never more than a fifth of all. */
   crashes: 5,
+  /** The time limit of each measurement. */
   withinMs: 60_000,
 }
 

@@ -1,7 +1,5 @@
 import type { Json } from '../../index.js'
-
-/** The longest delay that `setTimeout` supports. */
-const maxTimerMs = 2 ** 31 - 1
+import { maxTimerMs } from '../../lib/arguments.js'
 
 interface Entry {
   readonly value: Json

@@ -1,5 +1,6 @@
 import { ConfigError, type GossipOptions, nssocketTransport, type Transport } from '../../index.js'
 import { formatAddress } from '../../core/lib/address.js'
+import { wireLimits } from '../../network/wire/bytes.js'
 
 /** The options of `new Gossiper`: those of npm `grapevine`, and those of `createGossip` except its `host` and `name`. */
 export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'name' | 'port' | 'schema'>> {
@@ -19,6 +20,7 @@ export interface GossiperOptions extends Partial<Omit<GossipOptions, 'host' | 'n
 }
 
 const MiB = 1024 * 1024
+const { maxNameBytes: _, ...largestSizes } = wireLimits
 
 /**
  * The defaults that differ from those of `createGossip`.
@@ -36,14 +38,7 @@ const defaults = {
     /** In 19 of 20 writes to 20 peers, pushes alone reach all. */
     rumorFanout: 2,
   },
-  limits: {
-    maxMessageBytes: 16 * MiB,
-    maxEntryBytes: 4 * MiB,
-    maxKeyBytes: 4096,
-    maxDepth: 500,
-    maxKeysPerPeer: 1_000_000,
-    maxStateBytes: 1024 * MiB,
-  },
+  limits: { ...largestSizes, maxKeysPerPeer: 1_000_000, maxStateBytes: 1024 * MiB },
 } as const satisfies GossipOptions
 
 /** A transport that fits these defaults: connections last from one round to the next, and several large messages may wait. */

@@ -42,11 +42,9 @@ export class Peers {
   }
 
   /** The names of all peers, or of those that are alive or not: seeds in their order, then the others sorted. */
-  names(alive?: boolean): string[] {
-    const names = [...this.#peers].flatMap(([name, { isAlive }]) =>
-      alive === undefined || alive === isAlive ? [name] : [],
-    )
-    return [...names.filter((name) => this.#seeds.has(name)), ...names.filter((name) => !this.#seeds.has(name)).sort()]
+  names(isAlive?: boolean): string[] {
+    const names = new Set([...this.#seeds, ...[...this.#peers.keys()].sort()])
+    return [...names].filter((name) => isAlive === undefined || isAlive === this.#peers.get(name)?.isAlive)
   }
 
   /** Whether a peer is alive by a protocol. */
@@ -150,17 +148,14 @@ export class Peers {
 /** Passes the membership events and updates of a node to `peers`, and emits the rounds. */
 export const follow = (gossip: Gossip<Record<string, Json>>, peers: Peers, emit: Emit): Subscription => {
   const following = gossip.membership$.subscribe(({ kind, peer }) => {
+    if (kind === 'restarted') peers.restarted(peer)
     if (kind === 'forgotten') peers.forget(peer)
     else if (kind === 'failed' || kind === 'left') peers.down('gossip', peer)
-    else {
-      if (kind === 'restarted') peers.restarted(peer)
-      peers.up('gossip', peer)
-    }
+    else peers.up('gossip', peer)
   })
   const updates = gossip.updates$.subscribe((update) => {
-    const { peer, key } = update
-    if (update.kind === 'set') peers.set('gossip', peer, key, update.value, update.expiresAt)
-    else peers.remove('gossip', peer, key)
+    if (update.kind === 'set') peers.set('gossip', update.peer, update.key, update.value, update.expiresAt)
+    else peers.remove('gossip', update.peer, update.key)
   })
   const rounds = gossip.rounds$.subscribe(({ contacts }) => {
     emit('gossip start')
