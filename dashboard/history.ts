@@ -38,7 +38,8 @@ export class History {
 
   #receive({ node, series, sample, events, jobs }: HistoryMessage): void {
     this.connection.set('open')
-    this.latest.set(node)
+    // A stopped node knows no owners any more, so the page keeps its last view.
+    this.latest.update((known) => (known && node.status === 'stopped' ? { ...known, status: node.status } : node))
     if (series !== undefined) {
       this.series.set(series)
       this.events.set([])

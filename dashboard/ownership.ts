@@ -32,7 +32,7 @@ import { NodeLink, Nodes } from './nodes.js'
             <th scope="row">{{ row.role ?? 'any' }}</th>
             <td>
               @if (row.owner === undefined) {
-                <span class="state warning">no member is ready</span>
+                <span class="state warning">this node knows no ready member</span>
               } @else if (key() === '') {
                 {{ row.count }} of {{ row.members }}, with {{ formatShare(row.count) }} of the keys each
               } @else {

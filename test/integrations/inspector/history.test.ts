@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import * as t from 'io-ts'
 import { NEVER, take, throwError } from 'rxjs'
 import { labelsOf } from '../../../dashboard/labels.js'
+import { createEntities } from '../../../src/entities/index.js'
 import { History } from '../../../src/integrations/inspector/history/history.js'
 import type { HistoryMessage } from '../../../src/integrations/inspector/history/message.js'
 import { addSample, emptySeries, type Sample } from '../../../src/integrations/inspector/history/series.js'
@@ -68,6 +69,27 @@ describe('the history of the inspector', () => {
     expect(snapshotOf(history).series!['24h'][0]!.requests).toEqual({ OK: 2, TIMEOUT: 1, NO_HANDLER: 1 })
     const metric = nodeMetrics(ada).metrics.find(({ name }) => name === 'grapevine.requests')!
     expect(metric.read()).toContainEqual([{ result: 'TIMEOUT' }, 1])
+  })
+
+  it('shows the owners and the shards of each type, also in the metrics, and those without a backup on a lone node', () => {
+    const { cluster, ada, bob, history } = inspected()
+    for (const node of [ada, bob]) {
+      for (const type of ['room', 'cart']) createEntities(node, type, { initial: 0, reduce: (state) => ({ state }) })
+    }
+    const { metrics } = nodeMetrics(ada)
+    const read = (count: string) => metrics.find(({ name }) => name === `grapevine.shards.${count}`)!.read()
+    cluster.advanceBy(10_000)
+    const { owners, shards } = snapshotOf(history).node
+    expect(owners.map(({ names }) => names.toSorted())).toEqual([['ada', 'bob']])
+    const [ofAda, ofBob] = shards.map(([, { room }]) => room!)
+    expect(ofAda).toEqual({ owned: ofBob!.backedUp, backedUp: ofBob!.owned, withoutBackup: 0 })
+    expect(read('owned')).toContainEqual([{ type: 'room' }, ofAda!.owned])
+    expect(read('backed_up')).toHaveLength(2)
+
+    void bob.leave()
+    cluster.advanceBy(10_000)
+    expect(snapshotOf(history).node.shards).toHaveLength(1)
+    expect(read('without_backup')).toContainEqual([{ type: 'room' }, ofAda!.owned + ofBob!.owned])
   })
 
   it('lists that a peer has left, but not that it was forgotten', () => {
