@@ -65,7 +65,7 @@ export function createMessages<T extends object = never>(
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
   checkNode('createMessages', gossip)
   const settings = readOptions(options)
-  const instance = gossip as GossipInstance<AnyValues>
+  const instance = gossip as unknown as GossipInstance<AnyValues>
   const services = inUse.get(gossip) ?? new Set()
   if (services.has(settings.service)) {
     const what = options.namespace === undefined ? 'messages' : show(options.namespace)

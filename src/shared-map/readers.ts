@@ -12,7 +12,7 @@ export const readerService = (name: string): string => `map-reader:${name}`
  * Each of its frames gets the next slice over the same channel, and an empty slice at the end.
  */
 export const serveReaders$ = (gossip: Gossip, name: string, store: Store): Observable<never> => {
-  const node = gossip as GossipInstance<AnyValues>
+  const node = gossip as unknown as GossipInstance<AnyValues>
   if (node.config.settings.isObserver)
     throw new ConfigError('an observer cannot hold a shared map: use a member, or "grapevine-rx map"')
   return new Observable(() => {
