@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { digits, markdown, median, paragraphs, progress, ratio, type Run } from '../lib/report.js'
+import { markdown, median, medianAndRange, paragraphs, progress, ratio, type Run } from '../lib/report.js'
 import { stopProcesses } from '../messages/processes.js'
 import { scenarios } from './scenarios.js'
 
@@ -50,8 +50,7 @@ export const run: Run = async ({ quick, runs, baseline }) => {
   }
   const table = rows.map(([title, unit, figure, reference]) => {
     const samplesOf = (wanted: Figure, checkout = 0) => results[checkout]!.flatMap((figures) => figures[wanted] ?? [])
-    const show = (values: readonly number[]): string =>
-      `${digits(median(values))} ${unit} (${digits(Math.min(...values))} to ${digits(Math.max(...values))})`
+    const show = (values: readonly number[]): string => medianAndRange(values, unit)
     const ours = samplesOf(figure)
     const cells = [title, show(ours), reference ? `${reference[0]}: ${show(samplesOf(reference[1]))}` : '']
     if (baseline === undefined) return cells

@@ -136,7 +136,7 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
       value: (member, key) => gossip.#value(member, prefix + key),
       values$: (key, options) => gossip.#values$(prefix + key, options),
       entries: (member) => valuesOf(this.#views.entries(member, prefix)) as Map<string, Json>,
-      keys: (member) => this.#views.keys(member, prefix),
+      scan: (member) => this.#views.scan(member, prefix),
       updates$: gossip.streams.events$('updates').pipe(
         filter(({ key }) => key.startsWith(prefix)),
         map((update) => ({ ...update, key: update.key.slice(prefix.length) })),
@@ -187,8 +187,8 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
   }
 
   /** The keys of a member, including the reserved ones, read on demand. */
-  allKeys(member: PeerName): Iterable<string> {
-    return this.#views.keys(member, '')
+  *allKeys(member: PeerName): Iterable<string> {
+    for (const [key] of this.#views.scan(member, '')) yield key
   }
 
   /** Like `value`, with the JSON that travels. */

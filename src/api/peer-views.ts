@@ -1,5 +1,5 @@
 import type { Clock } from '../core/lib/clock.js'
-import { type Json, jsonEqual } from '../core/lib/json.js'
+import { deepFreeze, type Json, jsonEqual } from '../core/lib/json.js'
 import type { PeerName } from '../core/state/messages/message.js'
 import type { GossipNode } from '../core/node.js'
 import { isDraining, isReady, isStarting, rolesOf } from '../core/state/maps/member-entries.js'
@@ -57,22 +57,19 @@ export class PeerViews<V extends object> {
 
   /** The values of a member under a prefix, without it. The keys of the application have none. */
   entries(member: PeerName, prefix = ''): ReadonlyMap<string, Decoded<unknown>> {
-    const { monotonicMs } = this.clock()
     const values = new Map<string, Decoded<unknown>>()
-    const entries = this.#stateOf(member)?.entries
-    for (const { key } of entries ?? []) {
-      const json = entries?.live(key, monotonicMs)?.value
-      if (json === undefined || (prefix === '' ? isReserved(key) : !key.startsWith(prefix))) continue
-      const read = this.values.read(member, key, json)
-      if ('value' in read) values.set(key.slice(prefix.length), { value: read.value, json })
+    for (const [key, json] of this.scan(member, prefix)) {
+      const read = prefix === '' && isReserved(key) ? undefined : this.values.read(member, prefix + key, json)
+      if (read !== undefined && 'value' in read) values.set(key, { value: read.value, json })
     }
     return values
   }
 
-  /** The keys of a member that have a value and begin with a prefix, without it. */
-  *keys(member: PeerName, prefix: string): IterableIterator<string> {
-    for (const { key, kind } of this.#stateOf(member)?.entries ?? []) {
-      if (kind === 'set' && key.startsWith(prefix)) yield key.slice(prefix.length)
+  /** The keys of a member that begin with a prefix, without it, and their JSON. Each pair is current when it is read. */
+  *scan(member: PeerName, prefix: string): IterableIterator<[string, Json]> {
+    for (const { key, kind, value, deadlineMs } of this.#stateOf(member)?.entries ?? []) {
+      const isLive = kind === 'set' && (deadlineMs === Infinity || deadlineMs > this.clock().monotonicMs)
+      if (isLive && key.startsWith(prefix)) yield [key.slice(prefix.length), deepFreeze(value)]
     }
   }
 

@@ -280,8 +280,8 @@ export interface Namespace extends Pick<
 > {
   /** Like that of the node, and always without replay. NestJS lets the node's own stream replay while the application starts. */
   readonly membership$: Observable<MembershipEvent>
-  /** The keys of `entries`, read on demand. A caller may spread the iteration over time, and follow `updates$` meanwhile. */
-  keys(member: PeerName): IterableIterator<string>
+  /** `entries`, read on demand, each with its current value. A caller may spread the iteration over time, and follow `updates$` meanwhile. */
+  scan(member: PeerName): IterableIterator<[key: string, value: Json]>
   /**
    * Whether this node's copy of a peer is current: the state to a new subscriber, then each change. A subscriber makes the node ask the
    * peer for its latest version, and gets `true` when the copy has reached it. From then on the copy is only as late as any write.

@@ -32,7 +32,7 @@ export class Members<M> {
   constructor(
     private readonly topics: Topics<M>,
     private readonly codec: ValueCodec,
-    private readonly keys: Pick<Namespace, 'value' | 'report' | 'scheduler'>,
+    private readonly keys: Pick<Namespace, 'value' | 'scan' | 'report' | 'scheduler'>,
   ) {}
 
   begin(peer: PeerName): Session<M> {
@@ -42,9 +42,9 @@ export class Members<M> {
     return session
   }
 
-  /** Lists these keys of a peer. Emits at the end. */
-  read$(session: Session<M>, keys: Iterable<string>): Observable<unknown> {
-    return this.inSlices$(keys, (key) => this.#read(session, key))
+  /** Lists the current entries of a peer. Emits at the end. */
+  read$(session: Session<M>): Observable<unknown> {
+    return this.inSlices$(this.keys.scan(session.peer), ([key, json]) => this.#write(session, key, json))
   }
 
   /** Removes the entries that no later session has found again. Emits at the end. */
@@ -66,8 +66,7 @@ export class Members<M> {
   refresh(peer: PeerName, key: string): void {
     const session = this.#sessions.get(peer)
     if (session === undefined || !(session.isCurrent || session.entries.has(key))) return
-    this.#read(session, key)
-    this.topics.emit()
+    this.update(peer, key, this.keys.value(peer, key))
   }
 
   /** Makes one change for each item, in slices. `list$` waits for the last one. Emits at the end. */
@@ -81,10 +80,6 @@ export class Members<M> {
       takeLast(1),
       finalize(() => this.topics.releaseLists()),
     )
-  }
-
-  #read(session: Session<M>, key: string): void {
-    this.#write(session, key, this.keys.value(session.peer, key))
   }
 
   #write(session: Session<M>, key: string, json: Json | undefined): void {

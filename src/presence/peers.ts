@@ -53,7 +53,7 @@ export const followPeers$ = <M>(gossip: Gossip, members: Members<M>, graceMs: nu
     const listed$ = start$.pipe(
       switchMap(() => keys.isCurrent$(peer)),
       tap((isCurrent) => (session.isCurrent = isCurrent)),
-      switchMap((isCurrent) => (isCurrent ? members.read$(session, keys.keys(peer)) : EMPTY)),
+      switchMap((isCurrent) => (isCurrent ? members.read$(session) : EMPTY)),
     )
     const lagging$ = keys.isCurrent$(peer).pipe(
       switchMap((isCurrent) => (isCurrent ? EMPTY : timer(maxLagMs, keys.scheduler))),

@@ -120,10 +120,9 @@ export class Resync {
     }
 
     function* checkAll(): Generator<MergeStep> {
-      for (const { key, version } of visible) {
-        if (version > visibleMax) return
-        const old = visible.get(key) // it may have expired during a pause
-        yield old === undefined ? {} : check(old)
+      for (const old of visible) {
+        if (old.version > visibleMax) return
+        yield check(old)
       }
     }
 

@@ -116,12 +116,15 @@ export class VersionedMap {
     return this.#log.length - this.#log.indexAfter(version)
   }
 
-  /** All entries by ascending version. The caller may replace or drop the entry that it gets. */
+  /** All entries by ascending version. The map may change during the iteration: each entry is current when it is read. */
   *[Symbol.iterator](): IterableIterator<Entry> {
-    const log = this.#log
-    for (let index = 0; index < log.length; index++) {
+    for (let log = this.#log, index = 0; index < log.length; index++) {
       const entry = log.at(index)
-      if (entry !== undefined) yield entry
+      if (entry === undefined) continue
+      yield entry
+      if (log === this.#log) continue
+      log = this.#log
+      index = log.indexAfter(entry.version) - 1
     }
   }
 

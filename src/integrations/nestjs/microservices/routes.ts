@@ -40,7 +40,7 @@ export class Routes {
     private readonly gossip: Gossip,
     private readonly keys: Namespace,
   ) {
-    for (const peer of gossip.peers.keys()) for (const pattern of keys.keys(peer)) this.#changed(pattern)
+    for (const peer of gossip.peers.keys()) for (const [pattern] of keys.scan(peer)) this.#changed(pattern)
     merge(keys.updates$, gossip.membership$).subscribe((event) => this.#changed('key' in event ? event.key : undefined))
   }
 
