@@ -28,8 +28,8 @@ export class List<M, V> implements PresenceList<M> {
     this.size = byId.size
     this.#byId = byId
     this.#metasOf = metasOf
-    // An own property, because assertions and `JSON.stringify` see no others.
-    Object.defineProperty(this, 'items', { enumerable: true, get: itemsOf })
+    // An own property, because assertions and `JSON.stringify` see no others. A closure, because Jest copies the getter.
+    Object.defineProperty(this, 'items', { enumerable: true, get: () => [...this] })
   }
 
   has(id: string): boolean {
@@ -49,8 +49,4 @@ export class List<M, V> implements PresenceList<M> {
   [Symbol.for('nodejs.util.inspect.custom')](): unknown {
     return { size: this.size, items: this.items }
   }
-}
-
-function itemsOf(this: Iterable<unknown>): unknown[] {
-  return [...this]
 }

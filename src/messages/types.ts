@@ -123,7 +123,7 @@ export interface Messages extends AsyncDisposable {
    * Asks one peer, or this node. Cold: each subscription asks once, emits the response and completes. Otherwise it errors with a
    * {@link RequestError}. Unsubscribing cancels the handler.
    *
-   * @example messages.request<number>(gossip.owner(sku), 'price', sku).subscribe(console.log)
+   * @example const price = await firstValueFrom(messages.request<number>(gossip.owner(sku), 'price', sku))
    */
   request<R = unknown>(
     peer: PeerName | undefined,

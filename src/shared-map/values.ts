@@ -35,6 +35,10 @@ import type { SharedMapChange, SharedMapOptions } from './types.js'
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
 
+/** Assertions and `JSON.stringify` see only own properties. Without one, `node:assert` would call any two sorted maps equal. */
+const comparable = (entries: SortedMap<Json>): SortedMap<Json> =>
+  Object.defineProperty(entries, 'items', { enumerable: true, get: () => [...entries] })
+
 /** Sorts entries by their expiry. */
 const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
 
@@ -80,6 +84,7 @@ export class Values {
       .subscribe(() => this.#expire())
     this.entries$ = this.#ready$.pipe(
       switchMap(() => this.#snapshots$()),
+      map(comparable),
       inOrder(),
       shareReplay({ bufferSize: 1, refCount: true }),
     )

@@ -1,4 +1,4 @@
-import { ValueError } from 'grapevine-rx'
+import { clusterFeed, type Gossip, UnknownKeyError, ValueError } from 'grapevine-rx'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
 import { merge, type Observable } from 'rxjs'
@@ -36,6 +36,26 @@ test('a key in a namespace is hidden from the application, its schema and other 
   a.namespace('rooms').set('load', 'not a number')
   cluster.advanceBy(1000)
   expect([events, b.entries(a.name).size, a.get('load')]).toEqual([[], 0, undefined])
+})
+
+describe.each([undefined, { load: t.number }])('with the schema %p, the key of a namespace is refused by', (schema) => {
+  const key = '\0rooms/lobby'
+  test.each(
+    Object.entries<(gossip: Gossip) => unknown>({
+      set: (gossip) => gossip.set(key, 2),
+      delete: (gossip) => gossip.delete(key),
+      sink: (gossip) => gossip.sink(key),
+      get: (gossip) => gossip.get(key),
+      value: (gossip) => gossip.value(gossip.name, key),
+      values$: (gossip) => gossip.values$(key),
+      clusterFeed: (gossip) => clusterFeed(gossip, { keys: [key] }),
+    }),
+  )('%s', (_, use) => {
+    const gossip = new SimulatedCluster({ options: { schema } }).start('a')
+    gossip.namespace('rooms').set('lobby', 1)
+    expect(() => use(gossip)).toThrow(UnknownKeyError)
+    expect(gossip.namespace('rooms').get('lobby')).toBe(1)
+  })
 })
 
 test.each(['', 'a/b', 7])('namespace refuses the name %p', (name) => {

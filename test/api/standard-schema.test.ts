@@ -1,7 +1,6 @@
 import * as v from 'valibot'
 import { z } from 'zod'
 import { createGossip, type Gossip, ValueError } from '../../src/index.js'
-import { SimulatedCluster } from '../../src/testing/index.js'
 import { closeAll, cleanUp, next } from '../network/transport/sockets.js'
 import type { Equal, Expect } from '../types/expect.js'
 
@@ -50,27 +49,5 @@ describe.each(['Zod', 'Valibot'] as const)('a schema of %s', (library) => {
     expect(await refused).toMatchObject({ key: 'role', peer: peer.name })
     peer.set('role', 'worker')
     expect(await accepted).toMatchObject({ key: 'role', value: 'worker' })
-  })
-})
-
-describe('a schema with a transform', () => {
-  const readBack = (schema: z.ZodType, input: unknown): unknown[] => {
-    const cluster = new SimulatedCluster({ options: { schema: { key: schema } } })
-    const [a, b] = cluster.startMany(['a', 'b'])
-    a.set('key', input)
-    cluster.advanceBy(3000)
-    return [a.get('key'), b.value(a.name, 'key'), cluster.node('a').own.entries.get('key')?.value]
-  }
-
-  it.each([
-    ['changes its own output', z.number().transform((euros) => euros * 100), 19, 1900],
-    ['refuses its own output', z.string().transform((text) => text.length), 'abc', 3],
-  ])('is applied once on each node if it %s', (_, schema, input, output) => {
-    expect(readBack(schema, input)).toEqual([output, output, input])
-  })
-
-  it('does not send the properties that it strips', () => {
-    const user = { name: 'ada' }
-    expect(readBack(z.object({ name: z.string() }), { ...user, password: 'secret' })).toEqual([user, user, user])
   })
 })

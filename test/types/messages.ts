@@ -1,6 +1,7 @@
 // Compiled by `npm run typecheck`, never run: the schema or the type argument of messages types their topics.
 import { createGossip } from 'grapevine-rx'
 import { createMessages, type Messages } from 'grapevine-rx/messages'
+import type { MessagesService } from 'grapevine-rx/nestjs'
 import * as t from 'io-ts'
 import type { Observable } from 'rxjs'
 import { z } from 'zod'
@@ -41,3 +42,16 @@ typed.request('b', 'price')
 typed.answer('price', (sku) => sku)
 // @ts-expect-error there is no such topic
 typed.of$('rumor')
+
+// Senders pass the input of a schema, and receivers get its output.
+const length = z.string().transform((text) => text.length)
+const counted = createMessages(gossip, { schema: { chat: length, echo: { request: length, response: length } } })
+counted.broadcast('chat', 'hello')
+counted.answer('echo', (count) => count.toFixed())
+export const count$ = counted.requestAny('echo', 'hello')
+export type Transformed = Expect<Equal<typeof count$, Observable<number>>>
+// @ts-expect-error that is the output
+counted.broadcast('chat', 5)
+
+// The service of NestJS takes the same type argument as `createMessages`.
+export type Injected = Expect<Equal<MessagesService<Topics>, typeof typed>>

@@ -1,8 +1,8 @@
 // Compiled by `npm run typecheck`, never run: the schema or the type argument of a shared map types its keys and values.
-import { createGossip } from 'grapevine-rx'
+import { createGossip, ofKey } from 'grapevine-rx'
 import { createSharedMap, type SharedMap } from 'grapevine-rx/shared-map'
 import * as t from 'io-ts'
-import type { Observable } from 'rxjs'
+import type { Observable, ObservedValueOf } from 'rxjs'
 import { z } from 'zod'
 import type { Equal, Expect } from './expect.js'
 
@@ -35,3 +35,16 @@ flags.changes$.subscribe((change): string | undefined =>
 flags.set('beta', 'yes')
 // @ts-expect-error the key is not in the schema
 flags.get('gamma')
+
+// A key with a default is never absent, and writers pass the input of the schema.
+const settings = createSharedMap(gossip, 'settings', {
+  schema: { beta: z.boolean().default(false), size: z.string().transform((text) => text.length) },
+})
+settings.set('size', 'large')
+export const [isBeta, size] = [settings.get('beta'), settings.get('size')]
+export type Defaults = [Expect<Equal<typeof isBeta, boolean>>, Expect<Equal<typeof size, number | undefined>>]
+// @ts-expect-error that is the output
+settings.set('size', 5)
+
+export const beta$ = settings.changes$.pipe(ofKey('beta'))
+export type Narrowed = Expect<Equal<ObservedValueOf<typeof beta$>['value'], boolean | undefined>>

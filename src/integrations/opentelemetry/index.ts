@@ -6,16 +6,19 @@
  */
 import type { BatchObservableCallback, Meter, Observable } from '@opentelemetry/api'
 import type { Gossip } from '../../index.js'
+import { checkNode } from '../../lib/arguments.js'
 import { type Metric, nodeMetrics } from '../metrics/node-metrics.js'
 
 export { withTracing } from './tracing.js'
 
 /**
- * Reports the metrics of a node to a meter until the node stops. Returns a function that ends it earlier.
+ * Reports the metrics of a node to a meter until the node stops, or until `close` of the result. That is idempotent.
  *
+ * @throws `LifecycleError` if the node has stopped.
  * @example observe(gossip, metrics.getMeter('grapevine-rx')) // metrics of '@opentelemetry/api'
  */
-export function observe(gossip: Gossip, meter: Meter): () => void {
+export function observe(gossip: Gossip, meter: Meter): AsyncDisposable & { close(): Promise<void> } {
+  checkNode('observe', gossip)
   const { metrics, counting } = nodeMetrics(gossip)
   const instruments = new Map(metrics.map((metric) => [instrumentOf(metric, meter), metric]))
   let hasEnded = false
@@ -28,12 +31,13 @@ export function observe(gossip: Gossip, meter: Meter): () => void {
     if (hasEnded) queueMicrotask(() => meter.removeBatchObservableCallback(report, [...instruments.keys()]))
   }
   meter.addBatchObservableCallback(report, [...instruments.keys()])
-  const end = (): void => {
+  const end = (): Promise<void> => {
     counting.unsubscribe()
     hasEnded = true
+    return Promise.resolve()
   }
-  gossip.status$.subscribe({ complete: end })
-  return end
+  gossip.status$.subscribe({ complete: () => void end() })
+  return { close: end, [Symbol.asyncDispose]: end }
 }
 
 /** The SDK's exporter for OTLP over HTTP writes an infinity as `null`, which can make a collector refuse all metrics of the application. */

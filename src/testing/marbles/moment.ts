@@ -1,4 +1,7 @@
+import { isDeepStrictEqual, types } from 'node:util'
+import { isPlain } from '../../core/lib/json.js'
 import { List } from '../../lib/presence-list.js'
+import { MapView } from '../../lib/sorted-map.js'
 
 /** One event of a marble diagram or a stream. */
 export interface Moment {
@@ -27,8 +30,9 @@ interface AsymmetricMatcher {
 }
 
 /**
- * Whether a received value matches the expected one. Plain objects may have additional properties. Arrays, maps and
- * sets must match completely. A presence list matches its items, or a map of them. Asymmetric matchers of Jest and Vitest work, too.
+ * Whether a received value matches the expected one. It may have more properties than an expected plain object. Arrays, maps and
+ * sets must match completely, and other instances must be equal. A presence list matches its items, or a map of them. Asymmetric
+ * matchers of Jest and Vitest work, too.
  *
  * @example
  * isAlike({ peer: 'a:7000' }, failure) // whatever its phi
@@ -37,21 +41,21 @@ export const isAlike = (expected: unknown, received: unknown): boolean => {
   if (Object.is(expected, received)) return true
   if (isMatcher(expected)) return expected.asymmetricMatch(received)
   if (!isObject(expected) || !isObject(received)) return false
+  if (expected instanceof List) return isAlike(expected.items, received)
   if (received instanceof List && Array.isArray(expected)) return isAlike(expected, received.items)
   if (Array.isArray(expected)) {
     return Array.isArray(received) && expected.length === received.length && isAlikeIn(expected, received)
   }
-  if (expected instanceof Map)
-    return (received instanceof Map || received instanceof List) && isAlikeMap(expected, received)
-  if (expected instanceof Set) {
-    return (
-      received instanceof Set && expected.size === received.size && [...expected].every((item) => received.has(item))
-    )
-  }
-  if (expected instanceof Date) return received instanceof Date && expected.getTime() === received.getTime()
-  if (expected instanceof Error) return received instanceof Error && expected.message === received.message
-  return !Array.isArray(received) && isAlikeIn(expected as Fields, received as Fields)
+  if (isMap(expected)) return (isMap(received) || received instanceof List) && isAlikeMap(expected, received)
+  if (types.isNativeError(expected)) return types.isNativeError(received) && expected.message === received.message
+  if (isPlain(expected)) return !Array.isArray(received) && isAlikeIn(expected as Fields, received as Fields)
+  // An instance may keep its content in private fields, as a URL does. Then only its JSON shows a difference.
+  return isDeepStrictEqual(expected, received) && isDeepStrictEqual(jsonOf(expected), jsonOf(received))
 }
+
+const jsonOf = (instance: { readonly toJSON?: () => unknown }): unknown => instance.toJSON?.()
+
+const isMap = (value: object): value is ReadonlyMap<unknown, unknown> => types.isMap(value) || value instanceof MapView
 
 type Fields = Readonly<Record<string, unknown>>
 

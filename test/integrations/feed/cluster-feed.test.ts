@@ -124,10 +124,41 @@ describe('a feed', () => {
     expect(feeds[1]?.subscription.closed).toBe(true)
   })
 
-  it.each<ClusterFeedOptions<AnyValues>>([{ maps: {} }, { presence: undefined }])(
-    'reveals no member if it names only the part %p',
+  it.each<ClusterFeedOptions<AnyValues>>([{}, { keys: undefined }, { maps: {} }, { presence: undefined }])(
+    'reveals no member with the options %p',
     (options) => expect(follow(twoNodes().a, options).messages).toEqual([{ kind: 'all' }]),
   )
+})
+
+describe('a mistake in the options of a feed', () => {
+  const gossip = new SimulatedCluster().start('a')
+  const from = createSharedMap(gossip, 'flags')
+  const presence = { from: createPresence(gossip), url: '/?topic=lobby', allow: () => true }
+  from.set('paymentKey', 'secret')
+  presence.from.track('lobby', 'spy', 'secret')
+  const asyncTest = async () => await Promise.resolve(true)
+
+  it.each([
+    ['the options of clusterFeed must be an object', undefined],
+    ['did you mean "maps"?', { map: { flags: { from, keys: [] } } }],
+    ['option "keys" must be', { keys: 'load' }],
+    ['option "maps.flags" must be', { maps: { flags: from } }],
+    ['option "maps.flags.keys" must be', { maps: { flags: { from } } }],
+    ['option "maps.flags.keys" must be', { maps: { flags: { from, keys: asyncTest } } }],
+    ['did you mean "keys"?', { maps: { flags: { from, key: ['beta'] } } }],
+    ['option "presence.select" must be', { presence }],
+    ['option "presence.select" must be', { presence: { ...presence, select: asyncTest } }],
+    ['did you mean "select"?', { presence: { ...presence, selct: () => undefined } }],
+  ])('throws: %s', (message, options) => {
+    expect(() => clusterFeed(gossip, options as never)).toThrow(message)
+  })
+
+  it('sends nothing if a filter returns a promise', () => {
+    const promising = () => Promise.resolve(true) as never
+    const options = { maps: { flags: { from, keys: promising } }, presence: { ...presence, select: promising } }
+    const [message] = follow(gossip, options).messages
+    expect([message?.maps?.[0]?.set, message?.presence?.[0]?.set]).toEqual([[], []])
+  })
 })
 
 describe('the feed of a shared map', () => {

@@ -172,6 +172,10 @@ describe('a client of the inspector', () => {
     expect(await refused.json()).toEqual({ error: expect.stringContaining('JSON') as string })
     expect((await send('PUT', 'values/load?ttlMs=soon', '1')).status).toBe(400)
     expect((await send('PUT', 'values/load', `"${'x'.repeat(10_000)}"`)).status).toBe(400)
+    gossip.namespace('rooms').set('lobby', 1)
+    expect((await send('PUT', 'values/%00rooms%2Flobby', '2')).status).toBe(400)
+    expect((await send('DELETE', 'values/%00rooms%2Flobby')).status).toBe(400)
+    expect(gossip.namespace('rooms').get('lobby')).toBe(1)
     expect((await send('GET', 'values/load')).status).toBe(405)
     expect((await send('GET', 'nothing')).status).toBe(404)
 

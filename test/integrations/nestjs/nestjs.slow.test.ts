@@ -220,10 +220,10 @@ describe.each([11, 12])('NestJS %i', (major) => {
     expect(await observe('refusedAndDelayed')).toEqual({ health: 'down', hasServedForDelay: true })
   })
 
-  it('a simulated application is healthy only while its node is ready, and survives a handler that throws', () => {
+  it('a simulated application is healthy only while its node is ready, survives a handler that throws, and can await a request', () => {
     const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
     const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']
-    expect(output.trim().split('\n')).toEqual([...lines, ...lines])
+    expect(output.trim().split('\n')).toEqual([...lines, ...lines, 'the price is 42'])
   })
 
   it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {

@@ -1,4 +1,4 @@
-// The two ways to test an application with a simulated cluster. Prints the events and the health of the node.
+// The ways to test an application with a simulated cluster. Prints the events and the health of the node, and a response.
 import 'reflect-metadata'
 import { Injectable } from '@nestjs/common'
 import { Test, type TestingModuleBuilder } from '@nestjs/testing'
@@ -8,9 +8,11 @@ import {
   GossipModule,
   GossipService,
   GossipTestingModule,
+  MessagesService,
   OnMembership,
 } from 'grapevine-rx/nestjs'
 import { SimulatedCluster } from 'grapevine-rx/testing'
+import { firstValueFrom } from 'rxjs'
 
 @Injectable()
 class Journal {
@@ -57,3 +59,13 @@ await play((cluster) =>
     .overrideProvider(GossipService)
     .useValue(cluster.start('app')),
 )
+
+// By default time runs, so a request can be awaited. It stops with the module, or this process would not end.
+const module = await Test.createTestingModule({
+  imports: [GossipTestingModule.forRoot(new SimulatedCluster())],
+}).compile()
+await module.init()
+const messages = module.get<MessagesService>(MessagesService)
+messages.answer('price', () => 42)
+console.log('the price is', await firstValueFrom(messages.requestAny('price')))
+await module.close()

@@ -1,6 +1,8 @@
+import { List } from '../../../src/lib/presence-list.js'
+import { SortedMap } from '../../../src/lib/sorted-map.js'
 import { compare } from '../../../src/testing/marbles/compare.js'
 import { readDiagram } from '../../../src/testing/marbles/diagram.js'
-import type { Moment } from '../../../src/testing/marbles/moment.js'
+import { isAlike, type Moment } from '../../../src/testing/marbles/moment.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>
@@ -116,4 +118,24 @@ describe('reading diagrams', () => {
     expect(readDiagram('1500ms a', 1).moments).toEqual([{ atMs: 1500, kind: 'next', value: 'a', symbol: 'a' }])
     expect(readDiagram('2s', 1000).lengthMs).toBe(2000)
   })
+})
+
+describe.each<[string, (content: string) => unknown]>([
+  ['URL', (content) => new URL(`http://host/${content}`)],
+  ['Buffer', (content) => Buffer.from(content)],
+  ['RegExp', (content) => new RegExp(content)],
+  ['Date', (content) => new Date(content.length)],
+  ['Set', (content) => new Set(content)],
+  ['map of entries$', (content) => SortedMap.empty().with('key', content)],
+  ['presence list', (content) => new List(new Map([['ada', content]]), (meta) => [meta])],
+])('an expected %s', (_, make) => {
+  test('matches an equal one, and none that only begins alike', () => {
+    expect([isAlike(make('a'), make('a')), isAlike(make('a'), make('ab'))]).toEqual([true, false])
+  })
+})
+
+test('an expected Map matches the entries of a shared map, and a presence list', () => {
+  const expected = new Map([['ada', [1]]])
+  const received = [SortedMap.empty().with('ada', [1]), new List(expected, (metas) => metas)]
+  expect(received.map((each) => isAlike(expected, each))).toEqual([true, true])
 })

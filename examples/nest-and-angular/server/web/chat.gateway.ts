@@ -1,3 +1,4 @@
+import { Logger } from '@nestjs/common'
 import { type OnGatewayConnection, WebSocketGateway, WebSocketServer } from '@nestjs/websockets'
 import { GossipService, PresenceService } from 'grapevine-rx/nestjs'
 import type { Server, Socket } from 'socket.io'
@@ -19,10 +20,16 @@ export class ChatGateway implements OnGatewayConnection {
     const user = userOf(token)
     if (user === undefined || !rooms.includes(room)) return void socket.disconnect()
 
-    const online = this.presence.track(room, user, {})
-    socket.on('disconnect', () => online.unsubscribe())
-    await socket.join(room)
-    socket.emit('welcome', this.gossip.name) // Socket.IO can recover only a client that has received an event
+    // Nest catches no error of this hook, and `track` throws when clients have used up the limits of this node.
+    try {
+      const online = this.presence.track(room, user, {})
+      socket.on('disconnect', () => online.unsubscribe())
+      await socket.join(room)
+      socket.emit('welcome', this.gossip.name) // Socket.IO can recover only a client that has received an event
+    } catch (error) {
+      Logger.warn(error, ChatGateway.name)
+      socket.disconnect()
+    }
   }
 
   /** Reaches the clients of all web processes. */

@@ -1,0 +1,135 @@
+// Each entry point applies a schema once to a value, whichever library the schema comes from.
+import { type Gossip, type Schema, ValueError } from 'grapevine-rx'
+import { createEntities } from 'grapevine-rx/entities'
+import { createMessages } from 'grapevine-rx/messages'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import * as t from 'io-ts'
+import { filter, firstValueFrom, map, of } from 'rxjs'
+import * as v from 'valibot'
+import { z } from 'zod'
+
+const toCents = (euros: number): number => euros * 100
+const schemas = {
+  'io-ts': new t.Type('cents', t.number.is, (euros) => t.success(toCents(euros as number)), t.identity),
+  Zod: z.number().transform(toCents),
+  Valibot: v.pipe(v.number(), v.transform(toCents)),
+}
+
+/** The casts in this file: one test serves schemas of several types. */
+const startTwo = (price: Schema[string]) => {
+  const cluster = new SimulatedCluster({ options: { schema: { price: price as typeof schemas.Zod } } })
+  return { cluster, nodes: cluster.startMany(['a', 'b']), schema: price as typeof schemas.Zod }
+}
+const both = <T>([a, b]: readonly [Gossip, Gossip], create: (gossip: Gossip) => T): [T, T] => [create(a), create(b)]
+
+describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_, cents) => {
+  test('in the values of a node', async () => {
+    const { cluster, nodes } = startTwo(cents)
+    const [a, b] = nodes
+    a.set('price', 19)
+    const { value } = await cluster.settle(b.updates$)
+    const byPeer = await firstValueFrom(b.values$('price'))
+    expect([a.get('price'), value, b.value(a.name, 'price'), byPeer.get(a.name)]).toEqual([1900, 1900, 1900, 1900])
+  })
+
+  test('in a shared map, also on a node that gets the entry second-hand', async () => {
+    const { cluster, nodes, schema } = startTwo(cents)
+    const create = (gossip: Gossip) => createSharedMap(gossip, 'shop', { schema: { price: schema } })
+    const [a, b] = both(nodes, create)
+    await cluster.settle(Promise.all([a.ready(), b.ready()]))
+    a.set('price', 19)
+    const written = a.get('price')
+    await cluster.settle(nodes[0].leave())
+    const c = create(cluster.start('c'))
+    await cluster.settle(c.ready())
+    expect([written, b.get('price'), c.get('price')]).toEqual([1900, 1900, 1900])
+  })
+
+  test('in presence', () => {
+    const { cluster, nodes, schema } = startTwo(cents)
+    const presences = both(nodes, (gossip) => createPresence(gossip, { schema }))
+    presences[0].track('shop', 'ada', 19)
+    cluster.advanceBy(4000)
+    expect(presences.map((presence) => presence.list('shop').get('ada'))).toEqual([[1900], [1900]])
+  })
+
+  test('in messages, requests and streams, to a peer and to the node itself', async () => {
+    const { cluster, nodes, schema } = startTwo(cents)
+    const call = { request: schema, response: schema }
+    const [a, b] = both(nodes, (gossip) =>
+      createMessages(gossip, { schema: { price: schema, ask: call, follow: call } }),
+    )
+    const requests: number[] = []
+    const answer = (request: number): number => (requests.push(request), 19)
+    a.answer('ask', answer)
+    a.answerStream('follow', (request) => of(answer(request)))
+    await cluster.settle(a.peers$.pipe(filter(({ size }) => size > 0)))
+    const received = [a, b].flatMap((messages) => [
+      firstValueFrom(messages.of$('price').pipe(map(({ value }) => value))),
+      firstValueFrom(messages.request(nodes[0].name, 'ask', 19)),
+      firstValueFrom(messages.stream(nodes[0].name, 'follow', 19)),
+    ])
+    a.broadcast('price', 19, { includeSelf: true })
+    expect([...(await cluster.settle(Promise.all(received))), ...requests]).toEqual(Array(10).fill(1900))
+  })
+
+  test('in a command to an entity, from its owner and from another node', async () => {
+    const { cluster, nodes, schema } = startTwo(cents)
+    const tills = both(nodes, (gossip) =>
+      createEntities(gossip, 'till', { schema, initial: 0, reduce: (_, amount: number) => ({ reply: amount }) }),
+    )
+    expect(await cluster.settle(Promise.all(tills.map((till) => till.dispatch('one', 19))))).toEqual([1900, 1900])
+  })
+})
+
+describe('what travels for a Standard Schema', () => {
+  const [name, password] = ['ada', 'secret']
+  const day = '2027-01-05'
+  test.each([
+    ['the input, if the output has another type', z.string().transform((text) => text.length), 'abc', 'abc', 3],
+    ['the input, if the output is not JSON', z.coerce.date(), day, day, new Date(day)],
+    ['the output, if the schema leaves it as it is', z.string().trim(), ' a ', 'a', 'a'],
+    ['no property that the schema strips', z.object({ name: z.string() }), { name, password }, { name }, { name }],
+    [
+      'no such property beside a transform either',
+      z.array(z.object({ price: schemas.Zod, count: z.number().default(1) })),
+      [{ price: 19, password }],
+      [{ price: 19, count: 1 }],
+      [{ price: 1900, count: 1 }],
+    ],
+    [
+      'the whole input, if the schema renames',
+      z.object({ a: z.number() }).transform(({ a }) => ({ b: a })),
+      { a: 1 },
+      { a: 1 },
+      { b: 1 },
+    ],
+  ])('is %s', (_, schema, input, sent, output) => {
+    const cluster = new SimulatedCluster({ options: { schema: { key: schema } } })
+    const gossip: Gossip = cluster.start('a')
+    gossip.set('key', input)
+    expect([cluster.node('a').own.entries.get('key')?.value, gossip.get('key')]).toEqual([sent, output])
+  })
+})
+
+test('a transform of Zod that throws is not blamed on an asynchronous schema alone', () => {
+  const [gossip] = startTwo(z.number().transform((euros) => BigInt(euros))).nodes
+  expect(() => gossip.set('price', 1.5)).toThrow(ValueError)
+  expect(() => gossip.set('price', 1.5)).toThrow('has thrown')
+})
+
+test.each([
+  ['Zod', z.boolean().default(false)],
+  ['Valibot', v.optional(v.boolean(), false)],
+])('an absent key of a shared map has the default of its %s schema', async (_, beta) => {
+  const cluster = new SimulatedCluster()
+  const flags = createSharedMap(cluster.start('a'), 'flags', { schema: { beta, banner: z.string() } })
+  const seen: boolean[] = []
+  flags.value$('beta').subscribe((isOn) => seen.push(isOn))
+  await cluster.settle(flags.ready())
+  flags.set('beta', true)
+  flags.delete('beta')
+  expect([seen, flags.get('beta'), flags.get('banner')]).toEqual([[false, true, false], false, undefined])
+})

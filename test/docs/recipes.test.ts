@@ -1,0 +1,100 @@
+// People copy recipes, so no input of a client may end the process of one.
+import { transformSync } from '@swc/core'
+import { once } from 'node:events'
+import { createServer, get, type IncomingMessage, type RequestListener } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { compileFunction } from 'node:vm'
+import * as grapevine from 'grapevine-rx'
+import { createPresence, type Presence } from 'grapevine-rx/presence'
+import { SimulatedCluster } from 'grapevine-rx/testing'
+import { Server } from 'socket.io'
+import { io } from 'socket.io-client'
+import { z } from 'zod'
+import { blocksOf, blockWith, pages, read } from './support.js'
+
+/** Runs a module of TypeScript with these imports and globals, and returns its exports. */
+const load = (source: string, imports: Record<string, unknown>, globals: Record<string, unknown> = {}): unknown => {
+  const { code } = transformSync(source, {
+    jsc: { parser: { syntax: 'typescript', decorators: true }, target: 'es2022' },
+    module: { type: 'commonjs' },
+  })
+  const scope = { ...globals, exports: {}, require: (name: string) => imports[name] }
+  compileFunction(code, Object.keys(scope)).apply(undefined, Object.values(scope))
+  return scope.exports
+}
+
+/** A presence that has room for a few entries only. */
+const smallPresence = (): Presence =>
+  createPresence(new SimulatedCluster({ options: { limits: { maxKeysPerPeer: 16 } } }).start('a'))
+
+const listen = async (listener?: RequestListener) => {
+  const server = createServer(listener)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return { server, port: (server.address() as AddressInfo).port }
+}
+
+test('each recipe handles the errors of the streams that can fail, which RxJS would throw as uncaught', () => {
+  // A call of such a stream, at most one pipe, and then a subscription that has no observer with `error`.
+  const call = /(?:\.request|\.requestAny|\.stream|\.streamAny|\.state\$|\bclusterFeed)(?:<.*?>)?\(/.source
+  const unhandled = new RegExp(`${call}.*(?:\\n +\\.pipe\\(.*)?\\s*\\.subscribe\\((?!\\{)`)
+  const blocks = pages.flatMap(blocksOf).filter(({ code }) => unhandled.test(code))
+  expect(blocks.map(({ page, line }) => `${page}:${line}`)).toEqual([])
+})
+
+test('the server-sent events of the presence guide refuse invalid paths, long names and too many clients', async () => {
+  const recipe = `${blockWith('docs/guides/presence.md', 'const roomEvents =')}\nexport { roomEvents }`
+  const { roomEvents } = load(recipe, { 'grapevine-rx': grapevine, zod: { z } }, { z }) as {
+    roomEvents: (presence: Presence) => RequestListener
+  }
+  const { server, port } = await listen(roomEvents(smallPresence()))
+  const statusOf = async (path: string) =>
+    ((await once(get({ host: '127.0.0.1', port, path, agent: false }), 'response')) as [IncomingMessage])[0].statusCode
+  try {
+    const odd = ['//', `/${'x'.repeat(600)}`, `/lobby?user=${'x'.repeat(600)}`, '/%ff?user=%00', '/__proto__?user=']
+    expect(await Promise.all(odd.map(statusOf))).toEqual([400, 400, 400, 200, 200])
+    const crowd = await Promise.all(Array.from({ length: 16 }, () => statusOf('/lobby')))
+    expect(new Set(crowd)).toEqual(new Set([200, 503]))
+  } finally {
+    server.closeAllConnections()
+    server.close()
+  }
+})
+
+test('the chat gateway of the example disconnects clients with invalid credentials, and too many clients', async () => {
+  const folder = 'examples/nest-and-angular/server'
+  // Jest cannot load NestJS, and the hook needs none of its decorators.
+  const decorator = () => () => undefined
+  const imports = {
+    '@nestjs/common': { createParamDecorator: decorator, Logger: { warn: () => undefined } },
+    '@nestjs/websockets': { WebSocketGateway: decorator, WebSocketServer: decorator },
+    '../contract.js': load(read(`${folder}/contract.ts`), {}),
+  }
+  const user = load(read(`${folder}/web/user.ts`), imports)
+  const { ChatGateway } = load(read(`${folder}/web/chat.gateway.ts`), { ...imports, './user.js': user }) as {
+    ChatGateway: new (gossip: object, presence: Presence) => { handleConnection(socket: unknown): Promise<void> }
+  }
+  const gateway = new ChatGateway({ name: 'a' }, smallPresence())
+  const { server, port } = await listen()
+  const handled: Promise<void>[] = []
+  const sockets = new Server(server)
+  sockets.on('connection', (socket) => void handled.push(gateway.handleConnection(socket)))
+  const greetingOf = (auth: object) => {
+    const client = io(`http://127.0.0.1:${port}`, {
+      auth,
+      transports: ['websocket'],
+      reconnection: false,
+      forceNew: true,
+    })
+    const events = ['welcome', 'disconnect'].map((event) => new Promise((end) => client.on(event, () => end(event))))
+    return Promise.race(events)
+  }
+  try {
+    const invalid = [{}, { token: ['ada'], room: 'lobby' }, { token: 'ada', room: { toString: 1 } }]
+    expect(await Promise.all(invalid.map(greetingOf))).toEqual(['disconnect', 'disconnect', 'disconnect'])
+    const crowd = await Promise.all(Array.from({ length: 16 }, () => greetingOf({ token: 'ada', room: 'lobby' })))
+    expect(new Set(crowd)).toEqual(new Set(['welcome', 'disconnect']))
+    await Promise.all(handled)
+  } finally {
+    await sockets.close()
+  }
+})

@@ -1,0 +1,87 @@
+// Tests as a user writes them, for any test runner. Those whose titles begin with "wrong" must fail.
+import assert from 'node:assert/strict'
+import { createMessages } from 'grapevine-rx/messages'
+import { createPresence } from 'grapevine-rx/presence'
+import { createSharedMap } from 'grapevine-rx/shared-map'
+import { SimulatedCluster, withCluster } from 'grapevine-rx/testing'
+import { firstValueFrom } from 'rxjs'
+
+export interface Runner {
+  readonly test: (title: string, run: () => Promise<void>) => void
+  readonly expectEqual: (actual: unknown, expected: unknown) => void
+  /** Replaces all timers that the runner can replace. */
+  readonly mockTimers: () => void
+  readonly restoreTimers: () => void
+}
+
+const startShop = () => {
+  const cluster = new SimulatedCluster()
+  const [a, b] = cluster.startMany(['a', 'b'])
+  createMessages(a).answer('price', () => Promise.resolve(42))
+  return { cluster, a, price$: createMessages(b).requestAny('price') }
+}
+
+const testsWith = ({ expectEqual }: Runner): Record<string, () => Promise<void>> => ({
+  'settle awaits a request': async () => {
+    const { cluster, price$ } = startShop()
+    expectEqual(await cluster.settle(price$), 42)
+  },
+  'advanceByAsync lets a request finish': async () => {
+    const { cluster, price$ } = startShop()
+    const price = firstValueFrom(price$)
+    await cluster.advanceByAsync(2000)
+    expectEqual(await price, 42)
+  },
+  'autoAdvance lets a test await a request': async () => {
+    const { cluster, price$ } = startShop()
+    const advancing = cluster.autoAdvance()
+    expectEqual(await firstValueFrom(price$).finally(() => advancing.unsubscribe()), 42)
+  },
+  'settle explains work that never ends': async () => {
+    await assert.rejects(
+      startShop().cluster.settle(new Promise(() => undefined), 1000),
+      /has not settled after 1000 ms/,
+    )
+  },
+  'wrong response': async () => {
+    const { cluster, price$ } = startShop()
+    expectEqual(await cluster.settle(price$), 43)
+  },
+  'wrong hope for a response of a crashed node': async () => {
+    const { cluster, price$ } = startShop()
+    cluster.crash('a')
+    await cluster.settle(price$)
+  },
+  'wrong presence list': async () => {
+    const { cluster, a } = startShop()
+    const presence = createPresence(a)
+    presence.track('kitchen', 'ada', {})
+    presence.track('cellar', 'bob', {})
+    expectEqual(await cluster.settle(presence.list$('kitchen')), presence.list('cellar'))
+  },
+  'wrong entries of a shared map': async () => {
+    const { cluster, a } = startShop()
+    const flags = createSharedMap(a, 'flags')
+    flags.set('beta', true)
+    const before = await cluster.settle(flags.entries$)
+    flags.set('beta', false)
+    expectEqual(await cluster.settle(flags.entries$), before)
+  },
+  'wrong marble': async () => {
+    const { cluster, a } = startShop()
+    await cluster.settle(a.ready())
+    withCluster({ cluster }, ({ expectStream }) => expectStream(a.status$).toBe('s-', { s: { kind: 'draining' } }))
+  },
+})
+
+/** Registers each test twice: with real timers and with mock timers. */
+export const register = (runner: Runner): void => {
+  for (const timers of ['real', 'mock']) {
+    for (const [title, run] of Object.entries(testsWith(runner))) {
+      runner.test(`${title}, with ${timers} timers`, async () => {
+        if (timers === 'mock') runner.mockTimers()
+        await run().finally(runner.restoreTimers)
+      })
+    }
+  }
+}
