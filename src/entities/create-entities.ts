@@ -1,8 +1,8 @@
 import { AsyncSubject, auditTime, type Observable, Subscription, takeUntil, timer } from 'rxjs'
-import { isCodec } from '../api/options/schema.js'
+import { isCodec, type TypeOf } from '../api/options/schema.js'
 import { anyValue, valueCodecOf } from '../api/options/value-codec.js'
 import { RateLimiter } from '../core/lib/pacing.js'
-import { ConfigError, type Gossip } from '../index.js'
+import { ConfigError, type Gossip, type Schema } from '../index.js'
 import {
   aFlag,
   aFunction,
@@ -39,11 +39,22 @@ import type { Entities, EntitiesOptions } from './types.js'
  * })
  * const count = await counters.dispatch('visits', 1)
  */
-export const createEntities = <S, C, R = void>(
+export function createEntities<S, E extends Schema[string], R = void>(
+  gossip: Gossip,
+  type: string,
+  options: EntitiesOptions<S, TypeOf<E, 'output'>, R> & { readonly schema: E },
+): Entities<S, TypeOf<E, 'input'>, R>
+/** Without a schema, the second parameter of `reduce` gives the type of the commands. */
+export function createEntities<S, C, R = void>(
   gossip: Gossip,
   type: string,
   options: EntitiesOptions<S, C, R>,
-): Entities<S, C, R> => {
+): Entities<S, C, R>
+export function createEntities<S, C, R>(
+  gossip: Gossip,
+  type: string,
+  options: EntitiesOptions<S, C, R>,
+): Entities<S, C, R> {
   checkNode('createEntities', gossip)
   checkValue('the type of entities', type, textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
   const settings = readOptions(options as EntitiesOptions<unknown, unknown, unknown>)

@@ -37,7 +37,7 @@ const maxExpiryDelayMs = 10_000
 
 /** Assertions and `JSON.stringify` see only own properties. Without one, `node:assert` would call any two sorted maps equal. */
 const comparable = (entries: SortedMap<Json>): SortedMap<Json> =>
-  Object.defineProperty(entries, 'items', { enumerable: true, get: () => [...entries] })
+  Object.defineProperty(entries, 'items', { enumerable: true, configurable: true, get: () => [...entries] })
 
 /** Sorts entries by their expiry. */
 const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key

@@ -59,7 +59,9 @@ describe('a command that is refused changes nothing, and the commands around it 
       schema: z.string(),
       reduce: (list, action: unknown) => actions[action as string]!(list) as object,
     })
-    const commands = ['add', command, 'add'].map((one) => lists.dispatch('x', one).catch((error: unknown) => error))
+    const commands = ['add', command, 'add'].map((one) =>
+      lists.dispatch('x', one as string).catch((error: unknown) => error),
+    )
     expect(await fleet.settle(commands)).toMatchObject([1, expected, 2])
   })
 })
