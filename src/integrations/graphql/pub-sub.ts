@@ -16,6 +16,7 @@ export class MissedEventsError extends GossipError {
   readonly code = 'MISSED_EVENTS'
 }
 
+type EventIterator<T> = ReturnType<typeof PubSubEngine.prototype.asyncIterableIterator<T>>
 type Event = { readonly trigger: string; readonly payload?: unknown }
 
 /** Each iterator also subscribes to this trigger, whose payload is the error that ends it. */
@@ -69,7 +70,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   }
 
   /** The events from the first `next()` on. It throws a {@link MissedEventsError} at a gap, and a `LifecycleError` at `close`. */
-  override asyncIterableIterator<T>(triggers: string | readonly string[]) {
+  override asyncIterableIterator<T>(triggers: string | readonly string[]): EventIterator<T> {
     const iterator = super.asyncIterableIterator<T>([triggers, failure].flat())
     const next = iterator.next.bind(iterator)
     iterator.next = async () => {
