@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
-import { createEntities, type Entities, type EntityError } from '../../entities/index.js'
+import { createEntities, type Entities } from '../../entities/index.js'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
 import { messageOf, show } from '../../lib/show.js'
@@ -58,9 +58,7 @@ export const createCounters = <S extends Counter, C>(
   checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000) })
   const buckets = createEntities(gossip, `${prefix}.${name}`, {
     initial: {},
-    reduce: (bucket: Readonly<Record<string, S>>, request: readonly [string, C] | 'ping', { nowMs }) => {
-      if (request === 'ping') return {}
-      const [hash, command] = request
+    reduce: (bucket: Readonly<Record<string, S>>, [hash, command]: readonly [string, C], { nowMs }) => {
       const live = Object.fromEntries(Object.entries(bucket).filter(([, { endsMs }]) => endsMs > nowMs))
       if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) {
         throw new Error('the cluster has no room for the counter of another key')
@@ -73,8 +71,6 @@ export const createCounters = <S extends Counter, C>(
   })
   const node = gossip.namespace('rate-limit')
   const local = new BoundedMap<string, S>(maxLocalCounters)
-  /** The buckets whose owner has not answered. It may only be paused, and would later count all requests in one window. */
-  const silent = new Set<string>()
   const reports = new RateLimiter({ intervalMs: reportIntervalMs })
 
   const count = async (key: string, command: C): Promise<Counted<S>> => {
@@ -82,11 +78,8 @@ export const createCounters = <S extends Counter, C>(
     const [id, hash] = [String(digest.readUInt16BE() % bucketCount), digest.toString('base64', 2, 14)]
     let counted: Counted<S>
     try {
-      if (silent.has(id)) await buckets.dispatch(id, 'ping')
-      silent.delete(id)
       counted = await buckets.dispatch(id, [hash, command])
     } catch (cause) {
-      if ((cause as EntityError).code === 'OUTCOME_UNKNOWN') silent.add(id)
       const [last, nowMs] = [local.get(hash), node.clock().wallMs]
       counted = { counter: step(last !== undefined && last.endsMs > nowMs ? last : undefined, command, nowMs), nowMs }
       if (reports.tryAcquire(name, node.scheduler.now())) {

@@ -94,14 +94,14 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
   test('refuses no client below the limit after the pause of an owner', async () => {
     const { cluster, ask, counts } = startThree(1000)
     const askSteadily = async (times: number): Promise<void> => {
-      for (let i = 0; i < times; i++) await ask('a', 200, clients.slice(0, 10))
+      for (let i = 0; i < times; i++) await ask('a', 125, clients.slice(0, 10))
     }
     await askSteadily(4)
     cluster.pause('c')
-    await askSteadily(15)
+    await askSteadily(24)
     cluster.resume('c')
     await askSteadily(12)
-    expect(counts()).toEqual([31])
+    expect(counts()).toEqual([40])
   })
 })
 
