@@ -34,7 +34,7 @@ const count = (value: number): string => Math.round(value).toLocaleString('en')
 
 /** Counters on three processes: their speed beside Redis, and their moves. */
 export const run: Run = async ({ runs, quick }) => {
-  const [rounds, entities] = quick ? [1, 20_000] : [5 * runs, 1_000_000]
+  const [rounds, entities] = quick ? [1, 20_000] : [3 * runs, 1_000_000]
   const redis = await startBroker('redis-server')
   const [key, seeds] = [randomBytes(32).toString('base64'), [] as string[]]
   const start = async (): Promise<ChildProcess> => {

@@ -1,4 +1,15 @@
-import { AsyncSubject, catchError, forkJoin, map, type Observable, of, type SchedulerLike } from 'rxjs'
+import {
+  AsyncSubject,
+  catchError,
+  forkJoin,
+  map,
+  type Observable,
+  of,
+  race,
+  type SchedulerLike,
+  switchMap,
+  timer,
+} from 'rxjs'
 import type { Messages } from '../messages/index.js'
 import { nameOf, type Process, type Steps } from './protocol.js'
 
@@ -14,12 +25,16 @@ interface Bundle {
 
 /** In characters. It keeps requests and responses far below the largest payload. */
 const maxLength = 2 * 1024 * 1024
+/** The longest time for which commands wait for the response to those before them. */
+const maxFillMs = 2
 /** An installation lasts as long as its pages do, and each of those has a timeout of its own. */
 const installOptions = { timeoutMs: 3_600_000 }
 
 /** Sends the steps that one turn of the event loop has for a process in one request, because a request costs more than a step. */
 export class Bundles {
   readonly #open = new Map<string, Bundle>()
+  /** The last bundle of each lane, while it is in flight. */
+  readonly #sent = new Map<string, Observable<unknown>>()
 
   constructor(
     private readonly messages: Messages,
@@ -32,11 +47,9 @@ export class Bundles {
    * @param lane Steps of different lanes do not wait for each other.
    */
   ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0], length = 0, lane = ''): Answer<K> {
-    if (this.#open.size === 0) this.scheduler.schedule(() => this.#open.forEach((open, key) => this.#send(key, open)))
     const key = topic + to + lane
-    const bundle = this.#open.get(key) ?? { to, topic, steps: [], answers: new AsyncSubject(), length: 0 }
+    const bundle = this.#open.get(key) ?? this.#begin(key, to, topic)
     const index = bundle.steps.push(step) - 1
-    this.#open.set(key, bundle)
     if ((bundle.length += length) >= maxLength) this.#send(key, bundle)
     return bundle.answers.pipe(map((answers) => (answers[index] ?? null) as Steps[K][1] | null))
   }
@@ -48,8 +61,22 @@ export class Bundles {
     )
   }
 
+  /** A bundle fills while the one before it is in flight. Otherwise each response would cause several smaller requests. */
+  #begin(key: string, to: Process, topic: keyof Steps): Bundle {
+    const bundle: Bundle = { to, topic, steps: [], answers: new AsyncSubject(), length: 0 }
+    const before = topic === 'run' ? this.#sent.get(key) : undefined
+    const turn$ = timer(0, this.scheduler)
+    const due$ =
+      before === undefined ? turn$ : race(before.pipe(switchMap(() => turn$)), timer(maxFillMs, this.scheduler))
+    due$.subscribe(() => this.#open.get(key) === bundle && this.#send(key, bundle))
+    this.#open.set(key, bundle)
+    return bundle
+  }
+
   #send(key: string, { to, topic, steps, answers }: Bundle): void {
     this.#open.delete(key)
+    this.#sent.set(key, answers)
+    answers.subscribe(() => this.#sent.get(key) === answers && this.#sent.delete(key))
     this.messages
       .request<unknown[]>(nameOf(to), topic, [to, steps], topic === 'install' ? installOptions : undefined)
       .pipe(catchError(() => of([])))
@@ -58,7 +85,8 @@ export class Bundles {
 }
 
 /** Leaves out the results that do not fit. Their callers ask again. */
-const withinLimit = (answers: readonly unknown[]): unknown[] => {
+const withinLimit = (answers: readonly unknown[]): readonly unknown[] => {
   let length = 0
-  return answers.filter((answer) => length < maxLength && (length += typeof answer === 'string' ? answer.length : 1))
+  const last = answers.findIndex((answer) => typeof answer === 'string' && (length += answer.length) >= maxLength)
+  return last === -1 ? answers : answers.slice(0, last + 1)
 }

@@ -100,7 +100,7 @@ export function createEntities<S, C, R>(
 
   const close = async (): Promise<void> => {
     if (!subscriptions.closed) {
-      placement.publish(true)
+      placement.publish({ isClosing: true })
       subscriptions.add(handover$.pipe(takeUntil(timer(settings.timeoutMs, scheduler))).subscribe({ complete: end }))
     }
     await closed.forEach(() => undefined)

@@ -34,7 +34,7 @@ export class Holder {
   /** How the shards are spread, for the metrics and the dashboard. */
   get counts(): Record<'owned' | 'backedUp' | 'withoutBackup', number> {
     const owners = this.#shards.flatMap(({ owner }) => owner ?? [])
-    const backedUp = this.#shards.filter(({ config }) => config?.teams[0]?.[1] === this.context.placement.self).length
+    const backedUp = this.#shards.filter(({ config }) => config?.teams[0][1] === this.context.placement.self).length
     return { owned: owners.length, backedUp, withoutBackup: owners.filter(({ backup }) => backup === undefined).length }
   }
 

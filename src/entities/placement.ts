@@ -18,7 +18,7 @@ type Marker = { readonly id: string; readonly isClosing: boolean }
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
-  readonly #id = crypto.randomUUID().slice(0, 13)
+  readonly #marker: Marker = { id: crypto.randomUUID().slice(0, 13), isClosing: false }
   readonly #teams = new BehaviorSubject<readonly Team[]>([])
   readonly #key: string
   self: Process = ''
@@ -36,12 +36,11 @@ export class Placement {
     private readonly role: string | undefined,
   ) {
     this.#key = `process/${type}`
-    this.publish(false)
   }
 
   /** A process that closes gives up its shards, as one that drains does. */
-  publish(isClosing: boolean): void {
-    this.keys.set(this.#key, { id: this.#id, isClosing } satisfies Marker)
+  publish(change?: Partial<Marker>): void {
+    this.keys.set(this.#key, Object.assign(this.#marker, change))
   }
 
   withdraw(): void {
@@ -62,7 +61,8 @@ export class Placement {
   /** Follows the members and their markers. */
   start(): Subscription {
     const { gossip, keys } = this
-    this.self = `${this.#id} ${gossip.name}`
+    this.self = `${this.#marker.id} ${gossip.name}`
+    this.publish()
     // After an exchange, at least one of two processes that start together knows the other.
     const unheard = new BehaviorSubject([...gossip.peers.keys()])
     const exchanges$ = merge(...unheard.value.map((peer) => keys.exchange$(peer))).pipe(

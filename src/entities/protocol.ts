@@ -26,7 +26,7 @@ export interface Step {
 
 /** The next takeover needs a majority of each team. The first is the team of this epoch, and the others are being replaced. */
 export interface Config extends Step {
-  readonly teams: readonly Team[]
+  readonly teams: readonly [Team, ...Team[]]
 }
 
 /** Describes the copy that a process holds. */

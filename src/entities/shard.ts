@@ -84,11 +84,11 @@ export class Shard {
     )
   }
 
-  /** A former holder keeps its copy for as long as a takeover needs its team. */
+  /** Both holders have their copies before any other process gets this step, so that process can drop its own. */
   accept(config: Config): true | null {
     if (config.epoch !== this.promised) return null
     this.config = config
-    if (!config.teams.some((team) => holdersIn(team).includes(this.context.placement.self))) {
+    if (!holdersIn(config.teams[0]).includes(this.context.placement.self)) {
       this.copy = undefined
       this.#readers.clear()
     }
@@ -118,7 +118,7 @@ export class Shard {
 
   serve({ epoch, teams: [team] }: Config): void {
     if (epoch !== this.promised || this.copy === undefined) throw new Error('another takeover has begun')
-    this.owner = new Owner(this.number, this.copy, team?.[1], this.context, () => this.resign())
+    this.owner = new Owner(this.number, this.copy, team[1], this.context, () => this.resign())
     this.#changed.next()
   }
 

@@ -8,9 +8,7 @@ import {
   EMPTY,
   first,
   forkJoin,
-  ignoreElements,
   interval,
-  map,
   type Observable,
   repeat,
   retry,
@@ -19,6 +17,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import type { PeerName } from '../index.js'
 import type { EntitiesContext } from './context.js'
 import {
   type Config,
@@ -27,6 +26,7 @@ import {
   isSameTeam,
   nameOf,
   type Process,
+  type Step,
   type Steps,
   type Team,
 } from './protocol.js'
@@ -34,6 +34,8 @@ import type { Shard } from './shard.js'
 
 /** Missing processes may hold a newer copy. */
 class Blocked extends Error {}
+/** A process has failed, or has promised a higher epoch. */
+class Refused extends Error {}
 
 const [firstRetryMs, maxRetryMs] = [20, 1000]
 /** A wait of this length is reported. */
@@ -86,21 +88,21 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
         switchMap((votes) => {
           rival = Math.max(...votes.map((vote) => vote?.rival ?? 0))
           const present = live.filter((_, i) => votes[i] !== null)
-          if (rival > 0 || !holdersIn(team).every((holder) => present.includes(holder))) throw new Error('refused')
+          if (rival > 0 || !holdersIn(team).every((holder) => present.includes(holder))) throw new Refused()
           const [config] = votes
             .flatMap((vote) => vote?.config ?? [])
             .sort((a, b) => b.epoch - a.epoch || a.teams.length - b.teams.length)
-          const heads = votes
-            .flatMap((vote) => vote?.head ?? [])
-            .sort((a, b) => b.epoch - a.epoch || b.version - a.version)
-          const silent = [...missing, ...live.filter((process) => !present.includes(process)).map(nameOf)]
-          const obstacle = obstacleOf(config, heads, present, silent)
-          if (obstacle !== undefined && blockedMs < patienceMs) throw new Blocked(obstacle.reason)
-          if (obstacle?.mayLose === true)
-            report('entities-lost', `some may continue from an older or the initial state, because ${obstacle.reason}`)
-          const former = obstacle === undefined ? (config?.teams ?? []) : []
-          const next = { ...step, teams: [team, ...former.filter((other) => !isSameTeam(other, team))] }
-          return establish$(shard, next, heads, obstacle !== undefined, present, context)
+          // A shard without a configuration is new, unless a process that has not answered knows better.
+          const needed = config?.teams.flatMap((voters) => neededOf(voters, present)) ?? [
+            ...missing,
+            ...absent(live, present),
+          ]
+          const reason = `these processes do not answer: ${[...new Set(needed)].join(', ')}`
+          if (needed.length > 0 && blockedMs < patienceMs) throw new Blocked(reason)
+          if (needed.length > 0)
+            report('entities-lost', `some may continue from an older or the initial state, because ${reason}`)
+          const heads = votes.flatMap((vote) => vote?.head ?? [])
+          return establish$(shard, step, team, needed.length === 0 ? config : undefined, heads, present, context)
         }),
       )
     })
@@ -114,58 +116,50 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
     return attempt$.pipe(retry({ delay: pause$ }))
   })
 
-/** Why another process may serve the shard, or hold a newer copy than those that have answered. */
-const obstacleOf = (
-  config: Config | undefined,
-  heads: readonly Head[],
-  present: readonly Process[],
-  silent: readonly string[],
-): { readonly reason: string; readonly mayLose: boolean } | undefined => {
-  const because = (names: readonly string[], mayLose: boolean) => ({
-    reason: `these processes do not answer: ${names.join(', ')}`,
-    mayLose,
-  })
-  if (config === undefined) return silent.length === 0 ? undefined : because(silent, true)
-  if (heads[0]?.epoch !== config.epoch) return { reason: 'neither their owner nor their backup answers', mayLose: true }
-  const names = present.map(nameOf)
-  for (const team of config.teams) {
-    const absent = team.filter((voter) => !present.includes(voter)).map(nameOf)
-    // Voters whose names have answered have restarted, so they cannot serve elsewhere.
-    if (2 * absent.length < team.length || absent.every((name) => names.includes(name))) continue
-    return because(absent, 2 * absent.length > team.length)
-  }
-  return undefined
+const absent = (processes: readonly Process[], present: readonly Process[]): PeerName[] =>
+  processes.filter((process) => !present.includes(process)).map(nameOf)
+
+/** The voters for which a takeover must wait. Half of a team is enough if the other half has restarted, and so cannot vote elsewhere. */
+const neededOf = (team: Team, present: readonly Process[]): PeerName[] => {
+  const names = absent(team, present)
+  const haveRestarted = names.every((name) => present.map(nameOf).includes(name))
+  return 2 * names.length < team.length + Number(haveRestarted) ? [] : names
 }
 
-/** Fills both holders, has the voters accept them, and serves. Only then are the former teams released. */
+/**
+ * Fills both holders, has the voters accept them, and serves. Only then does it release the former teams.
+ *
+ * @param former The configuration whose majority has promised. Without it, a new branch begins.
+ */
 const establish$ = (
   shard: Shard,
-  config: Config,
+  step: Step,
+  team: Team,
+  former: Config | undefined,
   heads: readonly Head[],
-  isForced: boolean,
   present: readonly Process[],
   { bundles, placement, report }: EntitiesContext,
-): Observable<never> => {
-  const askAll$ = <K extends 'install' | 'accept'>(processes: readonly Process[], topic: K, step: Steps[K][0]) =>
-    defer(() => forkJoin(processes.map((process) => bundles.ask$(process, topic, step)))).pipe(
-      map((answers) => {
-        if (answers.includes(null)) throw new Error('refused')
+): Observable<unknown> => {
+  const askAll$ = <K extends 'install' | 'accept'>(processes: readonly Process[], topic: K, request: Steps[K][0]) =>
+    defer(() => forkJoin(processes.map((process) => bundles.ask$(process, topic, request)))).pipe(
+      tap((answers) => {
+        if (answers.includes(null)) throw new Refused()
       }),
     )
-  const [team = [], ...former] = config.teams
-  const newest = heads.filter((head) => head === heads.find(({ branch }) => branch === head.branch))
+  const sorted = heads.toSorted((a, b) => b.epoch - a.epoch || b.version - a.version)
+  const newest = sorted.filter((head) => head === sorted.find(({ branch }) => branch === head.branch))
   const sources = newest.filter(({ isEmpty }) => !isEmpty)
-  const continued = isForced || newest.length > 1 ? undefined : newest[0]
-  const branch = continued?.branch ?? `${config.epoch} ${placement.self}`
-  const serve = (): void => shard.serve(config)
   if (sources.length > 1)
     report(
       'entities-conflict',
       'both sides of a long partition have served them; of each, the state with more changes stays',
     )
+  const continued = former !== undefined && newest.length === 1 ? newest[0] : undefined
+  const branch = continued?.branch ?? `${step.epoch} ${placement.self}`
+  const config: Config = { ...step, teams: [team, ...(former?.teams.filter((other) => !isSameTeam(other, team)) ?? [])] }
   return concat(
     askAll$(holdersIn(team), 'install', { config, branch, sources }),
-    askAll$(present, 'accept', config).pipe(tap(serve)),
-    former.length === 0 ? EMPTY : askAll$(present, 'accept', { ...config, teams: [team] }),
-  ).pipe(ignoreElements())
+    askAll$(present, 'accept', config).pipe(tap(() => shard.serve(config))),
+    config.teams.length === 1 ? EMPTY : askAll$(present, 'accept', { ...step, teams: [team] }),
+  )
 }

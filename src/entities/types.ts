@@ -32,8 +32,8 @@ export interface EntitiesOptions<S, C, R> {
   /** Only nodes with this role hold entities. Others can still dispatch. By default, all nodes except tools hold them. */
   readonly role?: string | undefined
   /**
-   * An entity without a command or subscriber for this long is saved and removed from memory. Without `save`, it is deleted. By default
-   * that is after 5 minutes with `save`, and never without.
+   * An entity without a command for this long is saved and removed from memory, unless it has a subscriber. Without `save`, it is deleted.
+   * By default that is after 5 minutes with `save`, and never without.
    */
   readonly idleMs?: number | undefined
   /** Reads an entity that is not in memory. It returns `undefined` for a new one. */

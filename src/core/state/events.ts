@@ -98,7 +98,7 @@ export interface Diagnostic {
     | 'map-outdated' // a peer brings entries of a shared map that are older than deletions which this node has forgotten
     | 'entities-no-backup' // this node confirms commands of entities alone
     | 'entities-waiting' // entities wait for missing processes
-    | 'entities-lost' // both copies of some entities are gone
+    | 'entities-lost' // entities go on without processes that may hold a newer state
     | 'entities-conflict' // both sides of a partition have changed an entity
     | 'entities-store' // `load` or `save` of entities has failed
     | 'rate-limit-local' // a rate limit counts some requests on this node alone
