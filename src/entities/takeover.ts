@@ -156,7 +156,10 @@ const establish$ = (
     )
   const continued = former !== undefined && newest.length === 1 ? newest[0] : undefined
   const branch = continued?.branch ?? `${step.epoch} ${placement.self}`
-  const config: Config = { ...step, teams: [team, ...(former?.teams.filter((other) => !isSameTeam(other, team)) ?? [])] }
+  const config: Config = {
+    ...step,
+    teams: [team, ...(former?.teams.filter((other) => !isSameTeam(other, team)) ?? [])],
+  }
   return concat(
     askAll$(holdersIn(team), 'install', { config, branch, sources }),
     askAll$(present, 'accept', config).pipe(tap(() => shard.serve(config))),

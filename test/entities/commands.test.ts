@@ -16,6 +16,15 @@ test('a lone node confirms alone, and reports that it has no backup', async () =
   expect([await fleet.addToAll('a'), fleet.problems]).toEqual([[1], ['entities-no-backup']])
 })
 
+test('a command without a confirmation fails exactly at its timeout, and says that its outcome is unknown', async () => {
+  const fleet = new Fleet([], { role: 'absent', timeoutMs: 70 })
+  const counters = fleet.start('a')
+  const { scheduler } = fleet.cluster
+  const failure = counters.dispatch('x', 1).catch((error: unknown) => [error, scheduler.now()])
+  const expected = [{ code: 'OUTCOME_UNKNOWN', id: 'x' }, scheduler.now() + 70]
+  expect(await fleet.cluster.settle(failure)).toMatchObject(expected)
+})
+
 test('a node without the role holds nothing, and can dispatch', async () => {
   const fleet = new Fleet([], { role: 'store' })
   fleet.start('a', ['store'])

@@ -30,7 +30,13 @@ export class Fleet {
   }
 
   start(host: string, roles: readonly string[] = []): Entities<number, number, number> {
-    const gossip = this.cluster.start(host, { seeds: this.cluster.names, options: { roles } })
+    this.cluster.start(host, { seeds: this.cluster.names, options: { roles } })
+    return this.create(host)
+  }
+
+  /** Creates the counters on a node that runs. */
+  create(host: string): Entities<number, number, number> {
+    const gossip = this.cluster.gossip(host)
     gossip.diagnostics$.subscribe((diagnostic) => this.#crashed.has(gossip) || this.diagnostics.push(diagnostic))
     const reduce = (count: number, by: number) => ({ state: count + by, reply: count + by })
     const counters = createEntities(gossip, 'counter', { initial: 0, reduce, ...this.options })
@@ -43,13 +49,9 @@ export class Fleet {
   }
 
   /** Advances the time until each command has its reply, or the code of its error. */
-  async settle(commands: readonly Promise<unknown>[]): Promise<unknown[]> {
-    let outcomes: unknown[] | undefined
-    void Promise.all(commands.map((command) => command.catch((error: unknown) => (error as EntityError).code))).then(
-      (all) => (outcomes = all),
-    )
-    await this.cluster.runUntilAsync(() => outcomes !== undefined, 120_000, 10)
-    return outcomes ?? []
+  settle(commands: readonly Promise<unknown>[]): Promise<unknown[]> {
+    const outcomes = commands.map((command) => command.catch((error: unknown) => (error as EntityError).code))
+    return this.cluster.settle(Promise.all(outcomes), 120_000)
   }
 
   /** Adds to all counters. Returns the different outcomes. */

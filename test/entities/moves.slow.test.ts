@@ -1,4 +1,5 @@
-import { Fleet } from './fleet.js'
+import { createEntities } from 'grapevine-rx/entities'
+import { Fleet, ids } from './fleet.js'
 
 /** Adds to all counters again and again while something happens. Returns the longest time that one round has taken. */
 const longestWaitMs = async (fleet: Fleet, host: string, forMs: number): Promise<number> => {
@@ -19,6 +20,46 @@ test('a deploy loses no command, and delays none by more than 100 ms', async () 
   fleet.cluster.leave('a')
   expect(await longestWaitMs(fleet, 'c', 150)).toBeLessThanOrEqual(100)
   expect([fleet.cluster.names, fleet.problems]).toEqual([['b', 'c', 'd'], []])
+})
+
+test('a rolling deploy loses none of the edits that all processes make meanwhile', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'])
+  const docs = ids.slice(0, 12)
+  const edits: Promise<number>[] = []
+  const edit = async (): Promise<void> => {
+    for (let step = 0; step < 30; step++) {
+      const hosts = fleet.cluster.names.filter((host) => fleet.cluster.gossip(host).status.kind === 'joined')
+      edits.push(...docs.map((id, i) => fleet.on(hosts[(step + i) % hosts.length]!).dispatch(id, 1)))
+      await fleet.cluster.advanceByAsync(10)
+    }
+  }
+  for (const old of ['a', 'b', 'c']) {
+    await edit()
+    fleet.start(`${old}2`)
+    await edit()
+    fleet.cluster.leave(old)
+  }
+  await edit()
+  expect((await fleet.settle(edits)).filter((reply) => typeof reply !== 'number')).toEqual([])
+  await fleet.cluster.advanceByAsync(3000)
+  expect(await fleet.settle(docs.map((id) => fleet.on('c2').dispatch(id, 0)))).toEqual(docs.map(() => 7 * 30))
+  expect([fleet.cluster.names, fleet.problems]).toEqual([['a2', 'b2', 'c2'], []])
+})
+
+test('states of almost 1 MiB move, and so do replies that together exceed a response', async () => {
+  const fleet = new Fleet(['a'])
+  const options = {
+    initial: '',
+    reduce: (text: string, more: number) => ({ state: text + 'x'.repeat(more), reply: text }),
+  }
+  createEntities(fleet.cluster.gossip('a'), 'text', options)
+  fleet.start('b')
+  const texts = createEntities(fleet.cluster.gossip('b'), 'text', options)
+  const addToAll = (more: number) =>
+    fleet.settle(ids.slice(0, 10).map(async (id) => (await texts.dispatch(id, more)).length))
+  await addToAll(1_000_000)
+  await fleet.leave('a')
+  expect(new Set(await addToAll(0))).toEqual(new Set([1_000_000]))
 })
 
 test('a crash loses no command, and delays none by more than 1 s', async () => {
@@ -92,6 +133,15 @@ describe('beyond the guarantee', () => {
     fleet.cluster.advanceBy(10_000)
     expect(await fleet.addToAll('b', 0)).toEqual([2])
     expect(fleet.problems).toContain('entities-conflict')
+  })
+
+  test('a process that is cut off reports that its leave could not hand over, and the others lose nothing', async () => {
+    const fleet = new Fleet(['a', 'b', 'c'])
+    await fleet.addToAll('a')
+    fleet.cluster.network.partition(['a'])
+    await fleet.leave('a')
+    expect(fleet.problems).toContain('entities-not-handed-over')
+    expect(await fleet.addToAll('b')).toEqual([2])
   })
 
   test('the last process reports that its entities end with it', async () => {

@@ -27,6 +27,25 @@ test('without save, an idle entity is deleted unless it has a subscriber', async
   expect(await addToBoth()).toEqual([1, 2])
 })
 
+test('the idle time of an entity continues when it moves', async () => {
+  const fleet = new Fleet(['a'], { idleMs: 200_000 })
+  await fleet.addToAll('a')
+  fleet.cluster.advanceBy(150_000)
+  fleet.start('b')
+  await fleet.leave('a')
+  fleet.cluster.advanceBy(90_000)
+  expect(await fleet.addToAll('b')).toEqual([1])
+})
+
+test('state$ loads its entity, and errors if that fails', async () => {
+  const { rows, load, options } = database()
+  rows.set('x', { state: 7, version: 3 })
+  const fleet = new Fleet(['a'], options)
+  expect(await fleet.cluster.settle(fleet.on('a').state$('x'))).toBe(7)
+  load.mockRejectedValue(new Error('no connection'))
+  await expect(fleet.cluster.settle(fleet.on('a').state$('y'))).rejects.toMatchObject({ code: 'LOAD_FAILED' })
+})
+
 test('when all processes leave at once, the last one saves every entity', async () => {
   const { rows, options } = database()
   const fleet = new Fleet(['a', 'b', 'c'], { ...options, idleMs: 60_000 })

@@ -1,0 +1,99 @@
+// Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
+import type { Saved } from 'grapevine-rx/entities'
+import { createMessages } from 'grapevine-rx/messages'
+import { Fleet } from './fleet.js'
+import { interruptMove, type Plan } from './interrupted-move.js'
+
+test.each<[string, Plan]>([
+  [
+    'a batch is applied once, and a takeover needs a promise, a majority and the newest copy',
+    { afterMs: 15, fault: 'partition', victims: 'a' },
+  ],
+  [
+    'commands and reads wait for the backup, which refuses a former owner',
+    { afterMs: 15, fault: 'pause', victims: 'a' },
+  ],
+  [
+    'a former team counts until the new one is accepted',
+    { starting: 'de', afterMs: 260, fault: 'partition', victims: 'de' },
+  ],
+  [
+    'a new process begins no shard while a member is missing',
+    { starting: 'd', afterMs: 200, fault: 'partition', victims: 'd' },
+  ],
+  [
+    'a process leaves only when it has no vote',
+    { starting: 'de', leaving: 'ab', afterMs: 200, fault: 'pause', victims: 'd' },
+  ],
+  [
+    'a voter that has missed a takeover asks for another',
+    { starting: 'd', leaving: 'a', afterMs: 0, fault: 'partition', victims: 'a' },
+  ],
+])('%s', async (_, plan) => {
+  expect(await interruptMove(plan)).toEqual([])
+})
+
+test('processes that create the entities at the same moment hear from each other before they begin a shard', async () => {
+  const fleet = new Fleet([])
+  const hosts = ['a', 'b', 'c']
+  for (const host of hosts) fleet.cluster.start(host, { seeds: ['a'] })
+  fleet.cluster.advanceBy(5000)
+  const replies = await fleet.settle(hosts.map((host) => fleet.create(host).dispatch('x', 1)))
+  expect(replies.sort()).toEqual([1, 2, 3])
+})
+
+test('an owner saves only a state that its backup has confirmed', async () => {
+  const saved: number[] = []
+  const save = (_: string, { state }: Saved<number>) => Promise.resolve(saved.push(state))
+  const fleet = new Fleet(['a', 'b', 'c'], {
+    load: () => Promise.resolve(undefined),
+    save,
+    idleMs: 1000,
+    timeoutMs: 3000,
+  })
+  await fleet.addToAll('a', 0)
+  fleet.cluster.network.partition(['a'])
+  expect(await fleet.addToAll('a', 7)).toEqual(['OUTCOME_UNKNOWN'])
+  await fleet.cluster.advanceByAsync(10_000)
+  expect(new Set(saved)).toEqual(new Set([0]))
+})
+
+describe('a process refuses', () => {
+  const config = (epoch: number, process: string) => ({ shard: 0, epoch, teams: [['another owner', process]] })
+
+  /** Makes a process the backup of a shard, as an owner would. */
+  const backup = async () => {
+    const fleet = new Fleet(['a'])
+    const { cluster } = fleet
+    const messages = createMessages(cluster.start('owner', { seeds: ['a'] }), { namespace: 'entities:counter' })
+    const gossip = cluster.gossip('a')
+    const process = `${(gossip.namespace('entities').get('process/counter') as { id: string }).id} ${gossip.name}`
+    const ask = async (topic: string, step: object, to = process): Promise<unknown> =>
+      (await cluster.settle(messages.request<unknown[]>(gossip.name, topic, [to, [step]])))[0] ?? null
+    // With this marker gone, the process does not take the shard back.
+    gossip.namespace('entities').delete('process/counter')
+    const epoch = Number.MAX_SAFE_INTEGER - 10
+    await ask('promise', { shard: 0, epoch })
+    expect(await ask('install', { config: config(epoch, process), branch: '', sources: [] })).toBe(true)
+    return { ask, epoch, process }
+  }
+
+  test('a change that follows a lost one', async () => {
+    const { ask, epoch } = await backup()
+    const append = (version: number) => ask('append', { shard: 0, epoch, version, rows: [] })
+    expect([await append(1), await append(3)]).toEqual([true, null])
+  })
+
+  test('the configuration of an epoch below its promise', async () => {
+    const { ask, epoch, process } = await backup()
+    expect([await ask('accept', config(epoch, process)), await ask('accept', config(epoch - 1, process))]).toEqual([
+      true,
+      null,
+    ])
+  })
+
+  test('a step for an earlier process with its name', async () => {
+    const { ask, epoch, process } = await backup()
+    expect(await ask('promise', { shard: 0, epoch: epoch + 1 }, `earlier-${process}`)).toBeNull()
+  })
+})
