@@ -6,8 +6,10 @@ import type { Placement } from './placement.js'
 import type { Topics } from './protocol.js'
 import type { EntitiesOptions } from './types.js'
 
+export type AnyOptions = EntitiesOptions<unknown, unknown, unknown>
+
 /** The options, checked and with their defaults. */
-export interface Settings extends Pick<EntitiesOptions<unknown, unknown, unknown>, 'reduce' | 'load' | 'save'> {
+export interface Settings extends Pick<AnyOptions, 'reduce' | 'load' | 'save'> {
   readonly initialText: string
   readonly codec: ValueCodec
   readonly idleMs: number

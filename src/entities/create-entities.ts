@@ -1,8 +1,8 @@
-import { AsyncSubject, auditTime, type Observable, Subscription, takeUntil, timer } from 'rxjs'
-import { isCodec, type TypeOf } from '../api/options/schema.js'
+import { AsyncSubject, auditTime, Subscription, takeUntil, timer } from 'rxjs'
+import { isCodec, type Schema, type TypeOf } from '../api/options/schema.js'
 import { anyValue, valueCodecOf } from '../api/options/value-codec.js'
 import { RateLimiter } from '../core/lib/pacing.js'
-import { ConfigError, type Gossip, type Schema } from '../index.js'
+import { ConfigError, type Gossip } from '../index.js'
 import {
   aFlag,
   aFunction,
@@ -19,7 +19,7 @@ import { reasonOf, show } from '../lib/show.js'
 import { maxEnvelopeBytes } from '../messages/delivery/envelope.js'
 import { createMessages } from '../messages/index.js'
 import { Bundles } from './bundles.js'
-import type { EntitiesContext, Settings } from './context.js'
+import type { AnyOptions, EntitiesContext, Settings } from './context.js'
 import { Dispatcher } from './dispatcher.js'
 import { Holder } from './holder.js'
 import { Placement } from './placement.js'
@@ -44,20 +44,16 @@ export function createEntities<S, E extends Schema[string], R = void>(
   type: string,
   options: EntitiesOptions<S, TypeOf<E, 'output'>, R> & { readonly schema: E },
 ): Entities<S, TypeOf<E, 'input'>, R>
-/** Without a schema, the second parameter of `reduce` gives the type of the commands. */
+/** Without a schema, the reducer gives the type of the commands. */
 export function createEntities<S, C, R = void>(
   gossip: Gossip,
   type: string,
   options: EntitiesOptions<S, C, R>,
 ): Entities<S, C, R>
-export function createEntities<S, C, R>(
-  gossip: Gossip,
-  type: string,
-  options: EntitiesOptions<S, C, R>,
-): Entities<S, C, R> {
+export function createEntities(gossip: Gossip, type: string, options: AnyOptions): Entities<unknown, unknown, unknown> {
   checkNode('createEntities', gossip)
   checkValue('the type of entities', type, textLike('1 to 64 letters, digits, "_", "." or "-"', /^[\w.-]{1,64}$/))
-  const settings = readOptions(options as EntitiesOptions<unknown, unknown, unknown>)
+  const settings = readOptions(options)
   const messages = createMessages(gossip, { namespace: `entities:${type}`, maxPayloadBytes: maxEnvelopeBytes })
   const keys = gossip.namespace('entities')
   const { scheduler, clock } = keys
@@ -107,8 +103,8 @@ export function createEntities<S, C, R>(
     await messages.close()
   }
   return {
-    dispatch: (id, command) => dispatcher.dispatch(id, command) as Promise<R>,
-    state$: (id) => (dispatcher.state$(id) as Observable<S>).pipe(takeUntil(closed)),
+    dispatch: (id, command) => dispatcher.dispatch(id, command),
+    state$: (id) => dispatcher.state$(id).pipe(takeUntil(closed)),
     ready: () => messages.ready(),
     close,
     [Symbol.asyncDispose]: close,
@@ -116,11 +112,18 @@ export function createEntities<S, C, R>(
 }
 
 /** Fills in the defaults. Throws a `ConfigError` that names the option. */
-const readOptions = (options: EntitiesOptions<unknown, unknown, unknown>): Settings => {
-  const aSchema = where('an io-ts codec or a Standard Schema validator', isCodec)
+const readOptions = (options: AnyOptions): Settings => {
   checkOptions('createEntities', options, {
-    ...{ initial: anything, reduce: anything, schema: aSchema, role: aText, load: aFunction, save: aFunction },
-    ...{ idleMs: numberIn(1), timeoutMs: numberIn(1, 300_000), patienceMs: numberIn(1), waitForBackup: aFlag },
+    initial: anything,
+    reduce: anything,
+    schema: where('an io-ts codec or a Standard Schema validator', isCodec),
+    role: aText,
+    load: aFunction,
+    save: aFunction,
+    idleMs: numberIn(1),
+    timeoutMs: numberIn(1, 300_000),
+    patienceMs: numberIn(1),
+    waitForBackup: aFlag,
   })
   const { initial, reduce, schema, load, save, timeoutMs = 30_000, patienceMs = 60_000, waitForBackup = true } = options
   const { idleMs = save === undefined ? Infinity : 300_000 } = options

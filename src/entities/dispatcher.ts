@@ -24,7 +24,6 @@ import { nameOf, type Result, shardCount, shardOf, textOf } from './protocol.js'
 interface Command {
   readonly id: string
   readonly text: string
-  readonly lane: Lane
   readonly deadlineMs: number
   readonly resolve: (reply: unknown) => void
   readonly reject: (error: Error) => void
@@ -81,7 +80,7 @@ export class Dispatcher {
       if (this.#timeouts.closed) throw new EntityError('CLOSED', id, 'the entities of this node are closed')
       const text = this.#textOf(id, command)
       const lane = this.#lanes[shardOf(id)] as Lane
-      lane.commands.add({ id, text, lane, deadlineMs: scheduler.now() + timeoutMs, resolve, reject })
+      lane.commands.add({ id, text, deadlineMs: scheduler.now() + timeoutMs, resolve, reject })
       this.#dispatched.next()
       if (lane.batch.length === 0) this.#send(lane)
     })
@@ -136,8 +135,9 @@ export class Dispatcher {
     lane.work = results$.subscribe((text) => {
       const results = JSON.parse(text ?? '[]') as readonly Result[]
       if (text !== null) lane.batch = []
-      results.forEach((result, i) => result && settle(batch[i] as Command, result))
+      results.forEach((result, i) => result && settle(lane, batch[i] as Command, result))
       if (results.some(Boolean)) return this.#send(lane)
+      // A command that waits for its entity to load must not slow down those behind it.
       const count = text !== null && lane.commands.size > batch.length ? 0 : failures
       const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.floor(count / 2))
       // The pauses of all lanes end together, so that their repetitions share requests.
@@ -155,7 +155,7 @@ export class Dispatcher {
     for (const lane of this.#lanes) {
       for (const command of lane.commands) {
         if (command.deadlineMs > untilMs) break
-        settle(command, unknown)
+        settle(lane, command, unknown)
       }
     }
   }
@@ -169,8 +169,8 @@ const nextBatch = ({ commands }: Lane): Command[] => {
   return batch
 }
 
-const settle = (command: Command, result: NonNullable<Result>): void => {
-  command.lane.commands.delete(command)
+const settle = (lane: Lane, command: Command, result: NonNullable<Result>): void => {
+  lane.commands.delete(command)
   if ('code' in result) command.reject(new EntityError(result.code, command.id, result.cause))
   else command.resolve(result.reply)
 }
