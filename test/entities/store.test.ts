@@ -32,6 +32,7 @@ test('the idle time of an entity continues when it moves', async () => {
   await fleet.addToAll('a')
   fleet.cluster.advanceBy(150_000)
   fleet.start('b')
+  fleet.cluster.advanceBy(1000)
   await fleet.leave('a')
   fleet.cluster.advanceBy(90_000)
   expect(await fleet.addToAll('b')).toEqual([1])
