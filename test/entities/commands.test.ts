@@ -65,7 +65,7 @@ describe('a command that is refused changes nothing, and the commands around it 
     const fleet = new Fleet(['a'])
     const lists = createEntities(fleet.cluster.gossip('a'), 'list', {
       initial: [] as unknown[],
-      schema: z.string() as z.ZodType<unknown, unknown>,
+      schema: z.string(),
       reduce: (list, action: unknown) => actions[action as string]!(list) as object,
     })
     const commands = ['add', command, 'add'].map((one) =>

@@ -34,7 +34,7 @@ test.each<[string, Plan]>([
 })
 
 test('processes that create the entities at the same moment hear from each other before they begin a shard', async () => {
-  const fleet = new Fleet([])
+  const fleet = new Fleet([], {}, { link: { latencyMs: 50 } })
   const hosts = ['a', 'b', 'c']
   for (const host of hosts) fleet.cluster.start(host, { seeds: ['a'] })
   fleet.cluster.advanceBy(5000)
