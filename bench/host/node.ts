@@ -113,6 +113,8 @@ const commands = {
     gossip = library().createGossip({
       ...{ cluster: 'host', host, port: 0, seeds, encryptionKeys: [Buffer.alloc(32, 7).toString('base64')] },
       ...(detectsQuickly ? {} : { pauseToleranceMs: 10_000 }),
+      name: `n${seeds.length}`,
+      limits: { maxKeysPerPeer: 400_000 }, // an older checkout keeps maps in the keys of a node
       tuning: { tombstoneGraceMs: 1000 },
     })
     if (uses.includes('presence')) {

@@ -16,7 +16,8 @@ export class Candidates {
 
   /** @param changes$ Emits when the peers have changed, before the application hears of it. */
   constructor(changes$: Observable<unknown>) {
-    changes$.subscribe(() => this.#byRole.clear())
+    const clear = (): void => this.#byRole.clear()
+    changes$.subscribe({ next: clear, error: clear })
   }
 
   /** @param takesWork Whether this node is a candidate itself. */

@@ -19,8 +19,8 @@ interface Session<M> {
 
 /** An entry, and the latest session that has found it. */
 interface Held<M> extends Listed<M> {
-  /** The metadata before the schema decodes it. */
-  readonly json: Json
+  /** The metadata before the schema decodes it. Left out if that changes nothing. */
+  readonly json?: Json
   member: Session<M>
 }
 
@@ -87,9 +87,10 @@ export class Members<M> {
     if (before === undefined && !session.isCurrent) return
     if (before !== undefined && session.isCurrent) before.member = session
     if (json !== undefined) {
-      if (before !== undefined && jsonEqual(before.json, json)) return
+      if (before !== undefined && jsonEqual('json' in before ? before.json : (before.meta as Json), json)) return
       try {
-        const entry = { key, meta: this.codec.decode(json) as M, json, member: before?.member ?? session }
+        const [meta, member] = [this.codec.decode(json) as M, before?.member ?? session]
+        const entry = meta === json ? { key, meta, member } : { key, meta, member, json }
         this.topics.put(entry)
         return void session.entries.set(key, entry)
       } catch (cause) {
