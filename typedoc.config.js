@@ -13,7 +13,7 @@ const nameModulesAsImported = ({ converter }) =>
     }
   })
 
-/** Whether a section says only what the signature above it shows. Such sections would be a third of each page. */
+/** Whether a section says only what the signature above it shows. */
 const repeatsSignature = (section) =>
   /^#+ (Extended by|Inherited from|Overrides|Implementation of)\n/.test(section) ||
   (/^#+ (Type )?Parameters\n/.test(section) && !section.includes('| Description |')) ||
@@ -25,7 +25,7 @@ const tidyPages = ({ renderer }) =>
       .split(/^(?=#+ )/m)
       .filter((section) => !repeatsSignature(section))
       .join('')
-      .replace(/^\*\*\*\n\n/gm, '')
+      .replace(/^\*\*\*\n\n|<a id="[^"]*"><\/a> /gm, '') // rules, and an anchor in each row of a table
       .replace(/(?<=\s)docs\/([\w/.-]+\.md)/g, '[$&](../$1)')
   })
 
