@@ -64,10 +64,10 @@ export class Bundles {
   /** A bundle fills while the one before it is in flight. Otherwise each response would cause several smaller requests. */
   #begin(key: string, to: Process, topic: keyof Steps): Bundle {
     const bundle: Bundle = { to, topic, steps: [], answers: new AsyncSubject(), length: 0 }
-    const before = topic === 'run' ? this.#sent.get(key) : undefined
+    const before$ = topic === 'run' ? this.#sent.get(key) : undefined
     const turn$ = timer(0, this.scheduler)
     const due$ =
-      before === undefined ? turn$ : race(before.pipe(switchMap(() => turn$)), timer(maxFillMs, this.scheduler))
+      before$ === undefined ? turn$ : race(before$.pipe(switchMap(() => turn$)), timer(maxFillMs, this.scheduler))
     due$.subscribe(() => this.#open.get(key) === bundle && this.#send(key, bundle))
     this.#open.set(key, bundle)
     return bundle

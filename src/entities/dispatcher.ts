@@ -65,7 +65,8 @@ export class Dispatcher {
     const deadlines$ = defer(() => timer(Math.max(0, nextDeadlineMs() - scheduler.now()), scheduler)).pipe(
       tap(() => this.#expire(scheduler.now(), `no confirmation came within ${timeoutMs} ms`)),
       repeat(),
-      takeWhile(() => !this.isIdle),
+      map(() => this.isIdle),
+      takeWhile((isIdle) => !isIdle),
     )
     this.#timeouts = this.#dispatched.pipe(exhaustMap(() => deadlines$)).subscribe()
   }
@@ -136,18 +137,22 @@ export class Dispatcher {
       const results = JSON.parse(text ?? '[]') as readonly Result[]
       if (text !== null) lane.batch = []
       results.forEach((result, i) => result && settle(lane, batch[i] as Command, result))
-      if (results.some(Boolean)) return this.#send(lane)
+      if (results.some(Boolean)) this.#send(lane)
       // A command that waits for its entity to load must not slow down those behind it.
-      const count = text !== null && lane.commands.size > batch.length ? 0 : failures
-      const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.floor(count / 2))
-      // The pauses of all lanes end together, so that their repetitions share requests.
-      const paused$ = timer(pauseMs - (scheduler.now() % pauseMs), scheduler).pipe(map(() => count + 1))
-      const moved$ = placement.teamOf$(shard).pipe(
-        skip(1),
-        map(() => 0),
-      )
-      lane.work = race(paused$, moved$).subscribe((next) => this.#send(lane, next))
+      else this.#pause(lane, text !== null && lane.commands.size > batch.length ? 0 : failures)
     })
+  }
+
+  /** The pauses of all lanes end together, so that their repetitions share requests. A new team ends the pause early. */
+  #pause(lane: Lane, failures: number): void {
+    const { placement, scheduler } = this.context
+    const pauseMs = Math.min(maxRetryMs, firstRetryMs * 2 ** Math.floor(failures / 2))
+    const paused$ = timer(pauseMs - (scheduler.now() % pauseMs), scheduler).pipe(map(() => failures + 1))
+    const moved$ = placement.teamOf$(lane.shard).pipe(
+      skip(1),
+      map(() => 0),
+    )
+    lane.work = race(paused$, moved$).subscribe((next) => this.#send(lane, next))
   }
 
   #expire(untilMs: number, reason: string): void {

@@ -94,9 +94,11 @@ export class Store {
     this.#loads.set(id, null)
     return this.#call$(() => load?.(id)).pipe(
       map((saved) => {
-        if (saved !== undefined && !Number.isSafeInteger(saved?.version))
+        if (saved !== undefined && !Number.isSafeInteger((Object(saved) as Partial<typeof saved>).version))
           throw new Error(`load must return { state, version } or undefined, not ${show(saved)}`)
-        this.commit$([['entities', id, saved?.version ?? 0, saved === undefined ? initialText : textOf(saved.state)]])
+        void this.commit$([
+          ['entities', id, saved?.version ?? 0, saved === undefined ? initialText : textOf(saved.state)],
+        ])
       }),
       catchError((cause: unknown) => {
         report('entities-store', `load failed for ${show(id)}: ${messageOf(cause)}`)

@@ -78,9 +78,9 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
   defer(() => {
     const { placement, bundles, scheduler, clock, patienceMs, report } = context
     let rival = 0
-    /** A sum of timers, so that a pause of this process does not use up the patience. */
-    let blockedMs = 0
+    let [blockedMs, attemptMs] = [0, 0]
     const attempt$ = defer(() => {
+      attemptMs = scheduler.now()
       // The clock only saves a new process the attempt in which it would learn the current epoch.
       const step = { shard: shard.number, epoch: Math.max(rival + 1, shard.promised + 1, Math.floor(clock().wallMs)) }
       const { live, missing } = placement
@@ -111,7 +111,9 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
       if (!(error instanceof Blocked)) return timer(pauseMs, scheduler)
       if (blockedMs >= longWaitMs)
         report('entities-waiting', `commands wait for up to ${patienceMs} ms, because ${error.message}`)
-      return timer(pauseMs, scheduler).pipe(tap(() => (blockedMs += pauseMs)))
+      // A pause of this process must not use up the patience.
+      blockedMs += pauseMs + Math.min(maxRetryMs, scheduler.now() - attemptMs)
+      return timer(pauseMs, scheduler)
     }
     return attempt$.pipe(retry({ delay: pause$ }))
   })

@@ -5,24 +5,24 @@ const ids = Array.from({ length: 40 }, (_, i) => `counter-${i}`)
 /** The processes a, b and c hold counters. A move begins, and a fault interrupts it. */
 export interface Plan {
   /** The processes that start, and those that begin to leave when these have joined. */
-  readonly starting?: string
-  readonly leaving?: string
+  readonly starting?: readonly string[]
+  readonly leaving?: readonly string[]
   /** From the last of these events to the fault. A link takes 10 ms. */
   readonly afterMs: number
   /** A partition and a pause last 12 s. A restart follows its crash at once. */
   readonly fault: 'partition' | 'pause' | 'crash' | 'restart'
-  readonly victims: string
+  readonly victims: readonly string[]
 }
 
 /** All processes add 1 to all counters before, during and after the fault. Returns the promises that were broken. */
 export const interruptMove = async ({
-  starting = '',
-  leaving = '',
+  starting = [],
+  leaving = [],
   afterMs,
   fault,
   victims,
 }: Plan): Promise<string[]> => {
-  const fleet = new Fleet([...'abc'], {}, { link: { latencyMs: 10 } })
+  const fleet = new Fleet(['a', 'b', 'c'], {}, { link: { latencyMs: 10 } })
   const { cluster } = fleet
   const broken = new Set<string>()
   const replies = new Map(ids.map((id) => [id, new Set<number>()]))
@@ -54,13 +54,13 @@ export const interruptMove = async ({
   addEverywhere()
   await cluster.advanceByAsync(200)
   for (const host of starting) fleet.start(host)
-  if (leaving !== '') await cluster.advanceByAsync(starting === '' ? 0 : 30)
+  if (leaving.length > 0) await cluster.advanceByAsync(starting.length === 0 ? 0 : 30)
   for (const host of leaving) cluster.leave(host)
   await cluster.advanceByAsync(Math.max(0, afterMs - 15))
   addEverywhere()
   await cluster.advanceByAsync(Math.min(afterMs, 15))
 
-  if (fault === 'partition') cluster.network.partition([...victims])
+  if (fault === 'partition') cluster.network.partition(victims)
   else
     for (const host of victims)
       if (fault === 'pause') cluster.time(host).pause()
@@ -77,11 +77,11 @@ export const interruptMove = async ({
   await cluster.advanceByAsync(200)
 
   if (fault === 'pause') for (const host of victims) cluster.time(host).resume()
-  readEverywhere([...victims].filter((host) => cluster.names.includes(host)))
-  addEverywhere([...victims].filter((host) => cluster.names.includes(host)))
+  readEverywhere(victims.filter((host) => cluster.names.includes(host)))
+  addEverywhere(victims.filter((host) => cluster.names.includes(host)))
   cluster.network.heal()
   await fleet.settle(commands)
-  await cluster.runUntilAsync(() => [...leaving].every((host) => !cluster.names.includes(host)), 30_000, 100)
+  await cluster.runUntilAsync(() => leaving.every((host) => !cluster.names.includes(host)), 30_000, 100)
   const counts = await fleet.settle(ids.map((id) => fleet.on(other).dispatch(id, 0)))
   for (const [i, id] of ids.entries()) {
     const [count, { size }] = [counts[i], replies.get(id)!]

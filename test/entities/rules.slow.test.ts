@@ -7,27 +7,27 @@ import { interruptMove, type Plan } from './interrupted-move.js'
 test.each<[string, Plan]>([
   [
     'a batch is applied once, and a takeover needs a promise, a majority and the newest copy',
-    { afterMs: 15, fault: 'partition', victims: 'a' },
+    { afterMs: 15, fault: 'partition', victims: ['a'] },
   ],
   [
     'commands and reads wait for the backup, which refuses a former owner',
-    { afterMs: 15, fault: 'pause', victims: 'a' },
+    { afterMs: 15, fault: 'pause', victims: ['a'] },
   ],
   [
     'a former team counts until the new one is accepted',
-    { starting: 'de', afterMs: 260, fault: 'partition', victims: 'de' },
+    { starting: ['d', 'e'], afterMs: 260, fault: 'partition', victims: ['d', 'e'] },
   ],
   [
     'a new process begins no shard while a member is missing',
-    { starting: 'd', afterMs: 200, fault: 'partition', victims: 'd' },
+    { starting: ['d'], afterMs: 200, fault: 'partition', victims: ['d'] },
   ],
   [
     'a process leaves only when it has no vote',
-    { starting: 'de', leaving: 'ab', afterMs: 200, fault: 'pause', victims: 'd' },
+    { starting: ['d', 'e'], leaving: ['a', 'b'], afterMs: 200, fault: 'pause', victims: ['d'] },
   ],
   [
     'a voter that has missed a takeover asks for another',
-    { starting: 'd', leaving: 'a', afterMs: 0, fault: 'partition', victims: 'a' },
+    { starting: ['d'], leaving: ['a'], afterMs: 0, fault: 'partition', victims: ['a'] },
   ],
 ])('%s', async (_, plan) => {
   expect(await interruptMove(plan)).toEqual([])

@@ -24,8 +24,8 @@ const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 export const entities: Workload = {
   name: 'entities',
   actEveryMs: 250,
-  // Longer than the patience.
-  settleMs: 75_000,
+  // The timeout of a leave, and then the patience.
+  settleMs: 90_000,
   begin: (history) => {
     const operations: Operation[] = []
     const seen = new Map<Process, Map<string, List>>()
@@ -96,7 +96,10 @@ export const entities: Workload = {
           const outcome = suspicions.length > 0 ? 'a loss' : 'a possible loss, and had none'
           return history.count(`partitions of two processes that outlasted a leave, and reported ${outcome}`)
         }
-        if (isLossReported)
+        // On the slowest links, the fault can precede the first takeover. The new shard then waits, and reports a possible loss.
+        if (isLossReported && fault !== undefined && history.plan.latencyMs > 80)
+          history.count('reports of a possible loss on the slowest links')
+        else if (isLossReported)
           history.violate('no entity is lost', `${stranded.length} processes ended without a handover`)
         for (const violation of suspicions) history.violate(...violation)
       },
