@@ -14,16 +14,19 @@ const collect = (cluster: RecordedCluster, owner: RecordedNode): void => {
 }
 
 describe('no turn of the event loop emits more than a thousand updates', () => {
-  test('when a node joins a peer that has collected tombstones, and it has all values when it has joined', async () => {
-    const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
-    const [owner] = cluster.join('owner')
-    for (const key of keys) owner.gossip.set(key, 1)
-    collect(cluster, owner)
-    const late = cluster.add('late')
-    const turns = countPerTurn(late.gossip.updates$)
-    expect(await cluster.runUntilAsync(() => late.gossip.status.kind === 'ready', 5000, 1)).toBeLessThan(300)
-    expect(turns).toEqual([1000, 1000, 1000, 500])
-  })
+  test.each([false, true])(
+    'when a node (observer: %s) joins by a resync, and is ready with all values',
+    async (observer) => {
+      const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
+      const [owner] = cluster.join('owner')
+      for (const key of keys) owner.gossip.set(key, 1)
+      collect(cluster, owner)
+      const late = cluster.add('late', { options: { observer } })
+      const turns = countPerTurn(late.gossip.updates$)
+      expect(await cluster.runUntilAsync(() => late.gossip.status.kind === 'ready', 5000, 1)).toBeLessThan(300)
+      expect(turns).toEqual([1000, 1000, 1000, 500])
+    },
+  )
 
   test('when a resync replaces, deletes and keeps many values, while the owner goes on writing', async () => {
     const cluster = new RecordedCluster({ tombstoneGraceMs: 500 })
