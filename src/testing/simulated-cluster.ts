@@ -241,9 +241,9 @@ export class SimulatedCluster<S extends object = Schema> {
    *
    * @example const price = await cluster.settle(messages.requestAny('price', 'tea'))
    */
-  async settle<T>(work: PromiseLike<T> | Observable<T>, withinMs = settleWithinMs): Promise<T> {
+  async settle<T>(work$: PromiseLike<T> | Observable<T>, withinMs = settleWithinMs): Promise<T> {
     // eslint-disable-next-line rxjs-x/no-ignored-default-value -- an empty stream must fail the test
-    const result = isObservable(work) ? firstValueFrom(work) : Promise.resolve(work)
+    const result = isObservable(work$) ? firstValueFrom(work$) : Promise.resolve(work$)
     let isSettled = false
     const end = (): void => void (isSettled = true)
     result.then(end, end)

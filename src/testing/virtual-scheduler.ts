@@ -1,5 +1,5 @@
 import * as timers from 'node:timers/promises'
-import { defer, filter, repeat, type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
+import { defer, repeat, type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
 import { TimerAction, type Timers } from '../lib/timer-action.js'
 
@@ -77,12 +77,13 @@ export class VirtualScheduler implements SchedulerLike {
 
   /** Follows real time while nothing else advances this scheduler, until the result is unsubscribed. */
   autoAdvance(): Subscription {
-    return defer(() => realDelay(autoStepMs))
-      .pipe(
-        repeat(),
-        filter(() => this.#advancing === 0 && this.#leader === undefined),
-      )
-      .subscribe(() => void this.advanceByAsync(autoStepMs))
+    const step = async (): Promise<void> => {
+      await realDelay(autoStepMs)
+      if (subscription.closed || this.#advancing > 0 || this.#leader !== undefined) return
+      await this.advanceByAsync(autoStepMs)
+    }
+    const subscription = defer(step).pipe(repeat()).subscribe()
+    return subscription
   }
 
   /**

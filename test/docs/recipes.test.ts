@@ -19,7 +19,7 @@ const load = (source: string, imports: Record<string, unknown>, globals: Record<
     module: { type: 'commonjs' },
   })
   const scope = { ...globals, exports: {}, require: (name: string) => imports[name] }
-  compileFunction(code, Object.keys(scope)).apply(undefined, Object.values(scope))
+  Reflect.apply(compileFunction(code, Object.keys(scope)), undefined, Object.values(scope))
   return scope.exports
 }
 

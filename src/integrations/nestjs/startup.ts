@@ -41,6 +41,8 @@ export class Startup {
   readonly #ended = new Promise<void>((resolve) => (this.#resolve = resolve))
   /** Ends when the application has closed. */
   readonly closed = new Subscription()
+  /** The cluster of `GossipTestingModule`, whose time must move while the node leaves. */
+  simulation: { settle(work: Promise<void>): Promise<void> } | undefined
   /** Updates and membership events in their common order, beginning with the earlier ones. */
   readonly events$ = defer(() => concat([...this.#earlier.values()], this.#live$))
 

@@ -195,7 +195,7 @@ const lobbySite = (): Site => {
 }
 
 it('a page shows a list that comes in several messages only when it is whole', async () => {
-  const messages = new ReplaySubject<object>()
+  const messages = new ReplaySubject<object>(Infinity)
   const send = (kind: string, id: string, hasMore: boolean) =>
     messages.next({
       kind,

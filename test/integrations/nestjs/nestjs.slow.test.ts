@@ -223,7 +223,7 @@ describe.each([11, 12])('NestJS %i', (major) => {
   it('a simulated application is healthy only while its node is ready, survives a handler that throws, and can await a request', () => {
     const output = execFileSync(process.execPath, [join(folder, 'simulated.mjs')], { encoding: 'utf8', stdio: 'pipe' })
     const lines = ['joining is down', 'other:7000 joined', 'ready is up', 'other:7000 failed', 'stopped is down']
-    expect(output.trim().split('\n')).toEqual([...lines, ...lines, 'the price is 42'])
+    expect(output.trim().split('\n')).toEqual([...lines, ...lines, 'the price is 42', 'the peer sees left'])
   })
 
   it('lets two applications share values, call handlers, report health, and leave on SIGTERM although an event stream is open', async () => {

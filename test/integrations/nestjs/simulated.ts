@@ -3,6 +3,7 @@ import 'reflect-metadata'
 import { Injectable } from '@nestjs/common'
 import { Test, type TestingModuleBuilder } from '@nestjs/testing'
 import type { MembershipEvent } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
 import {
   GossipHealthIndicator,
   GossipModule,
@@ -61,11 +62,13 @@ await play((cluster) =>
 )
 
 // By default time runs, so a request can be awaited. It stops with the module, or this process would not end.
-const module = await Test.createTestingModule({
-  imports: [GossipTestingModule.forRoot(new SimulatedCluster())],
-}).compile()
+const cluster = new SimulatedCluster()
+const other = cluster.start('other')
+createMessages(other).answer('price', () => 42)
+const module = await Test.createTestingModule({ imports: [GossipTestingModule.forRoot(cluster)] }).compile()
 await module.init()
 const messages = module.get<MessagesService>(MessagesService)
-messages.answer('price', () => 42)
 console.log('the price is', await firstValueFrom(messages.requestAny('price')))
+messages.broadcast('news', 'unconfirmed') // the leave has to wait for a timer now
 await module.close()
+console.log('the peer sees', (await cluster.settle(other.membership$)).kind)
