@@ -136,7 +136,7 @@ export const memberProtocol = (sources: Sources, state: NodeState, scheduler: Sc
     map((): Effect => ({ kind: 'unanswered' })),
   )
 
-  // Replication subscribes first, so all other parts see a reply after it has been merged and checked.
+  // `answers` subscribes first. So all parts see a reply after it has been merged and checked, and `control$` emits before the rest of `merged$`.
   const outputs$ = merge(replicating.outputs$, detecting.outputs$, joiningCluster.outputs$).pipe(share())
   return merge(
     outputs$.pipe(filter((output) => output.kind !== 'rumor')),

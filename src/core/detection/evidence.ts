@@ -70,6 +70,7 @@ const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => 
 
 /** The ack of a probe ends the silence of a peer even if its heartbeat did not rise. It may have a longer heartbeat interval. */
 const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: Reply): void => {
+  peer.shortestRoundTripMs = Math.min(peer.shortestRoundTripMs ?? Infinity, elapsedMs)
   peer.falseAlarms = undefined
   if (peer.status === 'alive') peer.clearDoubts()
   if (request.purpose !== 'probe' || peer.silentMs <= elapsedMs || peer.status === 'left') return

@@ -3,12 +3,14 @@ import {
   exhaustMap,
   filter,
   finalize,
+  ignoreElements,
   mergeMap,
   Observable,
   type OperatorFunction,
   type SchedulerLike,
   type Subscriber,
   takeWhile,
+  tap,
   timer,
   expand,
 } from 'rxjs'
@@ -19,22 +21,17 @@ export const ofKind = <T extends { readonly kind: string }, const K extends T['k
 ): OperatorFunction<T, T & { readonly kind: K }> =>
   filter((value): value is T & { readonly kind: K } => kinds.includes(value.kind as K))
 
-/** An operator that handles each value synchronously. Every message passes these, so each is a single subscription. */
+/** An operator that handles each value synchronously. The source shares the subscriber, so it stops as soon as that has enough. */
 const eachValue =
   <T, R>(handle: (value: T, subscriber: Subscriber<R>) => void): OperatorFunction<T, R> =>
   (source$) =>
     new Observable((subscriber) =>
-      source$.subscribe({
-        next: (value) => {
-          try {
-            if (!subscriber.closed) handle(value, subscriber)
-          } catch (error) {
-            subscriber.error(error)
-          }
-        },
-        error: (error: unknown) => subscriber.error(error),
-        complete: () => subscriber.complete(),
-      }),
+      source$
+        .pipe(
+          tap((value) => handle(value, subscriber)),
+          ignoreElements(),
+        )
+        .subscribe(subscriber),
     )
 
 /** Maps each value, and drops the results that are `undefined`. */

@@ -5,6 +5,7 @@ import {
   map,
   type Observable,
   type SchedulerLike,
+  share,
   take,
   timeout,
   of,
@@ -80,21 +81,22 @@ const progressOf = (
   const { source, message } = pull
   const { roundTrips, settings } = state
   const sentMs = scheduler.now()
-  const answer$ = merged$.pipe(
+  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 4 * roundTrips.timeoutMs)
+  // The timeout starts again with each message. A second pull would only queue the same writes behind a slow answer.
+  const end$ = merged$.pipe(
     map((merged) => merged.message),
     filter((answer) => answer.type === 'deltas'),
-    filter(({ pull, sender, hasMore }) => pull === message.pull && sender.name === source.sender.name && !hasMore),
+    filter(({ pull, sender }) => pull === message.pull && sender.name === source.sender.name),
+    timeout({ each: timeoutMs, with: () => of(undefined), scheduler }),
+    filter((answer) => answer?.hasMore !== true),
     take(1),
+    map((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
+    share(),
   )
   // A full window takes about one ack timeout to arrive.
   const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(
-    takeUntil(answer$),
+    takeUntil(end$),
     map(() => (pull.isLate = true)),
-  )
-  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 4 * roundTrips.timeoutMs)
-  const end$ = answer$.pipe(
-    timeout({ first: timeoutMs, with: () => of(undefined), scheduler }),
-    map((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
   )
   return merge(late$, end$)
 }
@@ -188,7 +190,8 @@ const settle = (
   source.pull = undefined
   source.unanswered = answer === undefined ? source.unanswered + 1 : 0
   if (answer === undefined) source.origin = undefined
-  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs, state.roundTrips.medianMs)
+  const roundTripMs = peers.get(source.sender.name)?.shortestRoundTripMs ?? state.roundTrips.medianMs
+  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs, roundTripMs)
   const served = message.rows.filter(({ name, maxVersion }) => {
     const replica = peers.get(name)
     return replica !== undefined && digestMaxVersion(replica) !== maxVersion

@@ -4,8 +4,8 @@ import { initialWindowBytes, maxWindowBytes, maxWindowGrowth, minWindowBytes } f
  * How many bytes of writes one node may send to this one before it is asked again.
  *
  * The window follows the delay, so that a probe does not wait long behind writes. The rule is that of FAST TCP (Jin, Wei and Low
- * 2004): scale the window to what arrives within the target delay, and add a constant. The round trip itself does not count as delay. The constant makes senders that share a slow
- * link or a slow receiver converge on equal windows.
+ * 2004): scale the window to what arrives within the target delay, and add a constant. The round trip itself does not count as delay.
+ * The constant makes senders that share a slow link or a slow receiver converge on equal windows.
  */
 export class Window {
   #bytes = initialWindowBytes
@@ -21,7 +21,7 @@ export class Window {
   /**
    * An answer with so many bytes took `elapsedMs`. The window grows only as far as these bytes prove the bandwidth.
    *
-   * @param roundTripMs How long a small message and its reply take at present.
+   * @param roundTripMs How long a small message to that node and its reply take.
    */
   measured(answerBytes: number, elapsedMs: number, roundTripMs: number): void {
     this.#baseMs = Math.min(this.#baseMs, roundTripMs, elapsedMs)

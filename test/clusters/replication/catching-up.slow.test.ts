@@ -110,6 +110,18 @@ test('two nodes that both catch up send each write once', () => {
   expect(sent.bytes).toBeLessThan(1.2 * neededBytes)
 })
 
+test('nodes with short round trips among them copy 1 MB of a distant peer within 2 s', () => {
+  const cluster: SimulatedCluster = new SimulatedCluster({ seed: 2 })
+  for (const name of names.slice(0, -1)) {
+    cluster.network.setLink('f', name, { latencyMs: 150 })
+    cluster.network.setLink(name, 'f', { latencyMs: 150 })
+  }
+  cluster.startMany(names)
+  cluster.advanceBy(20_000)
+  for (let i = 0; i < 1000; i++) cluster.gossip('f').set(`k${i}`, 'x'.repeat(valueBytes))
+  expect(cluster.runUntil(isEqual(cluster), 60_000)).toBeLessThanOrEqual(2000)
+})
+
 test('a node catches up soon after minutes of partition', () => {
   const cluster = started()
   write(cluster, names, 'x')

@@ -1,5 +1,5 @@
-import { identity, map, tap, take } from 'rxjs'
-import { exhaustMapBy, paced } from '../../../src/core/lib/operators.js'
+import { identity, map, range, tap, take } from 'rxjs'
+import { exhaustMapBy, filterMap, mapToMany, paced } from '../../../src/core/lib/operators.js'
 import { inVirtualTime } from '../../support/virtual-time.js'
 
 test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
@@ -10,6 +10,16 @@ test('`exhaustMapBy` ignores a value while the stream of its key runs', () =>
     const project = (key: string) => cold(inner, { x: key })
     expectObservable(hot(source).pipe(exhaustMapBy(identity, project))).toBe(expected)
   }))
+
+test.each([
+  ['filterMap', filterMap((value: number) => value)],
+  ['mapToMany', mapToMany((value: number) => [value, value])],
+])('`%s` stops a synchronous source when its subscriber has enough', (_, operator) => {
+  const produced: number[] = []
+  const source$ = range(1, 5).pipe(tap((value) => produced.push(value)))
+  source$.pipe(operator, take(1)).subscribe()
+  expect(produced).toEqual([1])
+})
 
 // A digit adds so much work, and each turn does one unit of it.
 describe('`paced`, with a delay of 1 ms and a pause of 4 ms,', () => {

@@ -71,6 +71,18 @@ describe('a node pulls', () => {
       time.expectObservable(pulls$).toBe(expected, { ...firstPulls, r: 'connection a: p2' })
     }))
 
+  it('nothing twice while the messages of a slow answer keep arriving, and again when they stop', () =>
+    inVirtualTime((time) => {
+      const arriving = 'a-------1-------2-----------|'
+      const expected = 'a-------------------------r-|'
+      const part = (version: number): Arrival => {
+        const arrival = answer('a', 1, 'p', version, 3)
+        return { ...arrival, message: { ...(arrival.message as DeltasMessage), hasMore: true } }
+      }
+      const { pulls$ } = node(time, arriving, { a: announces('a', announcement('p', 3)), 1: part(1), 2: part(2) })
+      time.expectObservable(pulls$, '^ 27ms !').toBe(expected.slice(0, -1), { ...firstPulls, r: 'address a: p2' })
+    }))
+
   it('the rest of a cut reply from the address of its sender', () =>
     inVirtualTime((time) => {
       const arriving = '-r-1|'

@@ -80,6 +80,8 @@ export class Replica implements PeerState {
   helpedMs = -Infinity
   /** The last failure of the peer. It outlasts a recovery and a restart. */
   lastFailure: Failure | undefined
+  /** The shortest exchange with the peer. Longer ones have waited for a connection, or behind writes. */
+  shortestRoundTripMs: number | undefined
   lag: Lag | undefined
   /**
    * The version at which the copy is current; `Infinity` while the node waits for it. `undefined` if the node has not asked since the

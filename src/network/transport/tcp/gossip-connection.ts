@@ -3,10 +3,10 @@ import { EventEmitter } from 'node:events'
 import nssocket from 'nssocket'
 import type { Address } from '../../../core/lib/address.js'
 import type { Message } from '../../../core/state/messages/message.js'
+import { asBuffer } from '../../../lib/as-buffer.js'
 import { messageOf } from '../../../lib/show.js'
 import type { Encoded, Received, Session, Sessions, WireError } from '../transport.js'
 import type { Connection, Handler } from './connection.js'
-import { asBuffer } from '../../../lib/as-buffer.js'
 import { isBinary } from './frame.js'
 
 /** The nssocket event of all gossip. A line is `["grapevine",{...}]`, or `["grapevine","base64"]` for a record. */
