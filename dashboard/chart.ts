@@ -141,7 +141,7 @@ export class Chart {
     const offsetMs = new Date(to).getTimezoneOffset() * minuteMs
     const first = Math.ceil((from - offsetMs) / stepMs) * stepMs + offsetMs
     return Array.from({ length: this.maxTicks() }, (_, i) => first + i * stepMs)
-      .filter((at) => this.x(at) > 3 && this.x(at) < 96)
+      .filter((at) => this.x(at) > 3 && this.x(at) < (stepMs < minuteMs ? 90 : 96))
       .map((at) => ({ at, label: stepMs < minuteMs ? formatSecond(at) : formatMinute(at) }))
   })
 
