@@ -83,7 +83,7 @@ export const observe = async (
   )
   // The search of a long range goes on for as long as it finds further closed ports.
   const closedPorts$ = source.transport.problems$.pipe(
-    filter(({ refused }) => refused === true),
+    filter(({ refused }) => refused),
     distinct(({ address }) => address),
   )
   const silence$ = merge(source.replies$, closedPorts$).pipe(

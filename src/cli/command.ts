@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { type Command, InvalidArgumentError } from 'commander'
-import { fromEvent, type Observable, of, take } from 'rxjs'
+import { defer, fromEvent, type Observable, of, take } from 'rxjs'
 import type { Json } from '../index.js'
 
 /** A terminal, a pipe or a file. Only a terminal has a size. */
@@ -34,7 +34,7 @@ export class UsageError extends Error {
 
 /** Emits once when the signal aborts; at once if it already has. */
 export function whenAborted(signal: AbortSignal): Observable<unknown> {
-  return signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))
+  return defer(() => (signal.aborted ? of(undefined) : fromEvent(signal, 'abort').pipe(take(1))))
 }
 
 /** Returns the parser of a flag that takes a number from `min` to `max`. */

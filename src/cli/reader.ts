@@ -64,7 +64,7 @@ export class Reader {
     }
     const channels =
       this.#services.get(service) ??
-      openChannels(gossip as GossipInstance<AnyValues>, { service, maxFrameBytes: 2 ** 22, accept: refuse })
+      openChannels(gossip as unknown as GossipInstance<AnyValues>, { service, maxFrameBytes: 2 ** 22, accept: refuse })
     this.#services.set(service, channels)
     return new Observable((subscriber) => {
       const ask = (): void => void channel.write(Buffer.alloc(1))

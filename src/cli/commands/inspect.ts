@@ -2,7 +2,7 @@ import { debounceTime, filter, merge, type Observable, startWith, takeUntil } fr
 import { generationStartMs } from '../../core/state/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
-import type { UnknownValues, Gossip, MembershipEvent, Peer, Update } from '../../index.js'
+import type { Gossip, MembershipEvent, Peer, Update } from '../../index.js'
 import { stateOf } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'

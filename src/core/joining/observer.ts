@@ -26,9 +26,8 @@ import { peersFrom } from './observer-answer.js'
 /** After this many rounds without a reply, the observer looks for another member. */
 const maxSilentRounds = 2
 /** Service discovery may list hundreds of seeds, and a range has up to 1,000 ports. */
-const maxSeedsAtOnce = 30
+const maxSeedsPerRound = 30
 
-type Candidate = Pick<Request, 'to' | 'route'>
 type ObserverState = MergeState & State<'seeds' | 'budget' | 'joining'>
 
 /**
@@ -49,28 +48,33 @@ export const observe = (
     let silentRounds = 0
     /** The name at which the next page begins. */
     let from = ''
+    /** The seeds that this search has not asked yet. A long list takes several rounds. */
+    let untried: Address[] = []
 
-    /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next of the `untried` takes its place. */
-    const page$ = (candidate: Candidate | undefined, untried: Candidate[] = []): Observable<Reply> =>
-      candidate === undefined
-        ? EMPTY
-        : exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
-            takeUntil(merges),
-            mergeMap((outcome) => {
-              if (outcome.kind === 'unreachable' && outcome.isClosed === true) return page$(untried.pop(), untried)
-              return outcome.kind === 'replied' ? [outcome] : EMPTY
-            }),
-          )
+    /** Of all requests for a page, the first reply counts. A closed port answers at once, so the next seed takes its place. */
+    const page$ = (candidate: Pick<Request, 'to' | 'route'>): Observable<Reply> =>
+      exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
+        mergeMap((outcome) => {
+          if (outcome.kind === 'unreachable' && outcome.isClosed === true) return nextSeeds$(1)
+          return outcome.kind === 'replied' ? [outcome] : EMPTY
+        }),
+        takeUntil(merges),
+      )
+    const nextSeeds$ = (count: number): Observable<Reply> =>
+      merge(...untried.splice(0, count).map((to) => page$({ to, route: 'new' })))
     const firstPage$ = (): Observable<Reply> => {
       if (source !== undefined && ++silentRounds <= maxSilentRounds) return page$({ to: source })
-      const shuffled = pickSome(random, seeds.others, seeds.others.length)
-      const untried = shuffled.map(({ address }): Candidate => ({ to: address, route: 'new' }))
-      const known = peers.live.pick(random, 1).map(({ address }) => ({ to: address }))
-      return merge(...[...untried.splice(0, maxSeedsAtOnce), ...known].map((candidate) => page$(candidate, untried)))
+      if (untried.length === 0)
+        untried = pickSome(random, seeds.others, seeds.others.length).map(({ address }) => address)
+      return merge(
+        nextSeeds$(maxSeedsPerRound),
+        ...peers.live.pick(random, 1).map(({ address }) => page$({ to: address })),
+      )
     }
     const mergeAndContinue$ = ({ message, request }: Reply): Observable<Reply> => {
       source = request.to
       silentRounds = 0
+      untried = []
       const hasAdvanced = mergePage(state, message, from)
       from = message.next ?? ''
       merges.next(message)
