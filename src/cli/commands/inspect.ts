@@ -71,7 +71,7 @@ export const watch: AddCommand = (program, { stdout, stderr, signal }) =>
     })
 
 /** The updates and membership changes of the selected members. */
-function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<UnknownValues> | MembershipEvent> {
+function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update | MembershipEvent> {
   // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
   const members = new Map(gossip.members)
   return merge(gossip.updates$, gossip.membership$).pipe(

@@ -56,6 +56,8 @@ export const observe = (
       exchange({ purpose: 'probe', ...candidate, digest: pageDigest(state, from) }).pipe(
         mergeMap((outcome) => {
           if (outcome.kind === 'unreachable' && outcome.isClosed === true) return nextSeeds$(1)
+          // The transport limits the new addresses in each second, so this seed waits for a later round.
+          if (outcome.kind === 'unsent' && candidate.route === 'new') untried.push(candidate.to)
           return outcome.kind === 'replied' ? [outcome] : EMPTY
         }),
         takeUntil(merges),

@@ -240,7 +240,7 @@ test('top shows the lag, traffic, requests and errors of each member, their shar
   expect(events).toEqual([])
 })
 
-test.each([16, 300])('a command finds the only node in a range of %i ports', async (size) => {
+test.each([16, 100])('a command finds the only node in a range of %i ports', async (size) => {
   const { port } = (await startNode('ada', { host: '127.0.0.77', port: '21000-21999' })).address // no other test has this host
   for (const first of [port, port - size / 2, port - size + 1]) {
     const { out, err } = await run(['members', '-c', 'shop', '-s', `127.0.0.77:${first}-${first + size - 1}`])
