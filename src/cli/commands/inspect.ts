@@ -2,7 +2,7 @@ import { debounceTime, filter, merge, type Observable, startWith, takeUntil } fr
 import { generationStartMs } from '../../core/state/generation.js'
 import { formatAddress } from '../../core/lib/address.js'
 import { formatDuration } from '../../core/lib/clock.js'
-import type { Gossip, MembershipEvent, Peer, Update } from '../../index.js'
+import type { Gossip, MembershipEvent, Peer, UnknownValues, Update } from '../../index.js'
 import { stateOf } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe, replyTimeoutMs } from '../cluster.js'
 import { type AddCommand, whenAborted } from '../command.js'
@@ -71,7 +71,7 @@ export const watch: AddCommand = (program, { stdout, stderr, signal }) =>
     })
 
 /** The updates and membership changes of the selected members. */
-function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update | MembershipEvent> {
+function selectedEvents(gossip: Gossip, isSelected: MemberFilter): Observable<Update<UnknownValues> | MembershipEvent> {
   // It keeps a member until its event `forgotten` has passed; `gossip.members` drops it before.
   const members = new Map(gossip.members)
   return merge(gossip.updates$, gossip.membership$).pipe(
