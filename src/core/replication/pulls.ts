@@ -81,7 +81,8 @@ const progressOf = (
   const { source, message } = pull
   const { roundTrips, settings } = state
   const sentMs = scheduler.now()
-  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 4 * roundTrips.timeoutMs)
+  // The ack timeout would not do: a few replies that a partition has delayed raise it to many seconds, just when this node is behind.
+  const timeoutMs = Math.max(settings.exchangeTimeoutMs, 8 * roundTrips.medianMs)
   // The timeout starts again with each message. A second pull would only queue the same writes behind a slow answer.
   const end$ = merged$.pipe(
     map((merged) => merged.message),

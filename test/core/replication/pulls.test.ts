@@ -169,6 +169,15 @@ describe('a pull without an answer', () => {
   ])('%s', (_, arriving, expected) =>
     inVirtualTime((time) => time.expectObservable(node(time, arriving, arrivals).pulls$).toBe(expected, firstPulls)))
 
+  it('times out as usual after a partition has delayed a few replies', () =>
+    inVirtualTime((time) => {
+      const arriving = 'a-------------------------|'
+      const expected = 'a---------A---------------|'
+      const { state, pulls$ } = node(time, arriving, arrivals)
+      for (const ms of [1, 1, 1, 1, 1, 40, 40, 40, 40]) state.roundTrips.measured(ms)
+      time.expectObservable(pulls$).toBe(expected, firstPulls)
+    }))
+
   it('leaves the writes to anti-entropy after its first timeout, even if the source keeps announcing them', () =>
     inVirtualTime((time) => {
       const arriving = 'a----a----a----a----a-a--|'
