@@ -11,7 +11,7 @@ export interface Held {
 /** A turn of the event loop may handle a page of each shard, so pages are small. */
 const [maxPageRows, maxPageLength] = [200, 128 * 1024]
 
-/** One of the two copies of a shard. Each table is in the order of use, so its idle rows come first. */
+/** One of the two copies of a shard. The entities are in the order of use, so the idle ones come first. */
 export class Copy {
   readonly entities = new Map<string, Held>()
   readonly callers = new Map<string, Held>()
@@ -23,7 +23,8 @@ export class Copy {
   put(rows: readonly Row[], nowMs: number): void {
     for (const [table, key, version, text, idleMs = 0] of rows) {
       if (text !== null && version < (this[table].get(key)?.version ?? 0)) continue
-      this[table].delete(key)
+      // Deleting the only row of a table makes V8 allocate a new one. A shard has few callers, so they need no order.
+      if (text === null || table === 'entities') this[table].delete(key)
       if (text !== null) this[table].set(key, { version, text, usedMs: nowMs - idleMs })
     }
   }

@@ -68,7 +68,7 @@ export class Store {
     const { copy, commit$, context } = this
     const isSilent = ([, { usedMs }]: Entry): boolean => usedMs <= context.scheduler.now() - callerMemoryMs
     const part$ = defer(() => {
-      const [idle, silent] = [oldest(copy.entities, isIdle, mustStay), oldest(copy.callers, isSilent)]
+      const [idle, silent] = [oldest(copy.entities, isIdle, mustStay), [...copy.callers].filter(isSilent)]
       if (idle.length + silent.length === 0) return of(0)
       // Only a confirmed state may be saved.
       return commit$(silent.map(([caller]) => ['callers', caller, 0, null])).pipe(
@@ -130,12 +130,12 @@ export class Store {
 const oldest = (
   table: Map<string, Held>,
   isOld: (entry: Entry) => boolean,
-  mustStay?: (key: string) => boolean,
+  mustStay: (key: string) => boolean,
 ): Entry[] => {
   const entries: Entry[] = []
   for (const entry of table) {
     if (!isOld(entry) || entries.length === evictionsPerTurn) break
-    if (mustStay?.(entry[0]) !== true) entries.push(entry)
+    if (!mustStay(entry[0])) entries.push(entry)
   }
   return entries
 }
