@@ -1,25 +1,29 @@
 import {
   AsyncSubject,
   catchError,
-  forkJoin,
-  map,
-  type Observable,
+  Observable,
   of,
   race,
   type SchedulerLike,
   switchMap,
+  type TeardownLogic,
   timer,
 } from 'rxjs'
 import type { Messages } from '../messages/index.js'
 import { nameOf, type Process, type Steps } from './protocol.js'
 
-type Answer<K extends keyof Steps> = Observable<Steps[K][1] | null>
+/**
+ * Takes the response to a step once, or `null` for a refusal or a failure. Each command causes two steps, so only their bundles are
+ * streams: a subscription for each step would take about a quarter of the CPU.
+ */
+export type Respond<K extends keyof Steps> = (response: Steps[K][1] | null) => void
+export type StepHandler<K extends keyof Steps> = (step: Steps[K][0], respond: Respond<K>) => TeardownLogic
 
 interface Bundle {
   readonly to: Process
   readonly topic: keyof Steps
   readonly steps: unknown[]
-  readonly answers: AsyncSubject<readonly unknown[]>
+  readonly waiting: ((response: never) => void)[]
   length: number
 }
 
@@ -33,7 +37,7 @@ const installOptions = { timeoutMs: 3_600_000 }
 /** Sends the steps that one turn of the event loop has for a process in one request, because a request costs more than a step. */
 export class Bundles {
   readonly #open = new Map<string, Bundle>()
-  /** The last bundle of each lane, while it is in flight. */
+  /** The response to the last bundle of each lane, while it is in flight. */
   readonly #sent = new Map<string, Observable<unknown>>()
 
   constructor(
@@ -42,28 +46,46 @@ export class Bundles {
   ) {}
 
   /**
-   * Sends a step, also without a subscriber. Emits the response, or `null` for a refusal or a failure. The steps of a lane keep their order.
+   * Sends a step. The steps of a lane keep their order.
    *
+   * @param length The characters of its texts.
    * @param lane Steps of different lanes do not wait for each other.
    */
-  ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0], length = 0, lane = ''): Answer<K> {
+  ask<K extends keyof Steps>(
+    to: Process,
+    topic: K,
+    step: Steps[K][0],
+    respond: Respond<K>,
+    length = 0,
+    lane = '',
+  ): void {
     const key = topic + to + lane
     const bundle = this.#open.get(key) ?? this.#begin(key, to, topic)
-    const index = bundle.steps.push(step) - 1
+    bundle.steps.push(step)
+    bundle.waiting.push(respond)
     if ((bundle.length += length) >= maxLength) this.#send(key, bundle)
-    return bundle.answers.pipe(map((answers) => (answers[index] ?? null) as Steps[K][1] | null))
+  }
+
+  /** Sends a step for each subscriber, and emits the response. */
+  ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0]): Observable<Steps[K][1] | null> {
+    return new Observable((subscriber) =>
+      this.ask(to, topic, step, (response) => {
+        subscriber.next(response)
+        subscriber.complete()
+      }),
+    )
   }
 
   /** Answers the steps that are meant for this process, and not for an earlier one with its name. */
-  answer<K extends keyof Steps>(topic: K, self: () => Process, handler: (step: Steps[K][0]) => Answer<K>): void {
+  answer<K extends keyof Steps>(topic: K, self: () => Process, handler: StepHandler<K>): void {
     this.messages.answer(topic, ([to, steps]: [Process, Steps[K][0][]]) =>
-      to === self() ? forkJoin(steps.map(handler)).pipe(map(withinLimit)) : [],
+      to === self() ? responsesTo$(steps, handler) : [],
     )
   }
 
   /** A bundle fills while the one before it is in flight. Otherwise each response would cause several smaller requests. */
   #begin(key: string, to: Process, topic: keyof Steps): Bundle {
-    const bundle: Bundle = { to, topic, steps: [], answers: new AsyncSubject(), length: 0 }
+    const bundle: Bundle = { to, topic, steps: [], waiting: [], length: 0 }
     const before$ = topic === 'run' ? this.#sent.get(key) : undefined
     const turn$ = timer(0, this.scheduler)
     const due$ =
@@ -73,16 +95,40 @@ export class Bundles {
     return bundle
   }
 
-  #send(key: string, { to, topic, steps, answers }: Bundle): void {
+  #send(key: string, { to, topic, steps, waiting }: Bundle): void {
+    const responded = new AsyncSubject<readonly unknown[]>()
     this.#open.delete(key)
-    this.#sent.set(key, answers)
-    answers.subscribe(() => this.#sent.get(key) === answers && this.#sent.delete(key))
+    this.#sent.set(key, responded)
+    responded.subscribe((responses) => {
+      if (this.#sent.get(key) === responded) this.#sent.delete(key)
+      waiting.forEach((respond, i) => respond((responses[i] ?? null) as never))
+    })
     this.messages
       .request<unknown[]>(nameOf(to), topic, [to, steps], topic === 'install' ? installOptions : undefined)
       .pipe(catchError(() => of([])))
-      .subscribe(answers)
+      .subscribe(responded)
   }
 }
+
+/** Emits the responses to all steps of a bundle together. */
+const responsesTo$ = <K extends keyof Steps>(
+  steps: readonly Steps[K][0][],
+  handler: StepHandler<K>,
+): Observable<readonly unknown[]> =>
+  new Observable((subscriber) => {
+    const responses: unknown[] = steps.map(() => null)
+    let open = steps.length
+    steps.forEach((step, i) =>
+      subscriber.add(
+        handler(step, (response) => {
+          responses[i] = response
+          if (--open > 0) return
+          subscriber.next(withinLimit(responses))
+          subscriber.complete()
+        }),
+      ),
+    )
+  })
 
 /** Leaves out the results that do not fit. Their callers ask again. */
 const withinLimit = (answers: readonly unknown[]): readonly unknown[] => {

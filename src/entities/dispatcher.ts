@@ -37,8 +37,8 @@ interface Lane {
   /** The batch without results, and its number. */
   batch: readonly Command[]
   number: number
-  /** The request or the pause that runs. */
-  work?: Subscription
+  /** The wait before the next attempt. */
+  pause?: Subscription
 }
 
 const [maxBatchCommands, maxBatchLength, maxIdLength] = [500, 1024 * 1024, 1000]
@@ -121,26 +121,26 @@ export class Dispatcher {
 
   /** Repeats the batch of a lane. Once none of its commands waits any more, it sends the next one. */
   #send(lane: Lane, failures = 0): void {
-    const { placement, bundles, scheduler } = this.context
-    lane.work?.unsubscribe()
+    const { placement, bundles } = this.context
+    lane.pause?.unsubscribe()
     if (!lane.batch.some((command) => lane.commands.has(command)))
       [lane.batch, lane.number] = [nextBatch(lane), lane.number + 1]
     const { shard, batch, number } = lane
     if (batch.length === 0) return
     const [owner, backup] = placement.teamOf(shard)
+    if (owner === undefined) return this.#pause(lane, failures)
     const step = { shard, caller: placement.self, number, commands: batch.map(({ id, text }) => [id, text] as const) }
     const length = batch.reduce((sum, { text }) => sum + text.length, 0)
-    // Only shards with the same backup share a request, so a backup that hangs delays no others.
-    const results$ =
-      owner === undefined ? timer(0, scheduler).pipe(map(() => null)) : bundles.ask$(owner, 'run', step, length, backup)
-    lane.work = results$.subscribe((text) => {
+    const take = (text: string | null): void => {
       const results = JSON.parse(text ?? '[]') as readonly Result[]
       if (text !== null) lane.batch = []
       results.forEach((result, i) => result && settle(lane, batch[i] as Command, result))
       if (results.some(Boolean)) this.#send(lane)
       // A command that waits for its entity to load must not slow down those behind it.
       else this.#pause(lane, text !== null && lane.commands.size > batch.length ? 0 : failures)
-    })
+    }
+    // Only shards with the same backup share a request, so a backup that hangs delays no others.
+    bundles.ask(owner, 'run', step, take, length, backup)
   }
 
   /** The pauses of all lanes end together, so that their repetitions share requests. A new team ends the pause early. */
@@ -152,7 +152,7 @@ export class Dispatcher {
       skip(1),
       map(() => 0),
     )
-    lane.work = race(paused$, moved$).subscribe((next) => this.#send(lane, next))
+    lane.pause = race(paused$, moved$).subscribe((next) => this.#send(lane, next))
   }
 
   #expire(untilMs: number, reason: string): void {

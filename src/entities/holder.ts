@@ -1,4 +1,5 @@
 import { defer, EMPTY, endWith, first, ignoreElements, merge, type Observable, of, repeat, timer } from 'rxjs'
+import type { StepHandler } from './bundles.js'
 import type { EntitiesContext } from './context.js'
 import { shardCount, shardOf, type Step, type Steps } from './protocol.js'
 import { Shard } from './shard.js'
@@ -17,16 +18,17 @@ export class Holder {
     this.#shards = Array.from({ length: shardCount }, (_, number) => new Shard(number, context))
     this.changed$ = merge(...this.#shards.map(({ changed$ }) => changed$))
     const at = ({ shard }: Pick<Step, 'shard'>): Shard => this.#shards[shard] as Shard
-    const answer = <K extends keyof Steps>(
-      topic: K,
-      handler: (step: Steps[K][0]) => Observable<Steps[K][1] | null>,
-    ): void => bundles.answer(topic, () => placement.self, handler)
-    answer('run', (batch) => at(batch).owner?.run$(batch) ?? of(null))
-    answer('append', (change) => of(at(change).append(change)))
-    answer('promise', (step) => of(at(step).promise(step)))
-    answer('install', (step) => at(step.config).install$(step))
-    answer('accept', (config) => of(at(config).accept(config)))
-    answer('nudge', (step) => of(at(step).nudge(step)))
+    const answer = <K extends keyof Steps>(topic: K, handler: StepHandler<K>): void =>
+      bundles.answer(topic, () => placement.self, handler)
+    answer('run', (batch, respond) => {
+      const { owner } = at(batch)
+      return owner === undefined ? respond(null) : owner.run(batch, respond)
+    })
+    answer('append', (change, respond) => respond(at(change).append(change)))
+    answer('promise', (step, respond) => respond(at(step).promise(step)))
+    answer('install', (step, respond) => at(step.config).install$(step).subscribe(respond))
+    answer('accept', (config, respond) => respond(at(config).accept(config)))
+    answer('nudge', (step, respond) => respond(at(step).nudge(step)))
     messages.answer('page', (step, { peer }) => at(step).page(step, peer))
     messages.answerStream('watch', (id) => at({ shard: shardOf(id) }).watch$(id))
   }

@@ -1,7 +1,8 @@
-import { EMPTY, map, type Observable, of, startWith, switchMap, timer } from 'rxjs'
+import { AsyncSubject, EMPTY, type Observable, of, startWith, switchMap, timer } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Json } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
+import type { Respond } from './bundles.js'
 import type { EntitiesContext } from './context.js'
 import type { Copy } from './copy.js'
 import { type Batch, type Process, type Refusal, type Row, textOf } from './protocol.js'
@@ -38,16 +39,16 @@ export class Owner {
     this.store.stop()
   }
 
-  /** Applies a batch unless it is a repetition. Emits its results, or `null` if the caller should ask again. */
-  run$(batch: Batch): Observable<string | null> {
+  /** Applies a batch unless it is a repetition. Responds with its results, or with `null` if the caller should ask again. */
+  run(batch: Batch, respond: Respond<'run'>): void {
     const { copy, context } = this
-    const isNew = (copy.callers.get(batch.caller)?.version ?? 0) < batch.number
-    const confirmed$ = this.#commit$(isNew ? this.#execute(batch) : [])
     const last = copy.callers.get(batch.caller)
-    const results = last?.version === batch.number ? last.text : null
+    const rows = (last?.version ?? 0) < batch.number ? this.#execute(batch) : []
+    const results = rows.at(-1)?.[3] ?? (last?.version === batch.number ? last.text : null)
     if (this.backup === undefined)
       context.report('entities-no-backup', 'they have no backup, because no other process can hold one')
-    return context.waitForBackup ? confirmed$.pipe(map((isConfirmed) => isConfirmed && results)) : of(results)
+    this.#commit(rows, (isConfirmed) => context.waitForBackup && respond(isConfirmed && results))
+    if (!context.waitForBackup) respond(results)
   }
 
   /** The confirmed states of an entity. */
@@ -82,21 +83,32 @@ export class Owner {
     return [...changed.values(), ['callers', caller, number, `[${results.join()}]`]]
   }
 
-  /** Applies a change at once, and sends it to the backup. Emits whether the backup has it. Confirmations keep their order. */
-  #commit$(rows: readonly Row[]): Observable<true | null> {
-    if (this.#isStopped) return of(null)
+  /** Applies a change at once, and sends it to the backup. Responds whether the backup has it. Confirmations keep their order. */
+  #commit(rows: readonly Row[], respond: Respond<'append'>): void {
+    if (this.#isStopped) return respond(null)
     const { shard, copy, backup, context } = this
     copy.put(rows, context.scheduler.now())
     const change = { shard, epoch: copy.epoch, version: ++copy.version, rows }
-    const length = rows.reduce((sum, [, key, , text]) => sum + key.length + (text?.length ?? 0), 0)
-    const appended$ = backup === undefined ? of(true as const) : context.bundles.ask$(backup, 'append', change, length)
-    appended$.subscribe((isAppended) => {
+    const appended: Respond<'append'> = (isAppended) => {
       if (isAppended)
         for (const [table, id, , text] of rows)
           if (table === 'entities' && text !== null) this.#confirmed.next(id, text)
       if (!isAppended && !this.#isStopped) this.resign()
+      respond(isAppended)
+    }
+    if (backup === undefined) return appended(true)
+    const length = rows.reduce((sum, [, key, , text]) => sum + key.length + (text?.length ?? 0), 0)
+    context.bundles.ask(backup, 'append', change, appended, length)
+  }
+
+  /** The same as a stream. It applies the change also without a subscriber. */
+  #commit$(rows: readonly Row[]): Observable<true | null> {
+    const confirmed = new AsyncSubject<true | null>()
+    this.#commit(rows, (isConfirmed) => {
+      confirmed.next(isConfirmed)
+      confirmed.complete()
     })
-    return appended$
+    return confirmed
   }
 }
 
