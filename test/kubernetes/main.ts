@@ -1,8 +1,10 @@
 // npm run test:kubernetes: fetches all that needs a network, runs drill.ts in a sandbox, and removes what that has made.
+// It runs without the command tsx, which kills a process that does not take a Ctrl-C within milliseconds.
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { progress } from '../../bench/lib/report.js'
 import { parseFlags } from './flags.js'
 import { createProject, packPackages } from './guides.js'
@@ -34,6 +36,7 @@ try {
   const drill = [process.execPath, '--import=tsx', join(import.meta.dirname, 'drill.ts'), folder, ...args]
   process.exitCode = await runInSandbox(folder, drill, interruption.signal)
 } catch (error) {
+  await delay(100) // a Ctrl-C that has ended npm reaches its listener only now
   if (!interruption.signal.aborted) throw error
   process.exitCode = 130
 } finally {
