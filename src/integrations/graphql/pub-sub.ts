@@ -2,13 +2,16 @@ import { PubSubEngine } from 'graphql-subscriptions'
 import { endWith, filter, map, type Observable, type Subscription } from 'rxjs'
 import { KeyedSubject } from '../../core/lib/keyed-subject.js'
 import { type Gossip, GossipError, LifecycleError } from '../../index.js'
-import { aFlag, checkNode, checkOptions } from '../../lib/arguments.js'
+import { checkNode, checkOptions, textLike } from '../../lib/arguments.js'
 import { createMessages, type TypedMessages } from '../../messages/index.js'
 
 /** How subscriptions behave. */
 export interface PubSubOptions {
-  /** With `false`, an iterator goes on when it may have missed events. Use that if each event replaces the last. Default `true`. */
-  readonly failsOnGap?: boolean | undefined
+  /**
+   * When the iterators of this process end with a {@link MissedEventsError}. With `'loss'`, they end when it knows that it has missed
+   * events. With `'possible-loss'`, they also end after each crash of a peer, which may have held an event. Default `'loss'`.
+   */
+  readonly failsOn?: 'loss' | 'possible-loss' | 'never' | undefined
 }
 
 /** Ends a subscription whose process may have missed events. Clients see the message, so it names no peer. */
@@ -34,11 +37,14 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
   constructor(gossip: Gossip, options: PubSubOptions) {
     super()
     checkNode('createPubSub', gossip)
-    checkOptions('createPubSub', options, { failsOnGap: aFlag })
+    checkOptions('createPubSub', options, {
+      failsOn: textLike('"loss", "possible-loss" or "never"', /^(loss|possible-loss|never)$/),
+    })
+    const { failsOn = 'loss' } = options
     this.#messages = createMessages<{ event: Event }>(gossip, { namespace: 'graphql' })
     this.#messages.of$('event').subscribe(({ value }) => this.#payloads.next(value.trigger, value.payload))
     this.#failures$ = this.#messages.gaps$.pipe(
-      filter(() => options.failsOnGap !== false),
+      filter(({ count }) => failsOn === 'possible-loss' || (failsOn === 'loss' && count !== undefined)),
       map(() => new MissedEventsError('this subscription may have missed events: subscribe again, and reload')),
       endWith(new LifecycleError('this server has ended its subscriptions: subscribe again, and reload')),
     )
@@ -69,7 +75,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
     this.#subscriptions.delete(id)
   }
 
-  /** The events from the first `next()` on. It throws a {@link MissedEventsError} at a gap, and a `LifecycleError` at `close`. */
+  /** The events from the first `next()` on. It throws a {@link MissedEventsError} as `failsOn` says, and a `LifecycleError` at `close`. */
   override asyncIterableIterator<T>(triggers: string | readonly string[]): EventIterator<T> {
     const iterator = super.asyncIterableIterator<T>([triggers, failure].flat())
     const next = iterator.next.bind(iterator)
@@ -90,7 +96,7 @@ export class GossipPubSub<E extends object = Record<string, unknown>> extends Pu
 /**
  * Takes the place of `new PubSub()` of `graphql-subscriptions`. Create one in each process.
  *
- * @throws `ConfigError` for an unknown option; `LifecycleError` if the node has stopped, or has one already.
+ * @throws `ConfigError` for an invalid option; `LifecycleError` if the node has stopped, or has one already.
  * @example const pubsub = createPubSub<{ posted: { posted: string } }>(gossip)
  */
 export const createPubSub = <E extends object = Record<string, unknown>>(

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import { RateLimiter } from '../../core/lib/pacing.js'
-import { createEntities, type Entities } from '../../entities/index.js'
+import { createEntities, type Entities, EntityError } from '../../entities/index.js'
 import type { Gossip } from '../../index.js'
 import { checkNode, checkOptions, checkValue, numberIn, textLike } from '../../lib/arguments.js'
 import { messageOf, show } from '../../lib/show.js'
 
 /** The options of both stores. */
 export interface RateLimitOptions {
-  /** How long a request waits for the owner of its counter. Then this node counts it, and reports `rate-limit-local`. Default `250`. */
+  /** How long a request waits for the owner of its counter. Then this node counts it, and reports `rate-limit-local`. Default `1000`. */
   readonly timeoutMs?: number | undefined
 }
 
@@ -36,6 +36,17 @@ const maxLocalCounters = 10_000
 /** Each request is slow while its counter waits for a missing process, so counters give up sooner than other entities. */
 const patienceMs = 10_000
 const reportIntervalMs = 10_000
+/** In a deploy on a busy machine, the move of a counter takes several hundred milliseconds. */
+const defaultTimeoutMs = 1000
+
+const noRoom = 'the cluster has no room for the counter of another key'
+
+/** The message of an `EntityError` names a bucket and a command, of which users know nothing. */
+const reasonFor = (error: unknown, timeoutMs: number): string => {
+  const code = error instanceof EntityError ? error.code : undefined
+  if (code === 'OUTCOME_UNKNOWN') return `the owner of a counter has not answered within ${timeoutMs} ms`
+  return code === 'REDUCER_FAILED' ? noRoom : messageOf(error)
+}
 
 /** What sets one kind of store apart from the other. */
 interface Rules<S, C> {
@@ -56,17 +67,16 @@ export const createCounters = <S extends Counter, C>(
   checkNode(factory, gossip)
   checkValue('the name of a rate limit', name, textLike('1 to 50 letters, digits, "_", "." or "-"', /^[\w.-]{1,50}$/))
   checkOptions(factory, options, { timeoutMs: numberIn(1, 300_000) })
+  const { timeoutMs = defaultTimeoutMs } = options
   const buckets = createEntities(gossip, `${prefix}.${name}`, {
     initial: {},
     reduce: (bucket: Readonly<Record<string, S>>, [hash, command]: readonly [string, C], { nowMs }) => {
       const live = Object.fromEntries(Object.entries(bucket).filter(([, { endsMs }]) => endsMs > nowMs))
-      if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) {
-        throw new Error('the cluster has no room for the counter of another key')
-      }
+      if (!(hash in live) && Object.keys(live).length >= maxCountersPerBucket) throw new Error(noRoom)
       const counter = step(live[hash], command, nowMs)
       return { state: { ...live, [hash]: counter }, reply: { counter, nowMs } }
     },
-    timeoutMs: options.timeoutMs ?? 250,
+    timeoutMs,
     patienceMs,
   })
   const node = gossip.namespace('rate-limit')
@@ -83,7 +93,7 @@ export const createCounters = <S extends Counter, C>(
       const [last, nowMs] = [local.get(hash), node.clock().wallMs]
       counted = { counter: step(last !== undefined && last.endsMs > nowMs ? last : undefined, command, nowMs), nowMs }
       if (reports.tryAcquire(name, node.scheduler.now())) {
-        const message = `the rate limit ${show(name)} counts some requests on this node alone, so the cluster may allow too many: ${messageOf(cause)}`
+        const message = `the rate limit ${show(name)} counts some requests on this node alone, so the cluster may allow too many: ${reasonFor(cause, timeoutMs)}`
         node.report({ kind: 'rate-limit-local', key: name, message })
       }
     }

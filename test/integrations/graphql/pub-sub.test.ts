@@ -58,19 +58,41 @@ test('a payload arrives as JSON, also in its own process, and one without a JSON
 
 test.each([
   [{}, ['before', 'MISSED_EVENTS']],
-  [{ failsOnGap: false }, ['before', 'after']],
-])('with %j, an iterator that has missed an event in a long partition yields %j', async (options, expected) => {
+  [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
+  [{ failsOn: 'never' }, ['before', 'after']],
+] as const)(
+  'with %j, an iterator that has missed an event in a long partition yields %j',
+  async (options, expected) => {
+    const { cluster, a, b } = startTwo(options)
+    const seen = collect(b.asyncIterableIterator('x'))
+    await a.publish('x', 'before')
+    cluster.advanceBy(100)
+    cluster.network.partition(['a'], ['b'])
+    await a.publish('x', 'missed')
+    cluster.advanceBy(60_000)
+    cluster.network.heal()
+    cluster.advanceBy(30_000)
+    await cluster.advanceByAsync(0)
+    // The error does not wait for the next event.
+    expect(seen).toEqual(expected.filter((value) => value !== 'after'))
+    await a.publish('x', 'after')
+    await cluster.advanceByAsync(1000)
+    expect(seen).toEqual(expected)
+  },
+)
+
+test.each([
+  [{}, ['before', 'after']],
+  [{ failsOn: 'possible-loss' }, ['before', 'MISSED_EVENTS']],
+] as const)('with %j, an iterator yields %j when another process crashes', async (options, expected) => {
   const { cluster, a, b } = startTwo(options)
   const seen = collect(b.asyncIterableIterator('x'))
   await a.publish('x', 'before')
   cluster.advanceBy(100)
-  cluster.network.partition(['a'], ['b'])
-  await a.publish('x', 'missed')
+  cluster.crash('a')
   cluster.advanceBy(60_000)
-  cluster.network.heal()
-  cluster.advanceBy(30_000)
-  await a.publish('x', 'after')
-  await cluster.advanceByAsync(1000)
+  await b.publish('x', 'after')
+  await cluster.advanceByAsync(100)
   expect(seen).toEqual(expected)
 })
 
@@ -87,5 +109,6 @@ test('close fails each iterator, also a later one, so that no client waits in va
 test('a second PubSub and an unknown option are refused', () => {
   const gossip = startTwo().cluster.gossip('a')
   expect(() => createPubSub(gossip)).toThrow(LifecycleError)
-  expect(() => createPubSub(gossip, { failOnGap: false } as never)).toThrow(ConfigError)
+  expect(() => createPubSub(gossip, { failOn: 'never' } as never)).toThrow(ConfigError)
+  expect(() => createPubSub(gossip, { failsOn: false } as never)).toThrow(ConfigError)
 })

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
 import { createGossip, type Gossip } from 'grapevine-rx'
-import { createPubSub } from 'grapevine-rx/graphql'
+import { createPubSub, type PubSubOptions } from 'grapevine-rx/graphql'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { buildSchema } from 'graphql'
 import { createClient } from 'graphql-ws'
@@ -27,8 +27,8 @@ const until = async (holds: () => boolean): Promise<void> => {
 }
 
 /** A server on a node, and a client that has subscribed there. `seen` has its events and errors. */
-const serve = async (gossip: Gossip) => {
-  const pubsub = createPubSub<{ posted: { posted: string } }>(gossip)
+const serve = async (gossip: Gossip, options?: PubSubOptions) => {
+  const pubsub = createPubSub<{ posted: { posted: string } }>(gossip, options)
   const subscribe = jest.spyOn(pubsub, 'subscribe')
   const roots = {
     mutation: { post: ({ text }: { text: string }) => pubsub.publish('posted', { posted: text }) },
@@ -75,12 +75,12 @@ test('a mutation on one server reaches the subscribers of both, over real connec
   expect([a.seen, b.seen]).toEqual(Array(2).fill(['hello', 'again']))
 })
 
-describe('while the publishers are replaced', () => {
+describe('while the publishers are replaced, and any possible loss ends a subscription', () => {
   /** Posts before, while and after each of two servers is replaced. `fault` happens between the two. */
   const deploy = async (fault: (cluster: SimulatedCluster) => void) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 5 } })
     const start = async (name: string) => {
-      const server = await serve(cluster.start(name, { seeds: cluster.names }))
+      const server = await serve(cluster.start(name, { seeds: cluster.names }), { failsOn: 'possible-loss' })
       cluster.advanceBy(5000)
       return server
     }

@@ -3,21 +3,21 @@ import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { ConfigError, type Diagnostic, type Gossip, LifecycleError } from 'grapevine-rx'
-import { createRateLimitStore, createThrottlerStorage } from 'grapevine-rx/rate-limit'
+import { createRateLimitStore, createThrottlerStorage, type RateLimitOptions } from 'grapevine-rx/rate-limit'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import { sourceFlags } from '../../support/node-flags.js'
 
 type IsAllowed = (client: string) => Promise<boolean>
 
 /** Each makes a limit of 10. */
-const limiters: Record<string, (gossip: Gossip, windowMs: number) => IsAllowed> = {
-  'express-rate-limit': (gossip, windowMs) => {
-    const store = createRateLimitStore(gossip, 'api')
+const limiters: Record<string, (gossip: Gossip, windowMs: number, options: RateLimitOptions) => IsAllowed> = {
+  'express-rate-limit': (gossip, windowMs, options) => {
+    const store = createRateLimitStore(gossip, 'api', options)
     store.init({ windowMs })
     return async (client) => (await store.increment(client)).totalHits <= 10
   },
-  '@nestjs/throttler': (gossip, windowMs) => {
-    const storage = createThrottlerStorage(gossip, 'api')
+  '@nestjs/throttler': (gossip, windowMs, options) => {
+    const storage = createThrottlerStorage(gossip, 'api', options)
     return async (client) => !(await storage.increment(client, windowMs, 10, windowMs, 'default')).isBlocked
   },
 }
@@ -25,7 +25,7 @@ const limiters: Record<string, (gossip: Gossip, windowMs: number) => IsAllowed> 
 const clients = Array.from({ length: 30 }, (_, i) => `client-${i}`)
 
 describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
-  const startThree = (windowMs = 3_600_000) => {
+  const startThree = (options: RateLimitOptions = {}, windowMs = 3_600_000) => {
     const cluster = new SimulatedCluster({ link: { latencyMs: 1 } })
     const nodes = new Map<string, IsAllowed>()
     const reports: Diagnostic[] = []
@@ -34,7 +34,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     const start = (host: string): void => {
       const gossip = cluster.start(host, { seeds: cluster.names })
       gossip.diagnostics$.subscribe((report) => report.kind === 'rate-limit-local' && reports.push(report))
-      nodes.set(host, limiterOn(gossip, windowMs))
+      nodes.set(host, limiterOn(gossip, windowMs, options))
     }
     /** Each client sends one request to each host, and then some time passes. */
     const ask = async (hosts: Iterable<string>, forMs: number, from = clients): Promise<void> => {
@@ -67,8 +67,21 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect([cluster.names, counts(), reports]).toEqual([['d', 'e', 'f'], [10], []])
   })
 
+  test('allows exactly 10 requests while a new process is too busy to answer for half a second', async () => {
+    const { cluster, start, ask, reports, counts } = startThree()
+    await ask('abcabcab', 100)
+    start('d')
+    await ask('', 2000)
+    cluster.pause('d')
+    cluster.leave('c')
+    await ask('abab', 500)
+    cluster.resume('d')
+    await ask('', 1000)
+    expect([counts(), reports]).toEqual([[10], []])
+  })
+
   test('counts locally and reports it while a machine vanishes during a deploy, and is exact again afterwards', async () => {
-    const { cluster, start, ask, reports, allowed, waitsMs, counts } = startThree()
+    const { cluster, start, ask, reports, allowed, waitsMs, counts } = startThree({ timeoutMs: 250 })
     await ask('aaaaaaaa', 100)
     start('d')
     await ask('', 2000)
@@ -79,6 +92,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
     expect([counts(), waitsMs.length]).toEqual([[10], 13 * clients.length])
     expect(Math.max(...waitsMs)).toBeLessThanOrEqual(300)
     expect(reports).toEqual([expect.objectContaining({ key: 'api', severity: 'warning' })])
+    expect(reports[0]!.message).toMatch(/too many: the owner of a counter has not answered within 250 ms$/)
 
     cluster.crash('c')
     await ask('', 30_000)
@@ -92,7 +106,7 @@ describe.each(Object.entries(limiters))('the store of %s', (_, limiterOn) => {
   })
 
   test('refuses no client below the limit after the pause of an owner', async () => {
-    const { cluster, ask, counts } = startThree(1000)
+    const { cluster, ask, counts } = startThree({ timeoutMs: 250 }, 1000)
     const askSteadily = async (times: number): Promise<void> => {
       for (let i = 0; i < times; i++) await ask('a', 125, clients.slice(0, 10))
     }
