@@ -1,4 +1,4 @@
-import { defer, EMPTY, endWith, first, ignoreElements, merge, type Observable, of, repeat, timer } from 'rxjs'
+import { defer, EMPTY, endWith, first, ignoreElements, merge, type Observable, repeat, timer } from 'rxjs'
 import type { StepHandler } from './bundles.js'
 import type { EntitiesContext } from './context.js'
 import { shardCount, shardOf, type Step, type Steps } from './protocol.js'

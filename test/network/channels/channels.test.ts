@@ -174,7 +174,7 @@ test('the services of a node share its port, and each opens and closes by itself
   const atB = await b.open('other')
   const [first, second] = [await dial(a, b), await dial(other, b)]
   expect(await second.ask('hello')).toBe('hello')
-  void atB.close()
+  atB.close()
   expect(await next(second.events)).toMatch(/^closed/)
   expect(await first.ask('hello')).toBe('hello')
 })
