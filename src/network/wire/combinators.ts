@@ -86,7 +86,8 @@ export const tuple = <const Parts extends readonly t.Mixed[]>(
 ): t.Type<Values<Parts>, unknown> => {
   // The types of `t.tuple` end at five parts.
   const standard = t.tuple(parts as unknown as [t.Mixed]) as unknown as t.Type<Values<Parts>, unknown>
-  const isPlain = convertsNothing(standard)
+  const converts = parts.map((part) => !convertsNothing(part))
+  const isPlain = !converts.includes(true)
   const fits = (input: unknown): input is unknown[] => Array.isArray(input) && input.length <= parts.length
   const is = (input: unknown): input is Values<Parts> => fits(input) && parts.every((part, i) => part.is(input[i]))
   const validate: t.Validate<unknown, Values<Parts>> = (input, context) => {
@@ -94,7 +95,7 @@ export const tuple = <const Parts extends readonly t.Mixed[]>(
     const values = isPlain ? input : [...input]
     for (let i = 0; i < parts.length; i++) {
       const part = parts[i] as t.Mixed
-      if (convertsNothing(part) && part.is(input[i])) continue
+      if (converts[i] === false && part.is(input[i])) continue
       const result = part.validate(input[i], noPath)
       if (isLeft(result)) return within(context, i, part, result)
       values[i] = result.right

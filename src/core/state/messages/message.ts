@@ -174,5 +174,5 @@ export interface RefusalMessage extends Envelope {
 /** The messages within a cluster. */
 export type InnerMessage = DigestMessage | ReplyMessage | PullMessage | DeltasMessage | RumorMessage
 
-/** All messages; see the wire format in docs/internals/protocol.md. */
+/** All messages that nodes exchange. */
 export type Message = InnerMessage | RefusalMessage
