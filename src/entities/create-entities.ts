@@ -1,4 +1,4 @@
-import { AsyncSubject, auditTime, Subscription, takeUntil, timer } from 'rxjs'
+import { AsyncSubject, auditTime, Subscription, takeUntil, tap, timer } from 'rxjs'
 import { isCodec, type Schema, type TypeOf } from '../api/options/schema.js'
 import { anyValue, valueCodecOf } from '../api/options/value-codec.js'
 import { RateLimiter } from '../core/lib/pacing.js'
@@ -66,7 +66,12 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
   const bundles = new Bundles(messages, scheduler)
   const context: EntitiesContext = { ...settings, messages, bundles, placement, scheduler, clock, report }
   const [holder, dispatcher] = [new Holder(context), new Dispatcher(context)]
-  const handover$ = holder.handover$(() => dispatcher.isIdle)
+  // The node may wait for other handovers after this one. A shard that it took meanwhile would end with it.
+  const retire = (): void => {
+    holder.close()
+    if (gossip.status.kind !== 'stopped') placement.withdraw()
+  }
+  const handover$ = holder.handover$(() => dispatcher.isIdle).pipe(tap(retire))
   const publishCounts = (counts?: Holder['counts']): void =>
     keys.set('shards', { ...(keys.get('shards') as object), [type]: counts })
 
@@ -81,12 +86,9 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
     subscriptions.unsubscribe()
     if (holder.hasEntities)
       report('entities-not-handed-over', 'this process ends, and no other process or database has taken all of them')
-    if (gossip.status.kind !== 'stopped') {
-      placement.withdraw()
-      publishCounts()
-    }
+    retire()
+    if (gossip.status.kind !== 'stopped') publishCounts()
     dispatcher.close()
-    holder.close()
     closed.next()
     closed.complete()
   }

@@ -11,6 +11,7 @@ const handoverCheckMs = 50
 /** All shards of one type on this process. */
 export class Holder {
   readonly #shards: readonly Shard[]
+  #isClosed = false
   readonly changed$: Observable<unknown>
 
   constructor(private readonly context: EntitiesContext) {
@@ -25,7 +26,7 @@ export class Holder {
       return owner === undefined ? respond(null) : owner.run(batch, respond)
     })
     answer('append', (change, respond) => respond(at(change).append(change)))
-    answer('promise', (step, respond) => respond(at(step).promise(step)))
+    answer('promise', (step, respond) => respond(this.#isClosed ? null : at(step).promise(step)))
     answer('install', (step, respond) => at(step.config).install$(step).subscribe(respond))
     answer('accept', (config, respond) => respond(at(config).accept(config)))
     answer('nudge', (step, respond) => respond(at(step).nudge(step)))
@@ -78,7 +79,9 @@ export class Holder {
     )
   }
 
+  /** Stops serving, and takes part in no further takeover. */
   close(): void {
+    this.#isClosed = true
     for (const shard of this.#shards) shard.resign()
   }
 }

@@ -2,19 +2,23 @@ import {
   BehaviorSubject,
   combineLatest,
   distinctUntilChanged,
+  first,
   map,
   merge,
   type Observable,
+  race,
   type Subscription,
   tap,
 } from 'rxjs'
 import { toolRole } from '../api/ownership.js'
-import type { Gossip, Namespace, PeerName } from '../index.js'
+import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/rendezvous.js'
 import { isSameTeam, nameOf, type Process, shardCount, type Team } from './protocol.js'
 
 /** What each process publishes for a type. */
 type Marker = { readonly id: string; readonly isClosing: boolean }
+
+type Live = { readonly process: Process; readonly isReady: boolean; readonly isEnding: boolean }
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
@@ -63,30 +67,40 @@ export class Placement {
     const { gossip, keys } = this
     this.self = `${this.#marker.id} ${gossip.name}`
     this.publish()
-    // After an exchange, at least one of two processes that start together knows the other.
     const unheard = new BehaviorSubject([...gossip.peers.keys()])
-    const exchanges$ = merge(...unheard.value.map((peer) => keys.exchange$(peer))).pipe(
+    const exchanges$ = merge(...unheard.value.map((peer) => this.#hearFrom$(peer))).pipe(
       tap({ complete: () => unheard.next([]) }),
     )
     const changes$ = combineLatest([unheard, gossip.members$, keys.values$(this.#key)])
-    return merge(exchanges$, changes$).subscribe(([peers]) => this.#update(peers))
+    return merge(exchanges$, changes$.pipe(tap(([peers]) => this.#update(peers)))).subscribe()
+  }
+
+  /** After this, at least one of two processes that start together knows the other. An exchange alone gives up in a partition. */
+  #hearFrom$(peer: PeerName): Observable<unknown> {
+    const { gossip, keys } = this
+    const gone$ = gossip.members$.pipe(first(() => gossip.members.get(peer)?.status !== 'alive', null))
+    return merge(keys.exchange$(peer), race(keys.isCurrent$(peer).pipe(first(Boolean, null)), gone$))
   }
 
   #update(unheard: readonly PeerName[]): void {
     const { gossip, keys, role, type } = this
-    const members = [...gossip.members.values()].flatMap(({ name, status, roles, isReady, isDraining }) => {
-      const marker = keys.value(name, this.#key) as Marker | undefined
-      if (marker === undefined || (role === undefined ? roles.includes(toolRole) : !roles.includes(role))) return []
-      return { name, process: `${marker.id} ${name}`, status, isReady, isEnding: isDraining || marker.isClosing }
+    const mayHold = ({ roles }: Peer): boolean =>
+      role === undefined ? !roles.includes(toolRole) : roles.includes(role)
+    const markerOf = ({ name }: Peer) => keys.value(name, this.#key) as Marker | undefined
+    const members = [...gossip.members.values()].filter(mayHold)
+    const alive = members.filter(({ status }) => status === 'alive')
+    const failed = members.filter(({ status }) => status === 'failed')
+    // The larger side of a partition may have created this type since it was last heard.
+    const missing = failed.length >= alive.length ? failed : failed.filter(markerOf)
+    this.missing = [...unheard, ...missing.map(({ name }) => name)]
+    const live = alive.flatMap((member): Live[] => {
+      const marker = markerOf(member)
+      if (marker === undefined) return []
+      const { name, isReady, isDraining } = member
+      return [{ process: `${marker.id} ${name}`, isReady, isEnding: isDraining || marker.isClosing }]
     })
-    const live = members.filter(({ status }) => status === 'alive')
     this.live = live.map(({ process }) => process)
-    this.missing = [...unheard, ...members.filter(({ status }) => status === 'failed').map(({ name }) => name)]
-    // A process that starts is better than no backup. While all processes end, one of them takes everything.
-    const staying = live.filter(({ isEnding }) => !isEnding)
-    const ready = staying.filter(({ isReady }) => isReady)
-    const chosen = ready.length >= 2 ? ready : staying.length > 0 ? staying : live.slice(0, 1)
-    const candidates = chosen.map(({ process }) => process)
+    const candidates = candidatesAmong(live).map(({ process }) => process)
     if (isSameTeam(candidates, this.candidates)) return
     this.candidates = candidates
     const names = candidates.map(nameOf)
@@ -96,4 +110,12 @@ export class Placement {
         .map((name) => candidates[names.indexOf(name)] as Process)
     this.#teams.next(Array.from({ length: shardCount }, (_, shard) => teamOf(shard)))
   }
+}
+
+/** A process that starts is better than no backup. While all processes end, one of them takes everything. */
+const candidatesAmong = (live: readonly Live[]): readonly Live[] => {
+  const staying = live.filter(({ isEnding }) => !isEnding)
+  if (staying.length === 0) return live.slice(0, 1)
+  const ready = staying.filter(({ isReady }) => isReady)
+  return ready.length >= 2 ? ready : staying
 }

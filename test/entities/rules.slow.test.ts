@@ -1,7 +1,8 @@
 // Each test fails without the rule in its title. docs/internals/how-an-entity-moves.md lists them.
 import type { Saved } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
-import { Fleet } from './fleet.js'
+import { timer } from 'rxjs'
+import { Fleet, ids } from './fleet.js'
 import { interruptMove, type Plan } from './interrupted-move.js'
 
 test.each<[string, Plan]>([
@@ -40,6 +41,32 @@ test('processes that create the entities at the same moment hear from each other
   fleet.cluster.advanceBy(5000)
   const replies = await fleet.settle(hosts.map((host) => fleet.create(host).dispatch('x', 1)))
   expect(replies.sort()).toEqual([1, 2, 3])
+})
+
+test('a process that creates the entities on the small side of a partition begins no shard', async () => {
+  const fleet = new Fleet([])
+  const hosts = ['a', 'b', 'c']
+  for (const host of hosts) fleet.cluster.start(host, { seeds: ['a'] })
+  fleet.cluster.advanceBy(5000)
+  fleet.cluster.network.partition(['a'])
+  const commands = hosts.map((host) => fleet.create(host).dispatch('x', 1))
+  await fleet.cluster.advanceByAsync(15_000)
+  fleet.cluster.network.heal()
+  expect((await fleet.settle(commands)).sort()).toEqual([1, 2, 3])
+})
+
+test('a process that has handed over takes nothing back while it waits for another handover', async () => {
+  const saved = new Set<string>()
+  const save = (id: string) => Promise.resolve(saved.add(id))
+  const fleet = new Fleet(['a', 'b', 'c'], { load: () => Promise.resolve(undefined), save })
+  const { cluster } = fleet
+  await fleet.addToAll('a')
+  cluster.gossip('a').delayLeave('another handover', timer(3000, cluster.scheduler), { isHandover: true })
+  cluster.leave('a')
+  await cluster.advanceByAsync(1500)
+  for (const host of ['b', 'c']) cluster.leave(host)
+  await cluster.advanceByAsync(5000)
+  expect([saved.size, cluster.names, fleet.problems]).toEqual([ids.length, [], []])
 })
 
 test('an owner saves only a state that its backup has confirmed', async () => {
