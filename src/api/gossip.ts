@@ -191,9 +191,9 @@ export class GossipInstance<V extends object> extends Lifecycle<V> implements Go
     for (const [key] of this.#views.scan(member, '')) yield key
   }
 
-  /** Like `value`, with the JSON that travels. */
-  jsonValue(member: PeerName, key: string): Json | undefined {
-    return this.#views.decoded(member, key as keyof V & string)?.json
+  /** Like `value`, but `undefined` for a key that the application may not use. */
+  visibleValue(member: PeerName, key: string): unknown {
+    return isReserved(key) ? undefined : this.#views.decoded(member, key as keyof V & string)?.value
   }
 
   /** Emits when a member, also this node, has changed one of these keys; by default any key of the application. */

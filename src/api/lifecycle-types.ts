@@ -77,7 +77,7 @@ export interface GossipLifecycle {
   start(): Promise<void>
   /**
    * Resolves when the node has found the cluster and holds its peers and values, or has bootstrapped a cluster. May be called before
-   * `start`. Wait for this in work that you give to `delayReady`.
+   * `start`. Most code waits for `ready` instead. Work that you give to `delayReady` cannot, because `ready` waits for that work.
    *
    * It stays pending while the seeds refuse the node, or do not answer a node that is none of them. `diagnostics$` then reports
    * `not-joined` with the reason. Rejects if the node stops before, with the reason.

@@ -1,6 +1,7 @@
 import { defer, filter, type Observable, Subscription, take, tap } from 'rxjs'
 import { openChannels } from '../api/channels.js'
 import type { GossipInstance } from '../api/gossip.js'
+import { unreserved } from '../api/namespace.js'
 import type { AnyValues } from '../api/types.js'
 import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
 import { type Gossip, LifecycleError, type RequestResult, ValueError } from '../index.js'
@@ -125,8 +126,10 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
 
   // Other entry points expect their requests to fail during a deploy, and repeat them.
   const isOfApplication = settings.service === 'messages' || settings.service === 'messages:nestjs'
-  const call$: Requests['call$'] = (...call) =>
-    isOfApplication ? counted$(requests.call$(...call), gossip.trafficCounter.requests) : requests.call$(...call)
+  const call$: Requests['call$'] = (kind, target, topic, value, options) => {
+    const replies$ = requests.call$<never>(kind, target, own(topic), value, options)
+    return isOfApplication ? counted$(replies$, gossip.trafficCounter.requests) : replies$
+  }
 
   // The casts: only the caller knows what it expects to receive.
   const { sending, requests, answers } = node
@@ -135,22 +138,25 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
     lost$: losses.lost$,
     gaps$: losses.gaps$,
     ready: () => node.ready$.forEach(() => undefined),
-    of$: (topic) => node.of$(topic) as Observable<never>,
-    send: (peer, topic, value, options) => sending.send(peer, topic, value, checked(options)),
-    sendPaced: async (peer, topic, value, options) => sending.sendPaced(peer, topic, value, checked(options)),
-    broadcast: (topic, value, options) => sending.send(allPeers, topic, value, checked(options, 'includeSelf')),
+    of$: (topic) => node.of$(own(topic)) as Observable<never>,
+    send: (peer, topic, value, options) => sending.send(peer, own(topic), value, checked(options)),
+    sendPaced: async (peer, topic, value, options) => sending.sendPaced(peer, own(topic), value, checked(options)),
+    broadcast: (topic, value, options) => sending.send(allPeers, own(topic), value, checked(options, 'includeSelf')),
     broadcastPaced: async (topic, value, options) =>
-      sending.sendPaced(allPeers, topic, value, checked(options, 'includeSelf')),
+      sending.sendPaced(allPeers, own(topic), value, checked(options, 'includeSelf')),
     request: (peer, topic, value, options) => call$('request', peer, topic, value, checked(options, 'timeoutMs')),
     requestAny: (topic, value, options) => call$('request', anyNode, topic, value, checked(options, 'timeoutMs')),
     stream: (peer, topic, value, options) => call$('stream', peer, topic, value, checked(options)),
     streamAny: (topic, value, options) => call$('stream', anyNode, topic, value, checked(options)),
-    answer: (topic, handler) => answers.add('request', topic, handler as Handler),
-    answerStream: (topic, handler) => answers.add('stream', topic, handler as Handler),
+    answer: (topic, handler) => answers.add('request', own(topic), handler as Handler),
+    answerStream: (topic, handler) => answers.add('stream', own(topic), handler as Handler),
     close,
     [Symbol.asyncDispose]: close,
   }
 }
+
+/** Returns a topic of the application, and throws for a reserved one. */
+const own = (topic: string): string => unreserved(topic, 'topic')
 
 /** Counts the result of each subscription. A caller that has its response often unsubscribes before the completion. */
 const counted$ = <R>(call$: Observable<R>, counts: Record<RequestResult, number>): Observable<R> =>

@@ -56,7 +56,7 @@ export interface TypedMessages<T, W = T> extends AsyncDisposable, Pick<Plain.Mes
   answerStream<K extends CallTopic<T>>(topic: K, handler: Plain.StreamHandler<RequestOf<T[K]>, ResponseOf<Sent<W, K>>>): Subscription
 }
 
-/** A node that leaves asks its peers about this topic. No schema applies to it. */
+/** A node that leaves asks its peers about this topic. It is reserved, and no schema applies to it. */
 export const drainTopic = '\0drain'
 
 /** A message counts as a request here. */

@@ -78,6 +78,7 @@ export type StreamHandler<Q, R> = (
  *
  * A value is JSON or `undefined`, and may contain binary parts (`Buffer`, typed arrays, `ArrayBuffer`), which arrive as `Buffer`. A
  * method throws a `ValueError` for a value that would arrive changed, such as a `Map` or a `Date`, or that nests 1,000 levels deep.
+ * It throws an `UnknownKeyError` for a topic that begins with a NUL character, because such topics are reserved.
  *
  * Handlers and the subscribers of `of$` run in an empty `AsyncLocalStorage` context. The subscriber of a call keeps its own.
  */

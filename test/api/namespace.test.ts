@@ -1,7 +1,8 @@
 import { clusterFeed, type Gossip, UnknownKeyError, ValueError } from 'grapevine-rx'
+import { createMessages } from 'grapevine-rx/messages'
 import { SimulatedCluster } from 'grapevine-rx/testing'
 import * as t from 'io-ts'
-import { merge, type Observable } from 'rxjs'
+import { EMPTY, merge, type Observable } from 'rxjs'
 
 const record = <T>(stream$: Observable<T>): T[] => {
   const values: T[] = []
@@ -56,6 +57,25 @@ describe.each([undefined, { load: t.number }])('with the schema %p, the key of a
     expect(() => use(gossip)).toThrow(UnknownKeyError)
     expect(gossip.namespace('rooms').get('lobby')).toBe(1)
   })
+})
+
+test.each([undefined, { load: t.number }])('with the schema %p, messages refuse a reserved topic', async (schema) => {
+  const messages = createMessages(new SimulatedCluster().start('a'), { schema })
+  const topic = '\0drain'
+  const uses = [
+    () => messages.of$(topic),
+    () => messages.send('b', topic, 1),
+    () => messages.sendPaced('b', topic, 1),
+    () => messages.broadcast(topic, 1),
+    () => messages.broadcastPaced(topic, 1),
+    () => messages.request('b', topic, 1),
+    () => messages.requestAny(topic, 1),
+    () => messages.stream('b', topic, 1),
+    () => messages.streamAny(topic, 1),
+    () => messages.answer(topic, () => 1),
+    () => messages.answerStream(topic, () => EMPTY),
+  ]
+  for (const use of uses) await expect(Promise.resolve().then<unknown>(use)).rejects.toThrow(UnknownKeyError)
 })
 
 test.each(['', 'a/b', 7])('namespace refuses the name %p', (name) => {

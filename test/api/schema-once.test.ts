@@ -1,5 +1,5 @@
 // Each entry point applies a schema once to a value, whichever library the schema comes from.
-import { type Gossip, type Schema, ValueError } from 'grapevine-rx'
+import { clusterFeed, type Gossip, type Schema, ValueError } from 'grapevine-rx'
 import { createEntities } from 'grapevine-rx/entities'
 import { createMessages } from 'grapevine-rx/messages'
 import { createPresence } from 'grapevine-rx/presence'
@@ -84,6 +84,44 @@ describe.each(Object.entries(schemas))('with %s, 19 euros become 1900 cents', (_
   })
 })
 
+describe.each([
+  ...Object.entries(schemas).map(([name, cents]) => [`the result of a transform of ${name}`, cents, 19, 1900] as const),
+  [
+    'no property that the schema strips',
+    z.object({ a: z.number() }).transform(({ a }) => ({ b: a })),
+    { a: 1, password: 'secret' },
+    { b: 1 },
+  ],
+  ['a bigint as a string', z.object({ id: z.coerce.bigint() }), { id: 5 }, { id: '5' }],
+  ['a Set as an array', z.string().transform((text) => new Set(text)), 'aba', ['a', 'b']],
+  ['a Date as its ISO string', z.coerce.date(), 0, '1970-01-01T00:00:00.000Z'],
+] as const)('a browser gets %s', (_, price, input, seen) => {
+  test('in the values of a member, in a shared map and in presence', () => {
+    const { cluster, nodes, schema } = startTwo(price)
+    const [gossip] = nodes
+    const shop = createSharedMap(gossip, 'shop', { schema })
+    const presence = createPresence(gossip, { schema })
+    const sent: unknown[] = []
+    cluster.advanceBy(4000)
+    clusterFeed(gossip, {
+      keys: 'all',
+      maps: { shop: { from: shop, keys: 'all' } },
+      presence: { from: presence, url: '/?topic=shop', allow: () => true, select: 'all' },
+    }).subscribe(({ values = [], maps = [], presence = [] }) =>
+      sent.push(...[...values, ...maps, ...presence].flatMap(({ set }) => set)),
+    )
+    gossip.set('price', input as number)
+    shop.set('price', input as number)
+    presence.track('shop', 'ada', input as number)
+    cluster.advanceBy(500)
+    expect(JSON.parse(JSON.stringify(sent))).toEqual([
+      ['price', seen],
+      ['price', seen],
+      ['ada', [seen]],
+    ])
+  })
+})
+
 describe('what travels for a Standard Schema', () => {
   const [name, password] = ['ada', 'secret']
   const day = '2027-01-05'
@@ -132,4 +170,13 @@ test.each([
   flags.set('beta', true)
   flags.delete('beta')
   expect([seen, flags.get('beta'), flags.get('banner')]).toEqual([[false, true, false], false, undefined])
+})
+
+test.each([
+  ['a coercion to a string', z.coerce.string(), undefined],
+  ['a transform after such a coercion', z.coerce.string().transform((text) => text.split(',')), undefined],
+  ['a coercion with a default', z.coerce.string().default('none'), 'none'],
+  ['a default that also replaces invalid values', z.coerce.number().default(5).catch(5), 5],
+])('with %s, an absent key of a shared map does not become the text "undefined"', (_, schema, expected) => {
+  expect(createSharedMap(new SimulatedCluster().start('a'), 'flags', { schema }).get('banner')).toEqual(expected)
 })

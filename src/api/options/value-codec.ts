@@ -9,7 +9,7 @@ import { isStandardSchema, type Schema, type StandardSchema } from './schema.js'
 export interface ValueCodec {
   readonly encode: (value: unknown) => unknown
   readonly decode: (json: Json) => unknown
-  /** The default of the schema: its result for `undefined`, if it accepts that. Always the same value. */
+  /** The default of the schema, if it has one. Always the same value. */
   readonly fallback?: () => unknown
 }
 
@@ -20,7 +20,13 @@ export const anyValue: ValueCodec = { encode: (value) => value, decode: (json) =
 export const valueCodecOf = (entry: Schema[string]): ValueCodec => {
   const codec = isStandardSchema(entry) ? ofStandardSchema(entry) : ofIoTs(entry)
   let absent: { readonly value: unknown } | undefined
-  return { ...codec, fallback: () => (absent ??= { value: attempt(() => codec.decode(undefined as never)) }).value }
+  return { ...codec, fallback: () => (absent ??= { value: defaultOf(codec) }).value }
+}
+
+/** The result for `undefined`, unless the schema has only coerced that to the text "undefined", as `z.coerce.string()` does. */
+const defaultOf = ({ decode }: ValueCodec): unknown => {
+  const [value, asText, other] = [undefined, 'undefined', 'other'].map((input) => attempt(() => decode(input as Json)))
+  return isDeepStrictEqual(value, asText) && !isDeepStrictEqual(value, other) ? undefined : value
 }
 
 /** The result of code of the application, or `undefined` if it throws. */

@@ -43,8 +43,8 @@ export interface ClusterFeedOptions<V extends object, M = unknown> {
 const collectMs = 100
 
 /**
- * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. The value of a member
- * is the JSON that travels between nodes, because a decoded value such as a bigint or a `Set` has no JSON form.
+ * The cluster as a stream of JSON messages for one browser: first a snapshot, then only the keys that change. Each value is the one
+ * that the server reads, after its schema. A bigint becomes a string, and a `Set` or `Map` an array.
  *
  * Cold: each subscriber gets a snapshot of its own. `grapevine-rx/angular` reads the feed as server-sent events. The subscriber
  * and the functions in the options run in the `AsyncLocalStorage` context of the subscription.

@@ -2,7 +2,7 @@ import { catchError, defer, EMPTY, filter, map, merge, type Observable, tap } fr
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { ChangedKeys, type FeedPart, type MapReader } from './part.js'
 
-/** A shared map in a feed. Its values must be JSON. */
+/** A shared map in a feed. */
 export interface MapFeedOptions {
   /** The result of `createSharedMap`. */
   readonly from: {

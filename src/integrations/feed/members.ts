@@ -2,17 +2,16 @@ import { merge, tap } from 'rxjs'
 import type { MembershipEvent } from '../../core/state/events.js'
 import { formatAddress } from '../../core/lib/address.js'
 import type { GossipInstance } from '../../api/gossip.js'
-import { isReserved } from '../../api/namespace.js'
 import type { Gossip, Peer } from '../../api/types.js'
 import type { MemberView } from './message.js'
 import { ChangedKeys, type FeedPart } from './part.js'
 
 /** Every node has these methods, but the public type leaves them out. */
-export type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'jsonValue' | 'changedKeys$'>
+export type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'visibleValue' | 'changedKeys$'>
 
 /** The members, their events, and their values under the given keys; by default under all keys of the application. */
 export const membersPart = <V extends object>(gossip: Source<V>, keys: readonly string[] | undefined): FeedPart => {
-  const get = (member: string, key: string): unknown => (isReserved(key) ? undefined : gossip.jsonValue(member, key))
+  const get = (member: string, key: string): unknown => gossip.visibleValue(member, key)
   const reader = { list: 'values', keys: (member: string) => keys ?? gossip.allKeys(member), get } as const
   const values = new ChangedKeys(reader, gossip.members.keys())
   const events: MembershipEvent[] = []

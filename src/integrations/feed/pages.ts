@@ -3,7 +3,7 @@ import { entriesPerTurn } from '../../core/state/tuning.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { slices$ } from '../../lib/slices.js'
 import type { ClusterFeedMessage } from './message.js'
-import type { ChangedMap } from './part.js'
+import { type ChangedMap, serializable } from './part.js'
 
 /**
  * Reads the maps in slices, and emits them in messages of at most a thousand keys. The first message has the head and names all maps,
@@ -29,7 +29,7 @@ export const pages$ = (
       const full = page.keyCount === entriesPerTurn ? [{ ...takePage(), hasMore: true }] : []
       const draft = page.drafts.get(map) ?? draftOf(map.name, false)
       if (value === undefined) draft.deleted.push(key)
-      else draft.set.push([key, value])
+      else draft.set.push([key, serializable(value)])
       page.drafts.set(map, draft)
       page.keyCount += 1
       return full

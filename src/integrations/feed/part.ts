@@ -1,4 +1,5 @@
 import type { Observable } from 'rxjs'
+import { hasMethod } from '../../lib/arguments.js'
 import type { ClusterFeedMessage } from './message.js'
 
 /** The lists of a message that hold maps. */
@@ -30,6 +31,14 @@ export interface ChangedMap {
   readonly isWhole: boolean
   /** Only keys that the subscriber may see. `undefined` stands for all keys. */
   readonly keys: ReadonlySet<string> | undefined
+}
+
+/** Converts the results of a schema that `JSON.stringify` would refuse or empty: a bigint to a string, a `Set` or `Map` to an array. */
+export const serializable = (value: unknown): unknown => {
+  if (typeof value === 'bigint') return String(value)
+  if (typeof value !== 'object' || value === null || hasMethod(value, 'toJSON')) return value
+  if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, serializable)
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, serializable(part)]))
 }
 
 /** Remembers which keys of some maps have changed, so that a message reads only these. */

@@ -3,7 +3,7 @@ import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of
 import type { PresenceList } from '../../lib/presence-list.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
 import { topicParameter } from './message.js'
-import { ChangedKeys, type FeedPart } from './part.js'
+import { ChangedKeys, type FeedPart, serializable } from './part.js'
 
 /** The part of a change of presence that a feed reads. */
 interface Change<M> {
@@ -76,7 +76,7 @@ const presencePart = <M>(
   /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
   const isVisible = (topic: string, { kind, id, meta, previous }: Change<M>): boolean => {
     const before = kind === 'updated' ? select(previous as M, { topic, id }) : undefined
-    return JSON.stringify(before) !== JSON.stringify(select(meta, { topic, id }))
+    return JSON.stringify(serializable(before)) !== JSON.stringify(serializable(select(meta, { topic, id })))
   }
   const changesOf$ = (topic: string): Observable<unknown> =>
     from.changes$(topic, { skipCurrent: true }).pipe(

@@ -87,7 +87,7 @@ describe('the feed of members', () => {
     },
   )
 
-  it('contains the JSON of each value that fits the schema, not the decoded value', () => {
+  it('contains only the values that pass validation', () => {
     const isBigInt = (value: unknown): value is bigint => typeof value === 'bigint'
     const offset = new t.Type('bigint', isBigInt, (text) => t.success(BigInt(text as string)), String)
     const cluster = new SimulatedCluster({ options: { schema: { offset } } })
