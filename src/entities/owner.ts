@@ -1,4 +1,17 @@
-import { AsyncSubject, EMPTY, type Observable, of, startWith, switchMap, timer } from 'rxjs'
+import {
+  AsyncSubject,
+  defer,
+  EMPTY,
+  first,
+  ignoreElements,
+  merge,
+  type Observable,
+  of,
+  repeat,
+  startWith,
+  switchMap,
+  timer,
+} from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Json } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
@@ -53,13 +66,19 @@ export class Owner {
 
   /** The confirmed states of an entity. */
   watch$(id: string): Observable<string | Refusal> {
-    const obstacle = this.store.obstacleOf(id)
-    if (obstacle === null) return timer(loadCheckMs, this.context.scheduler).pipe(switchMap(() => this.watch$(id)))
-    if (obstacle !== undefined) return of(obstacle)
-    const text = this.copy.entities.get(id)?.text ?? this.context.initialText
-    return this.#commit$([]).pipe(
-      switchMap((isConfirmed) => (isConfirmed ? this.#confirmed.of$(id).pipe(startWith(text)) : EMPTY)),
+    const { copy, context, store } = this
+    const changes$ = this.#confirmed.of$(id)
+    const read$ = defer(() => {
+      const text = copy.entities.get(id)?.text ?? context.initialText
+      return this.#commit$([]).pipe(switchMap((isConfirmed) => (isConfirmed ? changes$.pipe(startWith(text)) : EMPTY)))
+    })
+    const states$ = defer(() => of(store.obstacleOf(id))).pipe(
+      repeat({ delay: () => timer(loadCheckMs, context.scheduler) }),
+      first((obstacle) => obstacle !== null),
+      switchMap((refusal) => (refusal ? of(refusal) : read$)),
     )
+    // The first subscription keeps the entity in memory while the backup confirms the read.
+    return merge(changes$.pipe(ignoreElements()), states$)
   }
 
   /** Returns the rows to write, the last of which holds the results. */

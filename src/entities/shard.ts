@@ -55,9 +55,10 @@ export class Shard {
     this.#readers.clear()
     this.resign()
     if (this.copy === undefined) return { config: this.config }
-    const { branch, version, entities, callers } = this.copy
-    const [process, isEmpty] = [this.context.placement.self, entities.size + callers.size === 0]
-    return { config: this.config, head: { process, branch, epoch: this.copy.epoch, version, isEmpty } }
+    const { copy, config, context } = this
+    const { branch, version } = copy
+    const isEmpty = copy.entities.size + copy.callers.size === 0
+    return { config, head: { process: context.placement.self, branch, epoch: copy.epoch, version, isEmpty } }
   }
 
   /** A copy does not change between a promise and the end of its takeover, so each reader just continues its iteration. */

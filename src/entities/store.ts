@@ -49,7 +49,7 @@ export class Store {
     const { idleMs, scheduler } = context
     const sweeps$ = interval(Math.min(idleMs, 60_000) / 2, scheduler)
     const isIdle = ([, { usedMs }]: Entry): boolean => usedMs <= scheduler.now() - idleMs
-    this.#subscriptions.add(sweeps$.pipe(exhaustMap(() => this.evict$(isIdle, isWatched))).subscribe())
+    this.#subscriptions.add(sweeps$.pipe(exhaustMap(() => this.#evict$(isIdle, isWatched))).subscribe())
   }
 
   stop(): void {
@@ -63,12 +63,21 @@ export class Store {
     return this.#loads.get(id) ?? null
   }
 
+  /** Saves and removes all entities, also those with a subscriber. */
+  evictAll$(): Observable<unknown> {
+    return this.#evict$(
+      () => true,
+      () => false,
+    )
+  }
+
   /** Saves and removes entities, a part in each turn. It also removes the results of callers that have long been silent. */
-  evict$(isIdle: (entry: Entry) => boolean, mustStay: (id: string) => boolean): Observable<unknown> {
+  #evict$(isIdle: (entry: Entry) => boolean, mustStay: (id: string) => boolean): Observable<unknown> {
     const { copy, commit$, context } = this
     const isSilent = ([, { usedMs }]: Entry): boolean => usedMs <= context.scheduler.now() - callerMemoryMs
     const part$ = defer(() => {
-      const [idle, silent] = [oldest(copy.entities, isIdle, mustStay), [...copy.callers].filter(isSilent)]
+      const idle = oldest(copy.entities, isIdle, mustStay)
+      const silent = [...copy.callers].filter(isSilent)
       if (idle.length + silent.length === 0) return of(0)
       // Only a confirmed state may be saved.
       return commit$(silent.map(([caller]) => ['callers', caller, 0, null])).pipe(
@@ -110,7 +119,8 @@ export class Store {
 
   /** Emits the entity if it may be removed. */
   #save$(entry: Entry): Observable<Entry> {
-    const [{ save, report }, [id, { text, version }]] = [this.context, entry]
+    const { save, report } = this.context
+    const [id, { text, version }] = entry
     if (save === undefined) return of(entry)
     return this.#call$(() => save(id, { state: JSON.parse(text), version })).pipe(
       map(() => entry),

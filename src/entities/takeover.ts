@@ -29,6 +29,7 @@ import {
   type Step,
   type Steps,
   type Team,
+  type Vote,
 } from './protocol.js'
 import type { Shard } from './shard.js'
 
@@ -43,21 +44,32 @@ const longWaitMs = 10_000
 /** The owner usually moves a misplaced shard within this time by itself. */
 const nudgeIntervalMs = 1000
 
+/** What the processes that have promised an epoch know of a shard. */
+interface Findings {
+  readonly present: readonly Process[]
+  /** The newest configuration. A new shard has none. */
+  readonly former: Config | undefined
+  /** The newest copy of each branch. */
+  readonly heads: readonly Head[]
+  /** The processes that have not promised, and may know a newer state. */
+  readonly needed: readonly PeerName[]
+}
+
 /** Keeps a shard where the placement wants it. Never completes. */
 export const placeShard$ = (shard: Shard, context: EntitiesContext): Observable<unknown> => {
   const { placement, scheduler } = context
-  const changes$ = shard.changed$.pipe(startWith(undefined))
   const resigned$ = shard.owner$.pipe(first((owner) => owner === undefined))
-  return placement.teamOf$(shard.number).pipe(
-    switchMap((team) =>
-      team[0] === placement.self
-        ? // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
-          concat(takeOver$(shard, team, context), resigned$).pipe(
-            repeat({ delay: () => timer(firstRetryMs, scheduler) }),
-          )
-        : changes$.pipe(switchMap(() => nudges$(shard, team, context))),
-    ),
-  )
+  // The pause lets the takeover of a rival end. Gossip soon makes one of the two give up.
+  const own$ = (team: Team): Observable<unknown> =>
+    concat(takeOver$(shard, team, context), resigned$).pipe(repeat({ delay: () => timer(firstRetryMs, scheduler) }))
+  const follow$ = (team: Team): Observable<unknown> =>
+    shard.changed$.pipe(
+      startWith(undefined),
+      switchMap(() => nudges$(shard, team, context)),
+    )
+  return placement
+    .teamOf$(shard.number)
+    .pipe(switchMap((team) => (team[0] === placement.self ? own$(team) : follow$(team))))
 }
 
 /** The owner does not know of a voter that has missed its takeover, for example in a partition. */
@@ -77,33 +89,33 @@ const nudges$ = (
 const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observable<unknown> =>
   defer(() => {
     const { placement, bundles, scheduler, clock, patienceMs, report } = context
-    let rival = 0
-    let [blockedMs, attemptMs] = [0, 0]
+    let rivalEpoch = 0
+    let blockedMs = 0
+    let attemptMs = 0
+
+    /** Throws unless the takeover may go on. */
+    const decide = (
+      asked: readonly Process[],
+      votes: readonly (Vote | null)[],
+      missing: readonly PeerName[],
+    ): Findings => {
+      rivalEpoch = Math.max(...votes.map((vote) => vote?.rival ?? 0))
+      const findings = findingsOf(asked, votes, missing)
+      if (rivalEpoch > 0 || absent(holdersIn(team), findings.present).length > 0) throw new Refused()
+      if (findings.needed.length === 0) return findings
+      const reason = `these processes do not answer: ${findings.needed.join(', ')}`
+      if (blockedMs < patienceMs) throw new Blocked(reason)
+      report('entities-lost', `some may continue from an older or the initial state, because ${reason}`)
+      return { ...findings, former: undefined }
+    }
     const attempt$ = defer(() => {
       attemptMs = scheduler.now()
       // The clock only saves a new process the attempt in which it would learn the current epoch.
-      const step = { shard: shard.number, epoch: Math.max(rival + 1, shard.promised + 1, Math.floor(clock().wallMs)) }
+      const epoch = Math.max(rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
+      const step = { shard: shard.number, epoch }
       const { live, missing } = placement
       return forkJoin(live.map((process) => bundles.ask$(process, 'promise', step))).pipe(
-        switchMap((votes) => {
-          rival = Math.max(...votes.map((vote) => vote?.rival ?? 0))
-          const present = live.filter((_, i) => votes[i] !== null)
-          if (rival > 0 || !holdersIn(team).every((holder) => present.includes(holder))) throw new Refused()
-          const [config] = votes
-            .flatMap((vote) => vote?.config ?? [])
-            .sort((a, b) => b.epoch - a.epoch || a.teams.length - b.teams.length)
-          // A shard without a configuration is new, unless a process that has not answered knows better.
-          const needed = config?.teams.flatMap((voters) => neededOf(voters, present)) ?? [
-            ...missing,
-            ...absent(live, present),
-          ]
-          const reason = `these processes do not answer: ${[...new Set(needed)].join(', ')}`
-          if (needed.length > 0 && blockedMs < patienceMs) throw new Blocked(reason)
-          if (needed.length > 0)
-            report('entities-lost', `some may continue from an older or the initial state, because ${reason}`)
-          const heads = votes.flatMap((vote) => vote?.head ?? [])
-          return establish$(shard, step, team, needed.length === 0 ? config : undefined, heads, present, context)
-        }),
+        switchMap((votes) => establish$(shard, step, team, decide(live, votes, missing), context)),
       )
     })
     const pause$ = (error: unknown, attempts: number): Observable<unknown> => {
@@ -118,6 +130,25 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
     return attempt$.pipe(retry({ delay: pause$ }))
   })
 
+const findingsOf = (
+  asked: readonly Process[],
+  votes: readonly (Vote | null)[],
+  missing: readonly PeerName[],
+): Findings => {
+  const present = asked.filter((_, i) => votes[i] !== null)
+  // Within an epoch, the configuration without the former teams is the later one.
+  const configs = votes.flatMap((vote) => vote?.config ?? [])
+  const [former] = configs.sort((a, b) => b.epoch - a.epoch || a.teams.length - b.teams.length)
+  const copies = votes.flatMap((vote) => vote?.head ?? []).sort((a, b) => b.epoch - a.epoch || b.version - a.version)
+  const heads = copies.filter((head) => head === copies.find(({ branch }) => branch === head.branch))
+  // A shard without a configuration is new, unless a process that has not answered knows better.
+  const needed =
+    former === undefined
+      ? [...missing, ...absent(asked, present)]
+      : former.teams.flatMap((team) => neededOf(team, present))
+  return { present, former, heads, needed: [...new Set(needed)] }
+}
+
 const absent = (processes: readonly Process[], present: readonly Process[]): PeerName[] =>
   processes.filter((process) => !present.includes(process)).map(nameOf)
 
@@ -125,21 +156,17 @@ const absent = (processes: readonly Process[], present: readonly Process[]): Pee
 const neededOf = (team: Team, present: readonly Process[]): PeerName[] => {
   const names = absent(team, present)
   const haveRestarted = names.every((name) => present.map(nameOf).includes(name))
-  return 2 * names.length < team.length + Number(haveRestarted) ? [] : names
+  const hasMajority = 2 * names.length < team.length
+  const hasHalf = 2 * names.length === team.length
+  return hasMajority || (hasHalf && haveRestarted) ? [] : names
 }
 
-/**
- * Fills both holders, has the voters accept them, and serves. Only then does it release the former teams.
- *
- * @param former The configuration whose majority has promised. Without it, a new branch begins.
- */
+/** Fills both holders, has the voters accept them, and serves. Only then does it release the former teams. */
 const establish$ = (
   shard: Shard,
   step: Step,
   team: Team,
-  former: Config | undefined,
-  heads: readonly Head[],
-  present: readonly Process[],
+  { present, former, heads }: Findings,
   { bundles, placement, report }: EntitiesContext,
 ): Observable<unknown> => {
   const askAll$ = <K extends 'install' | 'accept'>(processes: readonly Process[], topic: K, request: Steps[K][0]) =>
@@ -148,23 +175,20 @@ const establish$ = (
         if (answers.includes(null)) throw new Refused()
       }),
     )
-  const sorted = heads.toSorted((a, b) => b.epoch - a.epoch || b.version - a.version)
-  const newest = sorted.filter((head) => head === sorted.find(({ branch }) => branch === head.branch))
-  const sources = newest.filter(({ isEmpty }) => !isEmpty)
+  const sources = heads.filter(({ isEmpty }) => !isEmpty)
   if (sources.length > 1)
     report(
       'entities-conflict',
       'both sides of a long partition have served them; of each, the state with more changes stays',
     )
-  const continued = former !== undefined && newest.length === 1 ? newest[0] : undefined
+  // A takeover without a majority, or one that merges, begins a new branch.
+  const continued = former !== undefined && heads.length === 1 ? heads[0] : undefined
   const branch = continued?.branch ?? `${step.epoch} ${placement.self}`
-  const config: Config = {
-    ...step,
-    teams: [team, ...(former?.teams.filter((other) => !isSameTeam(other, team)) ?? [])],
-  }
+  const formerTeams = former?.teams.filter((other) => !isSameTeam(other, team)) ?? []
+  const config: Config = { ...step, teams: [team, ...formerTeams] }
   return concat(
     askAll$(holdersIn(team), 'install', { config, branch, sources }),
     askAll$(present, 'accept', config).pipe(tap(() => shard.serve(config))),
-    config.teams.length === 1 ? EMPTY : askAll$(present, 'accept', { ...step, teams: [team] }),
+    formerTeams.length === 0 ? EMPTY : askAll$(present, 'accept', { ...step, teams: [team] }),
   )
 }

@@ -27,6 +27,41 @@ test('without save, an idle entity is deleted unless it has a subscriber', async
   expect(await addToBoth()).toEqual([1, 2])
 })
 
+test('state$ does not go back if it begins while its entity is being deleted', async () => {
+  const fleet = new Fleet(['a', 'b'], { idleMs: 2000 }, { link: { latencyMs: 100 } })
+  const seen = new Map(ids.slice(0, 20).map((id) => [id, [] as number[]]))
+  const addToAll = () => fleet.settle([...seen.keys()].map((id) => fleet.on('a').dispatch(id, 1)))
+  await addToAll()
+  await fleet.cluster.advanceByAsync(1500)
+  for (const [id, counts] of seen) {
+    fleet
+      .on('a')
+      .state$(id)
+      .subscribe((count) => counts.push(count))
+    await fleet.cluster.advanceByAsync(90)
+  }
+  await fleet.cluster.advanceByAsync(1000)
+  await addToAll()
+  await fleet.cluster.advanceByAsync(1000)
+  expect(new Set([...seen.values()].map(String))).toEqual(new Set(['0,1', '1,2']))
+})
+
+test('state$ emits after a load that has taken minutes', async () => {
+  const { load, options } = database()
+  let finish = (): void => undefined
+  load.mockImplementationOnce(() => new Promise((resolve) => (finish = () => resolve({ state: 7, version: 1 }))))
+  const fleet = new Fleet(['a'], { ...options, idleMs: 60_000, timeoutMs: 300_000 })
+  const counts: number[] = []
+  fleet
+    .on('a')
+    .state$('x')
+    .subscribe((count) => counts.push(count))
+  fleet.cluster.advanceBy(120_000)
+  finish()
+  await fleet.cluster.advanceByAsync(100)
+  expect(counts).toEqual([7])
+})
+
 test('the idle time of an entity continues when it moves', async () => {
   const fleet = new Fleet(['a'], { idleMs: 200_000 })
   await fleet.addToAll('a')

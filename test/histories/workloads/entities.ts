@@ -33,6 +33,8 @@ export const entities: Workload = {
     /** These violations count unless the history has lost both copies of an entity. */
     const suspicions: Parameters<History['violate']>[] = []
     const suspect: History['violate'] = (...violation) => suspicions.push(violation)
+    /** Commands that timed out although they began after the fault. Only the wait for a lost process excuses them. */
+    const lateTimeouts: string[] = []
     return {
       start: (process) => {
         const lists = createEntities(process.gossip, 'list', {
@@ -65,10 +67,11 @@ export const entities: Workload = {
               history.trace(process, `${id} ← ${token}: ${length} after ${history.nowMs - calledMs} ms`)
             },
             (error: unknown) => {
-              const isUnknown = error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'
-              if (isUnknown && (process.wasKilled || mayWait(history)))
-                history.count('commands with an unknown outcome')
-              else history.violate('each command is confirmed', `${process.id}, ${id}: ${String(error)}`)
+              const detail = `${process.id}, ${id}: ${String(error)}`
+              if (!(error instanceof EntityError && error.code === 'OUTCOME_UNKNOWN'))
+                return history.violate('each command is confirmed', detail)
+              history.count('commands with an unknown outcome')
+              if (!process.wasKilled && !mayWait(history, calledMs)) lateTimeouts.push(detail)
             },
           )
         }
@@ -89,27 +92,35 @@ export const entities: Workload = {
           )
         }
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-        // The deploy can end both holders of an entity while a partition keeps them from all others.
-        const { fault } = history
-        const stranded = history.processes.filter((process) => has(process, 'leave-timeout'))
-        if (isLossReported && stranded.length > 0 && fault?.kind === 'partition' && fault.victims.length === 2) {
+        if (isLossReported && hasLostBothHolders(history)) {
           const outcome = suspicions.length > 0 ? 'a loss' : 'a possible loss, and had none'
           return history.count(`partitions of two processes that outlasted a leave, and reported ${outcome}`)
         }
-        // On the slowest links, the fault can precede the first takeover. The new shard then waits, and reports a possible loss.
-        if (isLossReported && fault !== undefined && history.plan.latencyMs > 80)
+        if (isLossReported && mayHaveLostFounder(history))
           history.count('reports of a possible loss on the slowest links')
-        else if (isLossReported)
-          history.violate('no entity is lost', `${stranded.length} processes ended without a handover`)
+        else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
+        else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
         for (const violation of suspicions) history.violate(...violation)
       },
     }
   },
 }
 
-/** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of a fault. */
-const mayWait = ({ fault, plan }: History): boolean =>
-  fault !== undefined && (fault.kind === 'partition' || fault.kind === 'pause' || plan.latencyMs > 80)
+/** A partition or a pause may outlast the timeout of a command. On the slowest links, so may the detection of another fault. */
+const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
+  if (fault === undefined || fault.kind === 'clock step') return false
+  return plan.latencyMs > 80 || ((fault.kind === 'partition' || fault.kind === 'pause') && calledMs <= fault.untilMs)
+}
+
+const endedWithoutHandover = (process: Process): boolean => process.wasKilled || has(process, 'leave-timeout')
+
+/** The deploy can end both holders of an entity while a partition keeps them from all others. */
+const hasLostBothHolders = ({ fault }: History): boolean =>
+  fault?.kind === 'partition' && fault.victims.length === 2 && fault.victims.some(endedWithoutHandover)
+
+/** On the slowest links, the fault can come before a shard has three voters. The shard then waits, and reports a possible loss. */
+const mayHaveLostFounder = ({ fault, plan }: History): boolean =>
+  plan.latencyMs > 80 && fault?.victims.some(endedWithoutHandover) === true
 
 const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
   diagnostics.some(({ kind }) => kinds.includes(kind))
