@@ -1,4 +1,4 @@
-import { delta, set } from '../../core/support/make.js'
+import { deleted, delta, set } from '../../core/support/make.js'
 import { countPerTurn } from '../../support/turns.js'
 import { RecordedCluster, type RecordedNode } from '../recorded-cluster.js'
 import { hosts } from '../support.js'
@@ -85,4 +85,44 @@ test('a peer that restarts while its resync is merged leaves no value behind', (
   a.tell(delta({ generation: first.generation + 1, entries: [set(1, 'new')] }))
   cluster.advanceBy(50)
   expect([a.updates.length, valuesOf(a, 'p')]).toEqual([1001, { new: 1 }])
+})
+
+test('a node that merges a resync introduces the peer to others without the half-merged entries', () => {
+  const a = new RecordedCluster().add('a')
+  a.tell(delta({ gcVersion: 5, entries: keys.map((key, i) => set(i + 1, key)) }))
+  const introduction = a.replyTo([]).deltas.find(({ name }) => name === 'p')
+  expect([introduction?.toVersion, introduction?.entries.length]).toEqual([0, 0])
+})
+
+test('a node no longer counts a peer as too large after a resync that took several turns', () => {
+  const cluster = new RecordedCluster({ maxKeysPerPeer: 1000 })
+  const a = cluster.add('a')
+  a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
+  expect(a.state.peers.backPressure.has('p')).toBe(true)
+  a.tell(delta({ gcVersion: 5000, toVersion: 5000, entries: keys.slice(0, 900).map((key, i) => set(i + 1, key)) }))
+  cluster.advanceBy(50)
+  expect([a.gossip.entries('p').size, a.state.peers.backPressure.has('p')]).toEqual([900, false])
+})
+
+describe('a node drops a backlog of tombstones a thousand at a time', () => {
+  test('when the gc version of a peer jumps, and asks for the rest with its digests', () => {
+    const a = new RecordedCluster().add('a')
+    a.tell(delta({ entries: keys.map((key, i) => deleted(i + 1, key)) }))
+    const steps = Array.from({ length: 4 }, () => {
+      a.tell(delta({ fromVersion: keys.length, gcVersion: keys.length }))
+      const { entries, gcVersion } = a.state.peers.get('p')!
+      return `${entries.size} above ${gcVersion}`
+    })
+    expect(steps).toEqual(['2500 above 1000', '1500 above 2000', '500 above 3000', '0 above 3500'])
+  })
+
+  test('when its latest value has expired first', () => {
+    const cluster = new RecordedCluster({ tombstoneGraceMs: 3000 })
+    const [owner, peer] = cluster.join('owner', 'peer')
+    keys.forEach((key, i) => owner.gossip.set(key, 1, { ttlMs: 1000 - i / 100 }))
+    const sizes = new Set<number>()
+    cluster.until(() => sizes.add(owner.state.own.entries.size).has(0), 20_000)
+    expect([...sizes]).toEqual([3500, 2500, 1500, 500, 0])
+    cluster.until(() => peer.state.peers.get('owner')?.entries.size === 0, 2000)
+  })
 })

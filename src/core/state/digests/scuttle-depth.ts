@@ -99,12 +99,15 @@ export const packDelta = (
   let bytes = sizes.deltaHeader(peer)
   if (bytes > budget) return undefined
   const entries: DeltaEntry[] = []
-  const isComplete = peer.entries.eachSince(fromVersion, (entry) => {
-    if (bytes + Math.min(entry.bytes, roomBytes) > budget) return false
-    entries.push(deltaEntryOf(entry, nowMs, sizes))
-    bytes += entry.bytes
-    return true
-  })
+  // While a resync is merged, the map has entries above the max version.
+  const isComplete =
+    fromVersion >= peer.maxVersion ||
+    peer.entries.eachSince(fromVersion, (entry) => {
+      if (bytes + Math.min(entry.bytes, roomBytes) > budget) return false
+      entries.push(deltaEntryOf(entry, nowMs, sizes))
+      bytes += entry.bytes
+      return true
+    })
   if (!isComplete && entries.length === 0 && !isWholeMap) return undefined
   const toVersion = isComplete ? peer.maxVersion : (entries.at(-1)?.version ?? fromVersion)
   return { delta: deltaOf(peer, fromVersion, toVersion, entries, nowMs), bytes }

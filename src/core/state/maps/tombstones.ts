@@ -60,17 +60,17 @@ export class TombstoneQueue {
     return tombstoneCount + Math.max(valueCount, this.settings.maxKeysPerPeer) > maxEntriesPerPeer(this.settings)
   }
 
-  /** Removes and returns the oldest tombstone if it is to be collected. The caller drops it from the map. */
-  takeDue(nowMs: number): Entry | undefined {
+  /** The oldest tombstone, if it is to be collected. It stays the oldest until the caller drops it from the map. */
+  firstDue(nowMs: number): Entry | undefined {
     const { tombstoneGraceMs: graceMs } = this.settings
     this.#compact()
     for (let oldest = this.#queue[this.#head]; oldest !== undefined; oldest = this.#queue[this.#head]) {
       const { entry, sinceMs } = oldest
-      const isCurrent = this.entries.holds(entry)
-      if (isCurrent && nowMs - sinceMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
-      if (isCurrent && sinceMs > this.#batchEndMs && !this.#isDueByNumber(nowMs - sinceMs)) break
+      if (this.entries.holds(entry)) {
+        if (nowMs - sinceMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
+        return sinceMs <= this.#batchEndMs || this.#isDueByNumber(nowMs - sinceMs) ? entry : undefined
+      }
       this.#head += 1
-      if (isCurrent) return entry
     }
     return undefined
   }

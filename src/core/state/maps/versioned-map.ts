@@ -81,13 +81,17 @@ export class VersionedMap {
     this.#compact()
   }
 
-  /** Removes the tombstones above `fromVersion` and up to `toVersion`. */
-  dropTombstones(fromVersion: number, toVersion: number): void {
+  /** Removes at most `maxCount` tombstones above `fromVersion` and up to `toVersion`. Returns the version up to which none is left. */
+  dropTombstones(fromVersion: number, toVersion: number, maxCount = Infinity): number {
+    const minSize = this.size - maxCount
     this.eachSince(fromVersion, (entry) => {
       if (entry.version > toVersion) return false
-      if (entry.kind !== 'set') this.drop(entry)
+      if (entry.kind === 'set') return true
+      this.drop(entry)
+      if (this.size <= minSize) toVersion = entry.version
       return true
     })
+    return toVersion
   }
 
   /** Frees the memory. Deadlines may still refer to a map that is no longer used. */

@@ -138,10 +138,12 @@ export class OwnPeer implements PeerState {
     this.statusSinceMs = nowMs
   }
 
+  /** Values expire in any order of their versions, so one due tombstone may take many others with it. */
   #collect(nowMs: number, maxCount: number): void {
-    for (let count = 0, due; count < maxCount && (due = this.#tombstones.takeDue(nowMs)) !== undefined; count++) {
-      this.entries.dropTombstones(this.gcVersion, due.version)
-      this.gcVersion = due.version
+    const { entries } = this
+    const minSize = entries.size - maxCount
+    for (let due; entries.size > minSize && (due = this.#tombstones.firstDue(nowMs)) !== undefined;) {
+      this.gcVersion = entries.dropTombstones(this.gcVersion, due.version, entries.size - minSize)
     }
   }
 

@@ -163,6 +163,7 @@ export class PeerTable {
     this.#groupOf(replica.status).delete(replica)
     this.merging.delete(replica)
     replica.entries.clear()
+    replica.resync?.entries.clear()
     this.backPressure.accept(name)
     this.discovery.forget(name)
   }

@@ -217,13 +217,15 @@ export class Replica implements PeerState {
     return changeBetween(entry, tombstone)
   }
 
-  /** Drops the tombstones that the peer has collected. This happens before the entries of the delta need capacity. */
-  collect(delta: Delta, nowMs: number): void {
+  /**
+   * Drops the tombstones that the peer has collected. This happens before the entries of the delta need capacity. After `maxCount`
+   * of them the gc version stays behind, so that the digests of this node ask for it again.
+   */
+  collect(delta: Delta, nowMs: number, maxCount = Infinity): void {
     const { resync } = this
     if (resync !== undefined) return resync.collect(delta, nowMs)
     if (!this.#continues(delta) || delta.gcVersion <= this.gcVersion) return
-    this.entries.dropTombstones(this.gcVersion, delta.gcVersion)
-    this.gcVersion = delta.gcVersion
+    this.gcVersion = this.entries.dropTombstones(this.gcVersion, delta.gcVersion, maxCount)
   }
 
   #continues(delta: Delta): boolean {
@@ -233,7 +235,7 @@ export class Replica implements PeerState {
   #append(delta: Delta, maxEntries: number, nowMs: number): Applied {
     if (!this.#continues(delta)) return nothing
     const { gcVersion } = this
-    this.collect(delta, nowMs)
+    this.collect(delta, nowMs, entriesPerTurn + delta.entries.length)
     const changes: Change[] = []
     const expiring: Entry[] = []
     let reached = delta.toVersion

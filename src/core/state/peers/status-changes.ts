@@ -47,8 +47,10 @@ export const mergeResync = (state: State<'peers' | 'deadlines'>, replica: Replic
   replica.heardOf(version, now.monotonicMs)
   if (wasStarting !== isStarting(replica)) journal.emit({ kind: 'peers' })
   if (replica.resync?.isDone === true) peers.merging.add(replica)
-  else peers.merging.delete(replica)
-  return replica.resync === undefined
+  if (replica.resync !== undefined) return false
+  peers.merging.delete(replica)
+  peers.backPressure.accept(replica.name)
+  return true
 }
 
 /** Adds a new peer, or a later generation of a known one. A live peer may replace one that failed or left. */

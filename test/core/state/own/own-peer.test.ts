@@ -251,5 +251,5 @@ test('the queue of tombstones stays short if one key is deleted again and again'
     tombstones.add(entry, 0)
   }
   expect(tombstones.size).toBeLessThan(20)
-  expect(tombstones.takeDue(graceMs)?.version).toBe(10_000)
+  expect(tombstones.firstDue(graceMs)?.version).toBe(10_000)
 })
