@@ -34,8 +34,8 @@ export interface ClusterFeedMessage {
   /** `all`: the message replaces everything known before. `changes`: it has what has changed since the previous message. */
   readonly kind: 'all' | 'changes'
   /**
-   * A message has at most a thousand keys. If this is set, the next message continues this one, so a browser should wait for it before it
-   * shows the result.
+   * A message ends after a thousand keys, or after about 256 KiB of them and their values. If this is set, the next message continues
+   * this one, so a browser should wait for it before it shows the result.
    */
   readonly hasMore?: boolean
   readonly members?: readonly MemberView[]

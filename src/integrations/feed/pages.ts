@@ -1,9 +1,11 @@
-import { concat, concatMap, defer, type Observable, of, type SchedulerLike } from 'rxjs'
+import { concat, concatMap, defer, interval, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
 import { entriesPerTurn } from '../../core/state/tuning.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { slices$ } from '../../lib/slices.js'
 import type { ClusterFeedMessage } from './message.js'
 import { type ChangedMap, serializable } from './part.js'
+
+/** A message ends with the value that reaches this size, and so does the work of one turn. */
+const pageBytes = 256 * 1024
 
 /**
  * Reads the maps in slices, and emits them in messages of at most a thousand keys. The first message has the head and names all maps,
@@ -15,32 +17,45 @@ export const pages$ = (
   scheduler: SchedulerLike,
 ): Observable<ClusterFeedMessage> =>
   defer(() => {
-    let page = { head, keyCount: 0, drafts: new Map(maps.map((map) => [map, draftOf(map.name, map.isWhole)])) }
+    let page = {
+      head,
+      keyCount: 0,
+      bytes: 0,
+      drafts: new Map(maps.map((map) => [map, draftOf(map.name, map.isWhole)])),
+    }
     const takePage = (): ClusterFeedMessage => {
       const message = { ...page.head }
       for (const [{ reader }, draft] of page.drafts) message[reader.list] = [...(message[reader.list] ?? []), draft]
-      page = { head: { kind: 'changes' }, keyCount: 0, drafts: new Map() }
+      page = { head: { kind: 'changes' }, keyCount: 0, bytes: 0, drafts: new Map() }
       return message
     }
-    /** Returns the page that had no room for the key. */
-    const add = ([map, key]: readonly [ChangedMap, string]): ClusterFeedMessage[] => {
-      const value = map.reader.get(map.name, key)
-      if (value === undefined && map.keys === undefined) return []
-      const full = page.keyCount === entriesPerTurn ? [{ ...takePage(), hasMore: true }] : []
-      const draft = page.drafts.get(map) ?? draftOf(map.name, false)
-      if (value === undefined) draft.deleted.push(key)
-      else draft.set.push([key, serializable(value)])
-      page.drafts.set(map, draft)
-      page.keyCount += 1
-      return full
+    const unread = keysOf(maps)
+    /** Returns the pages that have become full. The last one follows when no key is left. */
+    const readSlice = (): ClusterFeedMessage[] => {
+      const pages: ClusterFeedMessage[] = []
+      for (let count = 0, sliceBytes = 0; count < entriesPerTurn && sliceBytes < pageBytes; count++) {
+        const next = unread.next()
+        if (next.done === true) return [...pages, takePage()]
+        const [map, key] = next.value
+        const value = map.reader.get(map.name, key)
+        if (value === undefined && map.keys === undefined) continue
+        if (page.keyCount === entriesPerTurn || page.bytes >= pageBytes) pages.push({ ...takePage(), hasMore: true })
+        const draft = page.drafts.get(map) ?? draftOf(map.name, false)
+        const pair: [string, unknown] = [key, serializable(value)]
+        if (value === undefined) draft.deleted.push(key)
+        else draft.set.push(pair)
+        page.drafts.set(map, draft)
+        const bytes = Buffer.byteLength(JSON.stringify(pair))
+        page.keyCount += 1
+        page.bytes += bytes
+        sliceBytes += bytes
+      }
+      return pages
     }
-    const fullPages$ = slices$(keysOf(maps), scheduler).pipe(
+    return concat(of(0), interval(0, scheduler)).pipe(
       inContextOfSubscriber(),
-      concatMap((keys) => keys.flatMap(add)),
-    )
-    return concat(
-      fullPages$,
-      defer(() => of(takePage())),
+      concatMap(readSlice),
+      takeWhile(({ hasMore }) => hasMore === true, true),
     )
   })
 

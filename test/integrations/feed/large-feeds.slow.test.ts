@@ -68,3 +68,15 @@ test('a feed tests a thousand keys in each turn, and its messages do not show ho
   await cluster.advanceByAsync(200)
   expect([turns, browser.pages]).toEqual([[1000, 1000, 500], ['all 1']])
 })
+
+test('large values come in smaller messages, over several turns', async () => {
+  const { cluster, gossip, map } = start()
+  for (const key of keys.slice(0, 10)) map.set(key, 'x'.repeat(70_000))
+  const feed$ = clusterFeed(gossip, { maps: { map: { from: map, keys: 'all' } } })
+  const [browser, turns] = [read(feed$), countPerTurn(feed$)]
+  await cluster.advanceByAsync(200)
+  expect([browser.pages, turns]).toEqual([
+    ['all 4+', 'changes 4+', 'changes 2'],
+    [1, 2],
+  ])
+})

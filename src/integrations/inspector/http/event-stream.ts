@@ -2,8 +2,8 @@ import type { ServerResponse } from 'node:http'
 import { type Observable, tap } from 'rxjs'
 
 /**
- * A browser that falls behind by more than this and the largest message, with those that continue it, is disconnected. It connects again and then gets the current
- * state. The snapshot of a large state alone may be larger.
+ * A browser that falls behind by more than this and the largest message, with those that continue it, is disconnected. It connects again
+ * and then gets the current state. The snapshot of a large state alone may be larger.
  */
 const maxQueuedBytes = 16 * 1024 * 1024
 
