@@ -4,7 +4,6 @@
 import {
   combineLatest,
   debounceTime,
-  defer,
   distinctUntilChanged,
   EMPTY,
   filter,
@@ -13,7 +12,6 @@ import {
   type Observable,
   of,
   repeat,
-  subscribeOn,
   switchMap,
   take,
   tap,
@@ -33,7 +31,10 @@ export const retryDelayMs = 5000
 
 /** Emits a claim when it is the turn of this node. It follows one state of the record, so subscribe again after each change. */
 export const claims$ = (job: Job): Observable<RunRecord> =>
-  defer(() => step$(job)).pipe(subscribeOn(job.context.node.scheduler), repeat())
+  job.context.nextTurn$.pipe(
+    switchMap(() => step$(job)),
+    repeat(),
+  )
 
 /** Completes when it is time to look again. */
 const step$ = (job: Job): Observable<RunRecord> => {

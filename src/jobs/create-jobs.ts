@@ -16,6 +16,7 @@ import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.
 import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
+import { nextTurn$ } from '../lib/slices.js'
 import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
 import { claims$, reportGap, retryDelayMs } from './claims.js'
@@ -49,7 +50,15 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const records = new Records(replica, clock, node)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
-  const context: JobContext = { gossip, node, replica, records, clock, emit }
+  const context: JobContext = {
+    gossip,
+    node,
+    replica,
+    records,
+    clock,
+    emit,
+    nextTurn$: nextTurn$(jobsPerTurn, node.scheduler),
+  }
   const jobs = new Map<string, Job>()
   const pendingOnce = new Map<string, Promise<void>>()
   /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
@@ -162,5 +171,6 @@ const pauseAfter$ = (job: Job, cause: unknown) => {
   return timer(retryDelayMs, job.context.node.scheduler)
 }
 
+const jobsPerTurn = 50
 const maxNameBytes = 200
 const jobRules = { role: aText, lock: aFunction, maxAttempts: numberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

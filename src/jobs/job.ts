@@ -1,4 +1,4 @@
-import { Subscription } from 'rxjs'
+import { type Observable, Subscription } from 'rxjs'
 import type { Diagnostic, Gossip, Namespace } from '../index.js'
 import type { Replica } from '../shared-map/replica.js'
 import type { ClusterClock } from './cluster-clock.js'
@@ -13,6 +13,8 @@ export interface JobContext {
   readonly replica: Replica
   readonly records: Records
   readonly clock: ClusterClock
+  /** Each job waits for this before it looks at its record, because all of them may start or be due together. */
+  readonly nextTurn$: Observable<unknown>
   readonly emit: (event: JobEvent) => void
 }
 

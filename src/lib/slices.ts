@@ -1,4 +1,16 @@
-import { concat, defer, interval, map, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
+import {
+  concat,
+  defer,
+  filter,
+  interval,
+  map,
+  type Observable,
+  of,
+  type SchedulerLike,
+  share,
+  take,
+  takeWhile,
+} from 'rxjs'
 import { entriesPerTurn } from '../core/state/tuning.js'
 
 /**
@@ -18,3 +30,15 @@ export const slices$ = <T>(items: Iterable<T>, scheduler: SchedulerLike): Observ
       takeWhile(({ length }) => length === entriesPerTurn, true),
     )
   })
+
+/**
+ * Spreads the work of many subscribers over time. Emits once for each of them, in their order, and for at most `perTurn` in one turn of
+ * the event loop. Their own timers would all run in the same turn.
+ */
+export const nextTurn$ = (perTurn: number, scheduler: SchedulerLike): Observable<unknown> =>
+  interval(0, scheduler).pipe(
+    map(() => ({ free: perTurn })),
+    share(),
+    filter((turn) => turn.free-- > 0),
+    take(1),
+  )

@@ -3,6 +3,7 @@ import {
   BehaviorSubject,
   concat,
   defer,
+  delayWhen,
   EMPTY,
   endWith,
   expand,
@@ -17,6 +18,7 @@ import {
   tap,
 } from 'rxjs'
 import type { Gossip, Namespace, PeerName } from '../index.js'
+import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
 import { entriesCodec, type Entry, takeSlice } from './entry.js'
 import type { Holder, Holders } from './holders.js'
@@ -67,6 +69,8 @@ export class Exchange {
   readonly messages: TypedMessages<Topics>
   /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
   readonly #hasLargePull = new BehaviorSubject(false)
+  /** The pulls in flight arrive together, and so do their responses. Each is the work of one turn. */
+  readonly #nextTurn$: Observable<unknown>
 
   /** @param merge Merges entries into the store. Returns those of the store that win over them. */
   constructor(
@@ -78,11 +82,8 @@ export class Exchange {
     private readonly merge: (entries: readonly Entry[], peer: PeerName) => Entry[],
   ) {
     const messages = (this.messages = createMessages(gossip, { namespace: `map:${name}`, schema }))
-    messages.answer('pull', (request) => {
-      const unsent = entriesFor(store, request)
-      const [entries, next] = [takeSlice(unsent), unsent.next().value]
-      return this.#signed({ entries, ...(next && { next: next.key }) })
-    })
+    this.#nextTurn$ = nextTurn$(1, space.scheduler)
+    messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#signed(pageFor(store, request)))))
     messages.answer('confirm', (entries, { peer }) =>
       this.#signed({ entries: takeSlice(merge(entries, peer).values()) }),
     )
@@ -160,7 +161,10 @@ export class Exchange {
           wanted: part.map((bucket): [number, number | null] => [bucket, hashOf(bucket)]),
           from,
         })
-        .pipe(this.#from(holder))
+        .pipe(
+          delayWhen(() => this.#nextTurn$),
+          this.#from(holder),
+        )
     const pages$ = (part: readonly number[]) =>
       page$(part, '').pipe(
         expand(({ next }) => (next === undefined ? EMPTY : page$(part.slice(part.indexOf(bucketOf(next))), next))),
@@ -191,6 +195,12 @@ export class Exchange {
 /** A later process of the same name knows nothing of earlier requests. */
 const checkId = (holder: Holder, id: number): void => {
   if (id !== holder.id) throw new Error(`${holder.name} has restarted`)
+}
+
+const pageFor = (store: Store, request: Topics['pull']['request']) => {
+  const unsent = entriesFor(store, request)
+  const [entries, next] = [takeSlice(unsent), unsent.next().value]
+  return { entries, ...(next && { next: next.key }) }
 }
 
 /** The keys of a bucket are sorted, so that a pull can continue inside a bucket with large values. */

@@ -44,6 +44,16 @@ test('statuses$ tells a node without the job about its runs, and a late subscrib
   expect(late).toEqual([{ name: 'report', kind: 'schedule', lastRun, nextRunAt: new Date('2026-01-01T00:00:10Z') }])
 })
 
+test('fifty jobs that were registered before the start write their first record in each turn', async () => {
+  const cluster = new SimulatedCluster()
+  const jobs = createJobs(cluster.prepare('a'))
+  for (let i = 0; i < 120; i++) jobs.schedule(`tenant-${i}`, '0 3 * * *', nothing)
+  const turns = countPerTurn(jobs.statuses$)
+  cluster.run('a')
+  await cluster.advanceByAsync(5000)
+  expect(turns).toEqual([50, 50, 20])
+})
+
 test('a thousand waiting schedules do not wake together, and a late subscriber gets a thousand statuses in each turn', async () => {
   const cluster = new SimulatedCluster()
   const jobs = createJobs(cluster.start('a'))

@@ -1,9 +1,10 @@
 import * as t from 'io-ts'
-import { interval } from 'rxjs'
+import { interval, Subject } from 'rxjs'
 import { z } from 'zod'
 import { clusterFeed, ConfigError, LifecycleError, UnknownKeyError, ValueError } from '../../src/index.js'
 import { createSharedMap, ReplicationError, type SharedMapChange } from '../../src/shared-map/index.js'
 import { bucketOf } from '../../src/shared-map/store.js'
+import { countPerTurn } from '../support/turns.js'
 import { contentOf, MapCluster } from './support.js'
 
 let cluster: MapCluster
@@ -140,6 +141,17 @@ describe('a shared map', () => {
       ['y', 'x'],
     ])
     expect(snapshots.map((entries) => Object.fromEntries(entries))).toEqual([{ x: 1 }, { x: 1, y: 2 }, { y: 2 }])
+  })
+
+  it('merges one of the responses that arrive together in each turn, while it copies a map', async () => {
+    const a = cluster.join('a')
+    for (let i = 0; i < 400; i++) a.set(`k${i}`, 1)
+    cluster.until(() => a.isReady)
+    const merges = new Subject<void>()
+    const turns = countPerTurn(merges)
+    const b = cluster.open('b', { schema: z.number().refine(() => (merges.next(), true)) })
+    await cluster.runUntilAsync(() => b.isReady, 10_000)
+    expect([turns.length, b.entries().size]).toEqual([8, 400])
   })
 
   it('builds the first map of entries$ over several turns, and emits it whole, with the changes of that time', () => {
