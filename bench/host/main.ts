@@ -20,6 +20,7 @@ const rows: readonly Row[] = [
   ['stall when all values expire at once', 'ms', 'expiryStallMs'],
   ["stall for a save of a map's file", 'ms', 'saveStallMs'],
   ['stall while a node starts with that file', 'ms', 'loadStallMs'],
+  ['stall while a node copies a map from its peers', 'ms', 'copyStallMs'],
   ['stall for the feed of a map', 'ms', 'mapFeedStallMs'],
   ['stall for the feed of a room with half of the entries', 'ms', 'roomFeedStallMs'],
   ['CPU to join and list presence', 'ms', 'joinCpuMs', ['Redis mirror', 'redisCpuMs']],

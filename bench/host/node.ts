@@ -71,6 +71,7 @@ const held = { presence: 0, map: 0, values: 0 }
 let [stallMs, calmTicks] = [0, 0]
 
 export interface Setup {
+  readonly name?: string
   readonly seeds?: readonly string[]
   readonly uses: readonly (keyof typeof held)[]
   /** The file of the map. */
@@ -109,11 +110,11 @@ const commands = {
   holds: (kind: keyof typeof held, count: number) => until(() => held[kind] === count),
 
   /** Resolves to the address of the node when it has joined. */
-  async start({ seeds = [], uses, file, detectsQuickly = false }: Setup): Promise<string> {
+  async start({ seeds = [], name = `n${seeds.length}`, uses, file, detectsQuickly = false }: Setup): Promise<string> {
     gossip = library().createGossip({
       ...{ cluster: 'host', host, port: 0, seeds, encryptionKeys: [Buffer.alloc(32, 7).toString('base64')] },
       ...(detectsQuickly ? {} : { pauseToleranceMs: 10_000 }),
-      name: `n${seeds.length}`,
+      name,
       limits: { maxKeysPerPeer: 400_000 }, // an older checkout keeps maps in the keys of a node
       tuning: { tombstoneGraceMs: 1000 },
     })

@@ -84,19 +84,23 @@ const redis = async (plan: Plan) => {
   return { redisCpuMs: cpuMs, redisStallMs: stallMs, redisBytes: bytes }
 }
 
-/** A process saves one write to the file of a large map. Later, a new process loads that file. */
+/** A process saves one write to the file of a large map. Another one copies the map, and a later one loads the file. */
 const map = async (plan: Plan) => {
   const file = join(plan.folder, 'map.json')
   const [writer, reader] = [await startProcess(plan), await startWatched(plan)]
-  await reader('start', { seeds: [await writer('start', { uses: ['map'] })], uses: ['map'], file })
+  const seeds = [await writer('start', { uses: ['map'] })]
+  await reader('start', { seeds, uses: ['map'], file })
   await writer('fillMap')
   await reader('holds', 'map', plan.entries)
   await reader('saveMap')
   const saveStallMs = await stallOf(reader, () => reader('saveMap'))
   const mapFeedStallMs = await stallOf(reader, () => reader('sendFeed'))
-  for (const node of [writer, reader]) node.signal('SIGKILL')
+  const copier = await startWatched(plan, 'grapevine-rx/shared-map')
+  const copyStallMs = await stallOf(copier, () => copier('start', { name: 'copier', seeds, uses: ['map'] }))
+  for (const node of [writer, reader, copier]) node.signal('SIGKILL')
   const next = await startWatched(plan, 'grapevine-rx/shared-map')
-  return { saveStallMs, mapFeedStallMs, loadStallMs: await stallOf(next, () => next('start', { uses: ['map'], file })) }
+  const loadStallMs = await stallOf(next, () => next('start', { uses: ['map'], file }))
+  return { saveStallMs, mapFeedStallMs, copyStallMs, loadStallMs }
 }
 
 /** A process copies the values of a peer by a resync. Then all of them expire in the same millisecond. */
