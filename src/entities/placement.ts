@@ -2,12 +2,12 @@ import {
   BehaviorSubject,
   combineLatest,
   distinctUntilChanged,
-  first,
+  filter,
   map,
   merge,
   type Observable,
-  race,
   type Subscription,
+  take,
   tap,
 } from 'rxjs'
 import { toolRole } from '../api/ownership.js'
@@ -78,8 +78,9 @@ export class Placement {
   /** After this, at least one of two processes that start together knows the other. An exchange alone gives up in a partition. */
   #hearFrom$(peer: PeerName): Observable<unknown> {
     const { gossip, keys } = this
-    const gone$ = gossip.members$.pipe(first(() => gossip.members.get(peer)?.status !== 'alive', null))
-    return merge(keys.exchange$(peer), race(keys.isCurrent$(peer).pipe(first(Boolean, null)), gone$))
+    const gone$ = gossip.members$.pipe(filter(() => gossip.members.get(peer)?.status !== 'alive'))
+    const current$ = keys.isCurrent$(peer).pipe(filter(Boolean))
+    return merge(keys.exchange$(peer), merge(current$, gone$).pipe(take(1)))
   }
 
   #update(unheard: readonly PeerName[]): void {

@@ -92,12 +92,9 @@ export const entities: Workload = {
           )
         }
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
-        if (isLossReported && hasLostBothHolders(history)) {
-          const outcome = suspicions.length > 0 ? 'a loss' : 'a possible loss, and had none'
-          return history.count(`partitions of two processes that outlasted a leave, and reported ${outcome}`)
-        }
-        if (isLossReported && mayHaveLostFounder(history))
-          history.count('reports of a possible loss on the slowest links')
+        if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
+          return history.count('partitions of two processes that outlasted a leave, and reported a loss')
+        if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
         else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
         else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
         for (const violation of suspicions) history.violate(...violation)
@@ -114,13 +111,20 @@ const mayWait = ({ fault, plan }: History, calledMs: number): boolean => {
 
 const endedWithoutHandover = (process: Process): boolean => process.wasKilled || has(process, 'leave-timeout')
 
-/** The deploy can end both holders of an entity while a partition keeps them from all others. */
-const hasLostBothHolders = ({ fault }: History): boolean =>
-  fault?.kind === 'partition' && fault.victims.length === 2 && fault.victims.some(endedWithoutHandover)
+const isPairCutOff = ({ fault }: History): boolean => fault?.kind === 'partition' && fault.victims.length === 2
 
-/** On the slowest links, the fault can come before a shard has three voters. The shard then waits, and reports a possible loss. */
-const mayHaveLostFounder = ({ fault, plan }: History): boolean =>
-  plan.latencyMs > 80 && fault?.victims.some(endedWithoutHandover) === true
+/** The deploy can end both holders of an entity while a partition keeps them from all others. */
+const hasLostBothHolders = (history: History): boolean =>
+  isPairCutOff(history) && history.fault!.victims.some(endedWithoutHandover)
+
+/**
+ * A shard that lacks two voters waits, and reports a possible loss. Two leaves can time out while two processes are cut off. On the
+ * slowest links, they can also time out before a fault is detected, and a crash can precede the first takeover.
+ */
+const mayLackVoters = (history: History): boolean => {
+  const isSlow = history.fault !== undefined && history.plan.latencyMs > 80
+  return (isPairCutOff(history) || isSlow) && history.processes.some(endedWithoutHandover)
+}
 
 const has = ({ diagnostics }: Process, ...kinds: string[]): boolean =>
   diagnostics.some(({ kind }) => kinds.includes(kind))
