@@ -343,7 +343,8 @@ describe('set and delete with --map', () => {
   const schema = { beta: z.boolean(), 'a/b': z.string(), secret: z.string() }
   const inspectFlags = async (gossip: Gossip) => {
     const shared = createSharedMap(gossip, 'flags', { schema })
-    const { url } = await inspect(gossip, { token, maps: { flags: { from: shared, keys: ['beta', 'a/b', 'bta'] } } })
+    const keys = (key: string) => key !== 'secret'
+    const { url } = await inspect(gossip, { token, maps: { flags: { from: shared, keys } } })
     return { shared, url, flags: ['--map', 'flags', '--admin', url, '--token', fileWith('token', token)] }
   }
   /** ada has the inspector, and knows that bob has the map. */
