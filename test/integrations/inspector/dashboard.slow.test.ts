@@ -69,7 +69,7 @@ it('the dashboard shows values and the reasons of a failure on a phone, and reco
   await page.emulateMedia({ colorScheme: 'dark' })
   expect(await background()).not.toBe(light)
 
-  await page.getByRole('searchbox').focus()
+  await page.getByRole('searchbox', { name: 'Search members' }).focus()
   await page.keyboard.type('bob')
   await page.getByRole('row', { name: /^ada/ }).waitFor({ state: 'detached' })
   await page.keyboard.press('Tab')
@@ -196,7 +196,7 @@ it('the dashboard shows the first values of a state of 20 MB behind a login, fin
   clearInterval(timer)
   await page.getByText(`a-counter: ${changes}`).waitFor()
 
-  await page.getByRole('searchbox').fill('user-19999')
+  await page.getByRole('searchbox', { name: 'Search members' }).fill('user-19999')
   await page.getByText('user-19999: xxx').waitFor()
   expect(errors).toEqual([])
   await inspector.close()
