@@ -32,6 +32,10 @@ export class Placement {
   candidates: readonly Process[] = []
   /** The members that may hold shards and have failed. Until the live members have sent their markers, they count, too. */
   missing: readonly PeerName[] = []
+  /** If at least half of the processes have left, these are their names. They may have handed over to peers that this node does not know yet. */
+  departed: readonly PeerName[] = []
+  /** The members that have been among the live processes. */
+  #seen = new Set<PeerName>()
 
   constructor(
     private readonly gossip: Gossip,
@@ -101,6 +105,9 @@ export class Placement {
       return [{ process: `${marker.id} ${name}`, isReady, isEnding: isDraining || marker.isClosing }]
     })
     this.live = live.map(({ process }) => process)
+    this.#seen = new Set([...this.#seen, ...this.live.map(nameOf)].filter((name) => gossip.members.has(name)))
+    const left = [...this.#seen].filter((name) => gossip.members.get(name)?.status === 'left')
+    this.departed = left.length >= live.length ? left : []
     const candidates = candidatesAmong(live).map(({ process }) => process)
     if (isSameTeam(candidates, this.candidates)) return
     this.candidates = candidates

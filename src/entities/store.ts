@@ -119,13 +119,15 @@ export class Store {
 
   /** Emits the entity if it may be removed. */
   #save$(entry: Entry): Observable<Entry> {
-    const { save, report } = this.context
+    const { save, report, scheduler } = this.context
     const [id, { text, version }] = entry
     if (save === undefined) return of(entry)
     return this.#call$(() => save(id, { state: JSON.parse(text), version })).pipe(
       map(() => entry),
       catchError((cause: unknown) => {
         report('entities-store', `save failed for ${show(id)}, so the entity stays in memory: ${messageOf(cause)}`)
+        // It goes to the end of the idle entities, so that it cannot keep the others from being saved.
+        if (this.copy.entities.get(id) === entry[1]) this.copy.put([['entities', id, version, text]], scheduler.now())
         return EMPTY
       }),
     )

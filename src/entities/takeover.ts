@@ -113,7 +113,8 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
       // The clock only saves a new process the attempt in which it would learn the current epoch.
       const epoch = Math.max(rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
       const step = { shard: shard.number, epoch }
-      const { live, missing } = placement
+      const { live } = placement
+      const missing = [...placement.missing, ...placement.departed]
       return forkJoin(live.map((process) => bundles.ask$(process, 'promise', step))).pipe(
         switchMap((votes) => establish$(shard, step, team, decide(live, votes, missing), context)),
       )

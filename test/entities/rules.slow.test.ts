@@ -55,6 +55,21 @@ test('a process that creates the entities on the small side of a partition begin
   expect((await fleet.settle(commands)).sort()).toEqual([1, 2, 3])
 })
 
+test('a new process begins no shard when it learns that all its peers have left', async () => {
+  const fleet = new Fleet(['a', 'b', 'c'], {}, { link: { latencyMs: 20 } })
+  const { cluster } = fleet
+  await fleet.addToAll('a')
+  fleet.start('d')
+  cluster.runUntil(() => cluster.gossip('d').status.kind === 'ready', 5000, 1)
+  cluster.network.partition(['d'])
+  for (const host of ['e', 'f', 'g']) fleet.start(host)
+  await cluster.advanceByAsync(8000)
+  for (const host of ['a', 'b', 'c']) await fleet.leave(host)
+  const commands = ids.map((id) => fleet.on('d').dispatch(id, 1))
+  cluster.network.heal()
+  expect(new Set(await fleet.settle(commands))).toEqual(new Set([2]))
+})
+
 test('a process that has handed over takes nothing back while it waits for another handover', async () => {
   const saved = new Set<string>()
   const save = (id: string) => Promise.resolve(saved.add(id))

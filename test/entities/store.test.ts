@@ -1,4 +1,5 @@
 import type { Saved } from 'grapevine-rx/entities'
+import { shardOf } from '../../src/entities/protocol.js'
 import { type CounterOptions, Fleet, ids } from './fleet.js'
 
 /** A database in memory, and the options that use it. */
@@ -125,6 +126,18 @@ test('an entity whose save fails stays in memory, and is saved later', async () 
   await fleet.settle([fleet.on('a').dispatch('x', 5)])
   await fleet.cluster.advanceByAsync(6000)
   expect([rows.get('x')?.state, save.mock.calls.length, fleet.problems]).toEqual([5, 2, ['entities-store']])
+})
+
+test('entities that can never be saved do not keep the others of their shard from being saved', async () => {
+  const { rows, save, options } = database()
+  const [good, ...bad] = Array.from({ length: 20_000 }, (_, i) => `id-${i}`).filter((id) => shardOf(id) === 0)
+  save.mockImplementation((id, saved) =>
+    id === good ? Promise.resolve(rows.set(id, saved)) : Promise.reject(new Error('too long')),
+  )
+  const fleet = new Fleet(['a', 'b'], options)
+  for (const batch of [bad, [good!]]) await fleet.settle(batch.map((id) => fleet.on('a').dispatch(id, 1)))
+  await fleet.cluster.advanceByAsync(6000)
+  expect([...rows.keys()]).toEqual([good])
 })
 
 test('a command that arrives during a save keeps its entity in memory', async () => {
