@@ -3,6 +3,7 @@ import { createGossip, nssocketTransport } from 'grapevine-rx'
 import { createJobs } from 'grapevine-rx/jobs'
 import { SimulatedCluster, simulationEpochMs } from 'grapevine-rx/testing'
 import { filter, firstValueFrom, NEVER, of } from 'rxjs'
+import { firstReportMs } from '../../src/core/joining/joining.js'
 import { generateKey } from '../../src/network/security/key.js'
 import { outcomeOf, startThree } from '../messages/simulated.js'
 import { makeAuthority } from '../network/security/certificates.js'
@@ -100,7 +101,7 @@ test('nodes that cannot meet report each symptom that the troubleshooting guide 
     if (name === 'seed') gossip.delayReady('cache', NEVER)
     cluster.run(name)
   }
-  cluster.advanceBy(20_000)
+  cluster.advanceBy(firstReportMs + 5000)
   const symptoms = rowsUnder(read('docs/guides/troubleshooting.md'), /^symptom$/)
   const quotes = symptoms.flatMap(([symptom = '']) => /^"(.*?)"/.exec(symptom)?.[1] ?? [])
   expect(quotes.length).toBeGreaterThan(4)
