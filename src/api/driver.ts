@@ -52,9 +52,9 @@ export class Driver {
   /** Emits when a peer does not answer in time. */
   readonly unanswered$ = this.#unanswered.asObservable()
   readonly #sources = new Subscription()
-  /** The timer for the next deadline in the future. */
+  /** The timer for the next deadline. */
   #timer: { readonly wakeMs: number; readonly action: Subscription } | undefined
-  /** Set while a deadline has passed, and the node waits for the end of the turn. */
+  /** Set while a deadline before that of the timer has passed, and the node waits for the end of the turn. */
   #immediate: Subscription | undefined
   #isClosed = false
 
@@ -136,10 +136,12 @@ export class Driver {
   /**
    * This is `switchMap` to a timer, by hand: a busy node sets a deadline for each message, and the operators make five subscriptions for
    * each. A deadline that has passed leaves the timer running, because the node usually returns to that timer's deadline afterwards.
+   * A timer that is overdue gets no second one beside it, which would add to the work of an overloaded process.
    */
   #wakeAt(wakeMs: number, { monotonicMs }: Instant): void {
     const { clock, scheduler } = this.environment
-    if (wakeMs <= monotonicMs) {
+    const isTimerAhead = this.#timer !== undefined && this.#timer.wakeMs > monotonicMs
+    if (wakeMs <= monotonicMs && isTimerAhead) {
       this.#immediate ??= scheduler.schedule(() => this.#wake(() => (this.#immediate = undefined)))
     } else if (wakeMs !== this.#timer?.wakeMs) {
       this.#timer?.action.unsubscribe()
