@@ -11,6 +11,7 @@ import {
   tap,
 } from 'rxjs'
 import { toolRole } from '../api/ownership.js'
+import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
 import { rankedByScore } from '../lib/rendezvous.js'
 import { isSameTeam, nameOf, type Process, shardCount, type Team } from './protocol.js'
@@ -19,6 +20,8 @@ import { isSameTeam, nameOf, type Process, shardCount, type Team } from './proto
 type Marker = { readonly id: string; readonly isClosing: boolean }
 
 type Live = { readonly process: Process; readonly isReady: boolean; readonly isEnding: boolean }
+
+const maxSeen = 1024
 
 /** Where the shards should be, by this node's view of the cluster. Nodes may disagree, which only costs time. */
 export class Placement {
@@ -32,10 +35,13 @@ export class Placement {
   candidates: readonly Process[] = []
   /** The members that may hold shards and have failed. Until the live members have sent their markers, they count, too. */
   missing: readonly PeerName[] = []
-  /** If at least half of the processes have left, these are their names. They may have handed over to peers that this node does not know yet. */
-  departed: readonly PeerName[] = []
-  /** The members that have been among the live processes. */
-  #seen = new Set<PeerName>()
+  /**
+   * The members that have left, and may have handed over to peers that this node does not know: those that had failed before, and all
+   * of them if they are at least as many as the live processes.
+   */
+  #departed: readonly PeerName[] = []
+  /** The members that have been live processes, and whether each has failed since. */
+  readonly #seen = new BoundedMap<PeerName, boolean>(maxSeen)
 
   constructor(
     private readonly gossip: Gossip,
@@ -53,6 +59,11 @@ export class Placement {
 
   withdraw(): void {
     this.keys.delete(this.#key)
+  }
+
+  /** The members that may know a shard of which this process has never heard. */
+  get mayKnowMore(): readonly PeerName[] {
+    return [...this.live.map(nameOf), ...this.missing, ...this.#departed]
   }
 
   teamOf(shard: number): Team {
@@ -105,9 +116,7 @@ export class Placement {
       return [{ process: `${marker.id} ${name}`, isReady, isEnding: isDraining || marker.isClosing }]
     })
     this.live = live.map(({ process }) => process)
-    this.#seen = new Set([...this.#seen, ...this.live.map(nameOf)].filter((name) => gossip.members.has(name)))
-    const left = [...this.#seen].filter((name) => gossip.members.get(name)?.status === 'left')
-    this.departed = left.length >= live.length ? left : []
+    this.#noteDepartures(failed)
     const candidates = candidatesAmong(live).map(({ process }) => process)
     if (isSameTeam(candidates, this.candidates)) return
     this.candidates = candidates
@@ -117,6 +126,14 @@ export class Placement {
         .slice(0, 3)
         .map((name) => candidates[names.indexOf(name)] as Process)
     this.#teams.next(Array.from({ length: shardCount }, (_, shard) => teamOf(shard)))
+  }
+
+  #noteDepartures(failed: readonly Peer[]): void {
+    for (const process of this.live) this.#seen.set(nameOf(process), false)
+    for (const { name } of failed) if (this.#seen.has(name)) this.#seen.set(name, true)
+    // The node forgets a peer that has left sooner than a takeover runs out of patience.
+    const left = [...this.#seen].filter(([name]) => (this.gossip.members.get(name)?.status ?? 'left') === 'left')
+    this.#departed = left.filter(([, hasFailed]) => hasFailed || left.length >= this.live.length).map(([name]) => name)
   }
 }
 

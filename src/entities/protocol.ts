@@ -57,7 +57,13 @@ export type Result = { readonly reply?: unknown } | Refusal | null
 export type Refusal = { readonly code: EntityError['code']; readonly cause: RemoteError | string }
 
 /** A process has promised the epoch of the request, unless it names a `rival`: the epoch that it had promised before. */
-export type Vote = { readonly rival?: number; readonly config?: Config | undefined; readonly head?: Head | undefined }
+export interface Vote {
+  readonly rival?: number
+  readonly config?: Config | undefined
+  readonly head?: Head | undefined
+  /** From a process without a configuration: the members that may have one. A new process may not know all of them. */
+  readonly mayKnowMore?: readonly PeerName[]
+}
 
 /** The requests that travel in bundles, each with its response. */
 export interface Steps {

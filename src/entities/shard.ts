@@ -54,6 +54,7 @@ export class Shard {
     this.promised = epoch
     this.#readers.clear()
     this.resign()
+    if (this.config === undefined) return { mayKnowMore: this.context.placement.mayKnowMore }
     if (this.copy === undefined) return { config: this.config }
     const { copy, config, context } = this
     const { branch, version } = copy

@@ -94,13 +94,9 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
     let attemptMs = 0
 
     /** Throws unless the takeover may go on. */
-    const decide = (
-      asked: readonly Process[],
-      votes: readonly (Vote | null)[],
-      missing: readonly PeerName[],
-    ): Findings => {
+    const decide = (asked: readonly Process[], votes: readonly (Vote | null)[]): Findings => {
       rivalEpoch = Math.max(...votes.map((vote) => vote?.rival ?? 0))
-      const findings = findingsOf(asked, votes, missing)
+      const findings = findingsOf(asked, votes)
       if (rivalEpoch > 0 || absent(holdersIn(team), findings.present).length > 0) throw new Refused()
       if (findings.needed.length === 0) return findings
       const reason = `these processes do not answer: ${findings.needed.join(', ')}`
@@ -114,9 +110,8 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
       const epoch = Math.max(rivalEpoch + 1, shard.promised + 1, Math.floor(clock().wallMs))
       const step = { shard: shard.number, epoch }
       const { live } = placement
-      const missing = [...placement.missing, ...placement.departed]
       return forkJoin(live.map((process) => bundles.ask$(process, 'promise', step))).pipe(
-        switchMap((votes) => establish$(shard, step, team, decide(live, votes, missing), context)),
+        switchMap((votes) => establish$(shard, step, team, decide(live, votes), context)),
       )
     })
     const pause$ = (error: unknown, attempts: number): Observable<unknown> => {
@@ -131,11 +126,7 @@ const takeOver$ = (shard: Shard, team: Team, context: EntitiesContext): Observab
     return attempt$.pipe(retry({ delay: pause$ }))
   })
 
-const findingsOf = (
-  asked: readonly Process[],
-  votes: readonly (Vote | null)[],
-  missing: readonly PeerName[],
-): Findings => {
+const findingsOf = (asked: readonly Process[], votes: readonly (Vote | null)[]): Findings => {
   const present = asked.filter((_, i) => votes[i] !== null)
   // Within an epoch, the configuration without the former teams is the later one.
   const configs = votes.flatMap((vote) => vote?.config ?? [])
@@ -143,9 +134,10 @@ const findingsOf = (
   const copies = votes.flatMap((vote) => vote?.head ?? []).sort((a, b) => b.epoch - a.epoch || b.version - a.version)
   const heads = copies.filter((head) => head === copies.find(({ branch }) => branch === head.branch))
   // A shard without a configuration is new, unless a process that has not answered knows better.
+  const names = present.map(nameOf)
   const needed =
     former === undefined
-      ? [...missing, ...absent(asked, present)]
+      ? votes.flatMap((vote) => vote?.mayKnowMore ?? []).filter((name) => !names.includes(name))
       : former.teams.flatMap((team) => neededOf(team, present))
   return { present, former, heads, needed: [...new Set(needed)] }
 }

@@ -55,19 +55,46 @@ test('a process that creates the entities on the small side of a partition begin
   expect((await fleet.settle(commands)).sort()).toEqual([1, 2, 3])
 })
 
-test('a new process begins no shard when it learns that all its peers have left', async () => {
-  const fleet = new Fleet(['a', 'b', 'c'], {}, { link: { latencyMs: 20 } })
-  const { cluster } = fleet
-  await fleet.addToAll('a')
-  fleet.start('d')
-  cluster.runUntil(() => cluster.gossip('d').status.kind === 'ready', 5000, 1)
-  cluster.network.partition(['d'])
-  for (const host of ['e', 'f', 'g']) fleet.start(host)
-  await cluster.advanceByAsync(8000)
-  for (const host of ['a', 'b', 'c']) await fleet.leave(host)
-  const commands = ids.map((id) => fleet.on('d').dispatch(id, 1))
-  cluster.network.heal()
-  expect(new Set(await fleet.settle(commands))).toEqual(new Set([2]))
+describe('a process that was cut off before it has heard of any shard', () => {
+  const cutOff = async (...side: readonly string[]): Promise<Fleet> => {
+    const fleet = new Fleet(['a', 'b', 'c'], { patienceMs: 120_000 }, { link: { latencyMs: 20 } })
+    const { cluster } = fleet
+    cluster.start('bystander')
+    await fleet.addToAll('a')
+    fleet.start('d')
+    cluster.runUntil(() => cluster.gossip('d').status.kind === 'ready', 5000, 1)
+    cluster.network.partition(side)
+    await cluster.advanceByAsync(10_000)
+    return fleet
+  }
+
+  test('begins no shard when it learns that its peers have left', async () => {
+    const fleet = await cutOff('d')
+    for (const host of ['e', 'f', 'g']) fleet.start(host)
+    await fleet.cluster.advanceByAsync(8000)
+    for (const host of ['a', 'b', 'c']) await fleet.leave(host)
+    const outcomes = ids.map((id) => fleet.on('d').dispatch(id, 1))
+    fleet.cluster.network.heal()
+    expect(new Set(await fleet.settle(outcomes))).toEqual(new Set([2]))
+  })
+
+  test('tells a process that starts on its side which members it misses', async () => {
+    const fleet = await cutOff('d', 'e')
+    fleet.cluster.start('e', { seeds: ['d'] })
+    fleet.create('e')
+    const outcomes = ids.map((id) => fleet.on('e').dispatch(id, 1))
+    await fleet.cluster.advanceByAsync(10_000)
+    fleet.cluster.network.heal()
+    expect(new Set(await fleet.settle(outcomes))).toEqual(new Set([2]))
+  })
+
+  test('reports a loss, although it has forgotten the holders by the end of its patience', async () => {
+    const fleet = await cutOff('d')
+    for (const host of ['a', 'b', 'c']) await fleet.leave(host)
+    fleet.cluster.network.heal()
+    await fleet.cluster.advanceByAsync(150_000)
+    expect(fleet.problems).toContain('entities-lost')
+  })
 })
 
 test('a process that has handed over takes nothing back while it waits for another handover', async () => {
