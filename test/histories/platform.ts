@@ -14,6 +14,7 @@ export class Platform {
     private readonly history: History,
     private readonly run: Run,
     private readonly actEveryMs: number,
+    private readonly leaveTimeoutMs?: number,
   ) {}
 
   /** Starts a process, by default on a new host. */
@@ -73,7 +74,7 @@ export class Platform {
       if (process.endMs !== Infinity) return
       process.leaveMs = this.history.nowMs
       this.history.note(`${process.id} begins to leave`)
-      this.history.cluster.leave(process.host)
+      void process.gossip.leave({ timeoutMs: this.leaveTimeoutMs })
     })
   }
 

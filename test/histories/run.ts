@@ -21,12 +21,16 @@ export const runHistory = async (workload: Workload, seed: number): Promise<Hist
   return history
 }
 
-const runWorkload = async (history: History, { begin, actEveryMs, settleMs }: Workload): Promise<void> => {
+const runWorkload = async (
+  history: History,
+  { begin, actEveryMs, settleMs, leaveTimeoutMs }: Workload,
+): Promise<void> => {
   const { cluster } = history
   const run = begin(history)
-  const scenario = runScenario(history, new Platform(history, run, actEveryMs)).finally(
-    () => (history.quietMs = history.nowMs),
-  )
+  const scenario = runScenario(
+    history,
+    new Platform(history, run, actEveryMs, leaveTimeoutMs?.(history.plan.latencyMs)),
+  ).finally(() => (history.quietMs = history.nowMs))
   if ((await cluster.runUntilAsync(() => history.quietMs !== Infinity, deployWithinMs, 1000)) === undefined) {
     const waiting = history.running.filter(({ readyMs }) => readyMs === Infinity).map(({ id }) => id)
     history.violate('the deploy ends', `not ready: ${waiting.join(', ')}`)

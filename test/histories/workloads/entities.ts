@@ -24,8 +24,10 @@ const ids = Array.from({ length: 12 }, (_, i) => `list-${i}`)
 export const entities: Workload = {
   name: 'entities',
   actEveryMs: 250,
-  // The timeout of a leave, and then the patience.
+  // The rest of a leave, and then the patience.
   settleMs: 90_000,
+  // With the default, about one history in a thousand loses both copies: on the slowest links, a fault delays a handover by more.
+  leaveTimeoutMs: (latencyMs) => (latencyMs > 80 ? 60_000 : undefined),
   begin: (history) => {
     const operations: Operation[] = []
     const seen = new Map<Process, Map<string, List>>()
@@ -93,7 +95,7 @@ export const entities: Workload = {
         }
         const isLossReported = history.processes.some((process) => has(process, 'entities-lost', 'entities-conflict'))
         if (isLossReported && suspicions.length > 0 && hasLostBothHolders(history))
-          return history.count('faults that outlasted the leaves of both holders, with a reported loss')
+          return history.count('partitions of two processes that outlasted a leave, and reported a loss')
         if (isLossReported && mayLackVoters(history)) history.count('reports of a possible loss, with nothing lost')
         else if (isLossReported) history.violate('no entity is lost', 'a process has reported a loss')
         else for (const detail of lateTimeouts) history.violate('each command is confirmed', detail)
@@ -113,16 +115,9 @@ const endedWithoutHandover = (process: Process): boolean => process.wasKilled ||
 
 const isPairCutOff = ({ fault }: History): boolean => fault?.kind === 'partition' && fault.victims.length === 2
 
-/**
- * The deploy can end both holders of an entity while a partition keeps them from all others. On the slowest links, it can also do so
- * while their successor is paused, because a pause may go undetected for as long as a leave waits.
- */
-const hasLostBothHolders = (history: History): boolean => {
-  const { fault, plan, processes } = history
-  if (isPairCutOff(history)) return fault!.victims.some(endedWithoutHandover)
-  const endedWithCopies = processes.filter((process) => has(process, 'entities-not-handed-over'))
-  return fault?.kind === 'pause' && plan.latencyMs > 80 && endedWithCopies.length >= 2
-}
+/** The deploy can end both holders of an entity while a partition keeps them from all others. */
+const hasLostBothHolders = (history: History): boolean =>
+  isPairCutOff(history) && history.fault!.victims.some(endedWithoutHandover)
 
 /**
  * A shard that lacks two voters waits, and reports a possible loss. Two leaves can time out while two processes are cut off. On the
