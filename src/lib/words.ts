@@ -33,9 +33,13 @@ export const formatNextRun = (ms: number): string => {
   return ms < 1000 ? 'due now' : `in ${inWholeSeconds(ms)}`
 }
 
-const compact = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })
+/** Created at its first use, because loading the locale data would make each import of the library slower. */
+let compact: Intl.NumberFormat | undefined
 
-export const formatCount = (count: number): string => compact.format(Math.round(count * 10) / 10)
+export const formatCount = (count: number): string =>
+  (compact ??= new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 })).format(
+    Math.round(count * 10) / 10,
+  )
 
 /** The share of all keys that each of this many owners has. */
 export const formatShare = (owners: number): string => `${formatCount(100 / owners)} %`
