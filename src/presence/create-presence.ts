@@ -37,7 +37,7 @@ const maxGraceMs = 86_400_000
 const inUse = new WeakSet<Gossip>()
 
 /**
- * Who is online in which room, on all nodes. Call it once for a node, before or after its start.
+ * Tracks the users that are online in each room, across all nodes. Call it once for a node, before or after its start.
  *
  * @throws `ConfigError` if an option is invalid, `LifecycleError` if the node has an open presence already or has stopped.
  * @see docs/guides/presence.md

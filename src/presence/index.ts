@@ -1,5 +1,5 @@
 /**
- * Who is online in which room, on all nodes of a cluster. An entry ends with the process that tracks it.
+ * Presence lists the users that are online in each room, across all nodes of a cluster. An entry ends with the process that tracks it.
  *
  * @see docs/guides/presence.md
  * @module

@@ -41,9 +41,9 @@ export interface Failure extends PeerEvent {
     readonly unanswered: number
     /** Probes of this node whose connection was refused or timed out. */
     readonly refused: number
-    /** Other nodes that had already declared the peer failed. */
+    /** The number of other nodes that had already declared the peer failed. */
     readonly witnesses: number
-    /** Nodes that reported the suspicion, this one included: at most six. */
+    /** The number of nodes that suspected the peer, including this one. The count stops at six. */
     readonly accusers: number
     /** The reporting nodes whose probes the peer did not answer. */
     readonly unansweredBy: readonly PeerName[]

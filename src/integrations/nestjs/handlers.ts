@@ -36,7 +36,7 @@ const isIn = (names: readonly string[], name: string | undefined): boolean =>
   name !== undefined && (names.length === 0 || names.includes(name))
 
 /**
- * Calls the method for every update of these keys by another node; without keys, for every update. The argument is an
+ * Calls the method when a peer changes one of these keys, or any key if you name none. The method receives an
  * `Update`, as `updates$` emits it.
  *
  * @example
@@ -47,7 +47,7 @@ export const OnUpdate = (...keys: string[]): MethodDecorator =>
   decoratorFor({ wants: ({ update }) => isIn(keys, update?.key) })
 
 /**
- * Calls the method for every membership event of these kinds; without kinds, for every event. The argument is a
+ * Calls the method for each membership event of these kinds, or of any kind if you name none. The method receives a
  * `MembershipEvent`, as `membership$` emits it.
  *
  * @example

@@ -36,7 +36,7 @@ export type MessagesService<T extends object | undefined = undefined> = T extend
 export const MessagesService: abstract new () => Messages = tokenFor('MessagesService')
 
 /**
- * Who is online in which room: the object that `createPresence` returns. The type argument is that of the metadata.
+ * Injects the presence of this node, as `createPresence` returns it. The type argument describes the metadata of an entry.
  *
  * @example constructor(private readonly presence: PresenceService<{ typing: boolean }>) {}
  */
