@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module'
 import { resolve } from 'node:path'
-import { generateKey } from '../../src/network/security/key.js'
+import { generateKey } from '../../src/network/security/keyring.js'
 import type * as Testing from '../../src/testing/index.js'
 import { clusterOf, Scenarios, type Setup } from '../detection/scenarios.js'
 import { inChildProcess } from '../lib/child.js'

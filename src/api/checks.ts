@@ -6,7 +6,7 @@ import type { Diagnostic } from '../core/state/events.js'
 import { longestAddress } from '../core/state/digests/message-budget.js'
 import { ConfigError } from '../lib/errors.js'
 import type { Transport } from '../network/transport/transport.js'
-import { jsonSizes } from '../network/wire/sizes.js'
+import { jsonSizes } from '../network/wire/messages.js'
 import type { Place } from './local-address.js'
 
 /** Throws if a row or an entry could never be sent. A row must fit into a digest, and each must fit into half of a message. */

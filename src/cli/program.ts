@@ -1,6 +1,6 @@
 import { Command, CommanderError } from 'commander'
 import { ConfigError } from '../index.js'
-import { generateKey } from '../network/security/key.js'
+import { generateKey } from '../network/security/keyring.js'
 import { type AddCommand, type CommandEnvironment, UsageError } from './command.js'
 import { leave, remove, set } from './commands/admin.js'
 import { agent } from './commands/agent.js'

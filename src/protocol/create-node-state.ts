@@ -11,7 +11,7 @@ import { initialState, type NodeState } from '../core/state/node-state.js'
 import { ConfigError } from '../lib/errors.js'
 import { systemRandom } from '../lib/random.js'
 import { show } from '../lib/show.js'
-import { jsonSizes } from '../network/wire/sizes.js'
+import { jsonSizes } from '../network/wire/messages.js'
 
 const supported = ['cluster', 'name', 'host', 'port', 'seeds', 'pauseToleranceMs', 'limits', 'tuning']
 

@@ -34,11 +34,10 @@ describe('the wire format in docs/internals/protocol.md', () => {
   })
 
   it.each([
-    ['row', 'src/network/wire/rows.ts'],
-    ['delta', 'src/network/wire/deltas.ts'],
-  ])('has the parts of a %s in their order', (what, file) => {
-    const tuple = /`(\[(?:shared|name), .*?\])`/
-    const inSource = namesIn(tuple.exec(read(file))?.[1] ?? '')
+    ['row', /`(\[shared, .*?\])`/],
+    ['delta', /`(\[name, .*?\])`/],
+  ])('has the parts of a %s in their order', (what, tuple) => {
+    const inSource = namesIn(tuple.exec(read('src/network/wire/peer-state.ts'))?.[1] ?? '')
     expect(inSource.length).toBeGreaterThan(1)
     const section = wire.slice(wire.toLowerCase().indexOf(`### ${what}`))
     expect(namesIn(tuple.exec(section)?.[1] ?? '')).toEqual(inSource)

@@ -5,8 +5,16 @@ import type { PeerName } from '../../core/state/messages/message.js'
 import { commonVersion, formatVersions, protocolVersions } from '../../core/state/messages/version.js'
 import { messageOf, reasonOf } from '../../lib/show.js'
 import type { Keyring } from '../security/keyring.js'
-import type { Channel, ChannelEvents, ChannelOptions, DialledChannelEvents } from './channel.js'
-import { type Answered, type FrameConnection, ignored, type Link } from './connections.js'
+import {
+  type Answered,
+  type Channel,
+  type ChannelEvents,
+  type ChannelOptions,
+  type DialledChannelEvents,
+  type FrameConnection,
+  ignored,
+  type Link,
+} from './channel.js'
 import {
   maxHandshakeBytes,
   readRefusal,

@@ -25,7 +25,7 @@ import { type Address, formatAddress } from '../../core/lib/address.js'
 import type { PeerName } from '../../core/state/messages/message.js'
 import { reasonOf } from '../../lib/show.js'
 import { Records } from '../security/records.js'
-import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './connections.js'
+import { answer$, type Answered, type Connections, type FrameConnection, ignored } from './channel.js'
 import { type ChannelContext, handshakeTimeoutMs, type PeerChannel } from './peer-channel.js'
 
 /** What routes and relays need of the node, and what they know of the cluster. */

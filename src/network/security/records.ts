@@ -1,6 +1,14 @@
 import { createCipheriv, createDecipheriv, type KeyObject, randomBytes } from 'node:crypto'
-import { type ClusterKey, type KeyId, keyIdBytes, saltBytes, type SecretUse } from './key.js'
-import { idOf, type Keyring, plain } from './keyring.js'
+import {
+  type ClusterKey,
+  idOf,
+  type KeyId,
+  keyIdBytes,
+  type Keyring,
+  plain,
+  saltBytes,
+  type SecretUse,
+} from './keyring.js'
 
 /** The first byte of each record. */
 const kinds = { salt: 0, plain: 1, sealed: 2, refusal: 3 } as const

@@ -1,7 +1,7 @@
 import { filter, firstValueFrom } from 'rxjs'
 import type { Limits } from '../../../src/api/options/options.js'
 import { createGossip, type Diagnostic, type Json } from '../../../src/index.js'
-import { generateKey } from '../../../src/network/security/key.js'
+import { generateKey } from '../../../src/network/security/keyring.js'
 import { SimulatedCluster } from '../../../src/testing/index.js'
 
 const encryptionKeys = [generateKey()]

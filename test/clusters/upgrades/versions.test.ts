@@ -1,5 +1,5 @@
 import { commonVersion, type VersionRange } from '../../../src/core/state/messages/version.js'
-import { generateKey } from '../../../src/network/security/key.js'
+import { generateKey } from '../../../src/network/security/keyring.js'
 import type * as Session from '../../../src/network/security/session.js'
 import { sessionsOf } from '../../../src/network/security/session.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'

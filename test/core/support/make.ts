@@ -2,7 +2,7 @@ import type { Address } from '../../../src/core/lib/address.js'
 import type { Json } from '../../../src/core/lib/json.js'
 import type { Delta, DeltaEntry, DigestRow } from '../../../src/core/state/messages/message.js'
 import { Replica } from '../../../src/core/state/peers/replica.js'
-import { jsonSizes } from '../../../src/network/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/messages.js'
 import { at, generationAt, testSettings } from './settings.js'
 
 export const addressOf = (name: string): Address => ({ host: name, port: 1 })

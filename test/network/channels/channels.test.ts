@@ -15,10 +15,10 @@ import {
   type Transport,
 } from '../../../src/index.js'
 import type { Channel, ChannelEvents, Channels } from '../../../src/network/channels/channel.js'
-import { generateKey } from '../../../src/network/security/key.js'
+import { generateKey } from '../../../src/network/security/keyring.js'
 import { Records } from '../../../src/network/security/records.js'
 import { binaryFrame } from '../../../src/network/transport/tcp/frame.js'
-import { Tls } from '../../../src/network/transport/tcp/tls/tls.js'
+import { Tls } from '../../../src/network/transport/tcp/tls.js'
 import { SimulatedNetwork } from '../../../src/testing/simulated-network.js'
 import { reservePorts } from '../../support/ports.js'
 import { makeAuthority } from '../security/certificates.js'

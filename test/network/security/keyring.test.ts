@@ -1,6 +1,5 @@
 import { left } from 'fp-ts/lib/Either.js'
-import { generateKey, readKey } from '../../../src/network/security/key.js'
-import { idOf, Keyring, readKeys } from '../../../src/network/security/keyring.js'
+import { generateKey, idOf, Keyring, readKey, readKeys } from '../../../src/network/security/keyring.js'
 
 const key = generateKey()
 const advice = 'make one with "npx grapevine-rx key"'

@@ -5,8 +5,7 @@ import {
   Records,
   refusalRecord,
 } from '../../../src/network/security/records.js'
-import { ClusterKey, generateKey, readKey } from '../../../src/network/security/key.js'
-import { Keyring } from '../../../src/network/security/keyring.js'
+import { ClusterKey, generateKey, Keyring, readKey } from '../../../src/network/security/keyring.js'
 
 const key = readKey(generateKey())!
 const frame = Buffer.from('a secret')

@@ -1,5 +1,5 @@
 import { BehaviorSubject } from 'rxjs'
-import { generateKey } from '../../../src/network/security/key.js'
+import { generateKey } from '../../../src/network/security/keyring.js'
 import { SimulatedCluster } from '../../../src/testing/simulated-cluster.js'
 
 test('100 nodes with 50 writes a second rotate a key: no failure, no refused message, and all agree within a second', () => {

@@ -1,5 +1,5 @@
 // `STORMS=200 npx jest test/network/security/storms` runs more of them.
-import { generateKey } from '../../../src/network/security/key.js'
+import { generateKey } from '../../../src/network/security/keyring.js'
 import { drawStorm, runStorm } from '../../storms/storm/index.js'
 
 const encryptionKeys = [generateKey()]

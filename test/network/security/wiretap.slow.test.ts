@@ -1,7 +1,7 @@
 import { BehaviorSubject } from 'rxjs'
 import { createGossip } from '../../../src/api/create-gossip.js'
 import type { Gossip } from '../../../src/api/types.js'
-import { generateKey, readKey } from '../../../src/network/security/key.js'
+import { generateKey, readKey } from '../../../src/network/security/keyring.js'
 import type { Transport } from '../../../src/network/transport/transport.js'
 import { nssocketTransport } from '../../../src/network/transport/tcp/transport.js'
 import { tcpProxy } from '../transport/proxies.js'

@@ -1,6 +1,6 @@
 import { isLeft } from 'fp-ts/lib/Either.js'
 import net, { Socket } from 'node:net'
-import { HostNames } from '../../../src/network/transport/host-names.js'
+import { HostNames } from '../../../src/network/transport/tcp/host-names.js'
 import { dial, type DialFailure } from '../../../src/network/transport/tcp/dial.js'
 
 afterEach(() => jest.restoreAllMocks())

@@ -1,8 +1,7 @@
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { Resolver } from 'node:dns/promises'
-import { HostNames } from '../../../src/network/transport/host-names.js'
-import { expectResponse, type Lookup } from '../../../src/network/transport/lookup.js'
+import { expectResponse, HostNames, type Lookup } from '../../../src/network/transport/tcp/host-names.js'
 import { cleanUp, closeAll } from './sockets.js'
 
 afterEach(closeAll)

@@ -6,7 +6,7 @@ import { wireLimits } from '../../../src/network/wire/bytes.js'
 import { isOneLine } from '../../../src/network/wire/scalars.js'
 import { guard, list } from '../../../src/network/wire/combinators.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
-import { jsonSizes } from '../../../src/network/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/messages.js'
 import { anyText, message } from './arbitraries.js'
 
 const codec = jsonCodec()

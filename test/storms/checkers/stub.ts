@@ -8,7 +8,7 @@ import type { Input } from '../../../src/core/inputs.js'
 import { jsonCodec } from '../../../src/network/wire/codec.js'
 import { seededRandom } from '../../../src/lib/random.js'
 import type { Step } from './index.js'
-import { jsonSizes } from '../../../src/network/wire/sizes.js'
+import { jsonSizes } from '../../../src/network/wire/messages.js'
 
 const parsed = parseOptions({ cluster: 'c' })
 if (parsed._tag === 'Left') throw new Error(parsed.left)

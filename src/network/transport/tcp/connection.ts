@@ -4,8 +4,8 @@ import type { TransportProblem } from '../transport.js'
 import { FrameReader } from './frame.js'
 import type { InboundLimits } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
-import type { PeerCertificate } from './tls/certificate.js'
-import type { Watchdog, Watched } from '../timeouts.js'
+import type { PeerCertificate } from './certificates.js'
+import type { Watchdog, Watched } from './timeouts.js'
 
 /** A connected socket, after its TLS handshake if there is one. */
 export interface Established {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { formatAddress, hostOf } from '../../../core/lib/address.js'
-import { setIoTimeout } from '../timeouts.js'
+import { setIoTimeout } from './timeouts.js'
 import { withoutMapping } from '../ip.js'
 import type { TransportProblem } from '../transport.js'
 import type { NssocketTransportOptions } from './options.js'

@@ -2,7 +2,7 @@ import type { Random } from '../../../core/lib/random.js'
 import { aFunction, anything, checkOptions, maxTimerMs, wholeNumberIn } from '../../../lib/arguments.js'
 import type { Overrides } from '../../../lib/options.js'
 import { systemRandom } from '../../../lib/random.js'
-import { lookUp, type Lookup } from '../lookup.js'
+import { lookUp, type Lookup } from './host-names.js'
 
 /** The options of the TCP transport. Times are in milliseconds. */
 export interface NssocketTransportOptions {

@@ -5,15 +5,15 @@ import { inEmptyContext } from '../../../lib/async-context.js'
 import { BindError } from '../../../lib/errors.js'
 import { bindError } from '../../../lib/ports.js'
 import { messageOf } from '../../../lib/show.js'
-import { HostNames } from '../host-names.js'
-import { setIoTimeout, Watchdog } from '../timeouts.js'
+import { HostNames } from './host-names.js'
+import { setIoTimeout, Watchdog } from './timeouts.js'
 import type { TransportProblem } from '../transport.js'
 import { Connection, type ConnectionContext, type Established, type Handler } from './connection.js'
 import { dial, type DialFailure, ignoreError } from './dial.js'
 import { isBinary } from './frame.js'
 import { InboundLimits, remoteOf } from './inbound-limits.js'
 import type { NssocketTransportOptions } from './options.js'
-import type { Tls } from './tls/tls.js'
+import type { Tls } from './tls.js'
 
 /** A protocol that shares the port with others. */
 export interface Protocol {

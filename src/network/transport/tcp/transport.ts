@@ -8,8 +8,8 @@ import { isBinary } from './frame.js'
 import { GossipConnection, maxLineBytes } from './gossip-connection.js'
 import { completeNssocketOptions, type NssocketTransportOptions } from './options.js'
 import { Pool } from './pool.js'
-import type { TlsCredentials } from './tls/credentials.js'
-import { Tls } from './tls/tls.js'
+import type { TlsCredentials } from './certificates.js'
+import { Tls } from './tls.js'
 import { type Protocol, TcpPort } from './tcp-port.js'
 
 /** Encrypts connections with TLS 1.3. Both sides present certificates. */

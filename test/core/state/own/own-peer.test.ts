@@ -4,7 +4,7 @@ import type { Entry } from '../../../../src/core/state/maps/entry.js'
 import { OwnPeer } from '../../../../src/core/state/own/own-peer.js'
 import { TombstoneQueue, type TombstoneSettings } from '../../../../src/core/state/maps/tombstones.js'
 import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
-import { jsonSizes } from '../../../../src/network/wire/sizes.js'
+import { jsonSizes } from '../../../../src/network/wire/messages.js'
 import { addressOf, liveMap } from '../../support/make.js'
 
 const graceMs = 1000

@@ -10,11 +10,16 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import { isObservable, type Observable, of, Subscription } from 'rxjs'
-import { BindError, ConfigError } from '../../../../lib/errors.js'
-import { setIoTimeout } from '../../timeouts.js'
-import { remoteOf } from '../inbound-limits.js'
-import { dateCheckOf, type PeerCertificate, readCertificate } from './certificate.js'
-import { secureOptions, type TlsCredentials } from './credentials.js'
+import { BindError, ConfigError } from '../../../lib/errors.js'
+import { setIoTimeout } from './timeouts.js'
+import { remoteOf } from './inbound-limits.js'
+import {
+  dateCheckOf,
+  type PeerCertificate,
+  readCertificate,
+  secureOptions,
+  type TlsCredentials,
+} from './certificates.js'
 
 /** An encrypted connection. The caller checks the certificate. */
 export interface Secured {
