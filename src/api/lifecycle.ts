@@ -12,7 +12,7 @@ import {
 } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { GossipNode } from '../core/node.js'
-import { rolesKey } from '../core/state/maps/member-entries.js'
+import { rolesKey } from '../core/state/maps/peer-state.js'
 import type { Effect } from '../core/state/journal.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { LifecycleError, NameConflictError } from '../lib/errors.js'

@@ -1,5 +1,5 @@
 import type { PeerTable } from '../core/state/peers/peer-table.js'
-import { namespaceOf } from '../core/state/maps/member-entries.js'
+import { namespaceOf } from '../core/state/maps/peer-state.js'
 import type { Settings } from '../core/state/settings.js'
 import { ValueError } from '../lib/errors.js'
 import { show } from '../lib/show.js'

@@ -36,20 +36,24 @@ import { establishment, nameRefusals, rivalChecks, takeovers } from './joining/n
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind } from './lib/operators.js'
-import { answers } from './replication/answers.js'
-import { pullAnswers } from './replication/flow-control.js'
+import { answers, pullAnswers } from './replication/answers.js'
 import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
-import { hearsayChecks } from './replication/hearsay.js'
-import { hasOnlyWrites, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
+import { hasOnlyWrites, hearsayChecks, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
 import { pushes } from './replication/pushes.js'
 import { requestedExchanges } from './replication/requested-exchanges.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { resyncMerges, upkeep } from './replication/upkeep.js'
-import { askThrough, type Exchange, exchangeOver, type Outcome, type Request } from './rounds/exchange.js'
+import {
+  askThrough,
+  type Exchange,
+  exchangeOver,
+  type Outcome,
+  pendingExchanges,
+  type Request,
+} from './rounds/exchange.js'
 import { gossipRounds, roundTimes } from './rounds/gossip-rounds.js'
 import { heartbeatTicks } from './rounds/heartbeat-ticks.js'
-import { pendingExchanges } from './rounds/pending-exchanges.js'
 import type { Diagnostic } from './state/events.js'
 import type { Effect } from './state/journal.js'
 import type { NodeState } from './state/node-state.js'

@@ -1,4 +1,4 @@
-import { isStatusNewer, isBehind, missingDelta } from '../../src/core/state/digests/missing-delta.js'
+import { isStatusNewer, isBehind, missingDelta } from '../../src/core/state/digests/comparison.js'
 import type { Replica } from '../../src/core/state/peers/replica.js'
 import { delta, replicaOf, row, set } from '../core/support/make.js'
 import { generationAt } from '../core/support/settings.js'

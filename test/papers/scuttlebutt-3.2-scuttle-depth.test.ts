@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import type { Delta } from '../../src/core/state/messages/message.js'
-import type { MissingDelta } from '../../src/core/state/digests/missing-delta.js'
+import type { MissingDelta } from '../../src/core/state/digests/comparison.js'
 import { packDepthFirst } from '../../src/core/state/digests/scuttle-depth.js'
 import type { Replica } from '../../src/core/state/peers/replica.js'
 import { seededRandom } from '../../src/lib/random.js'

@@ -1,6 +1,6 @@
 import { requestRow } from '../state/digests/digest.js'
-import { RowList } from '../state/digests/message-budget.js'
-import { type MissingDelta, missingDelta } from '../state/digests/missing-delta.js'
+import { RowList } from '../state/messages/sizes.js'
+import { type MissingDelta, missingDelta } from '../state/digests/comparison.js'
 import { entryRoomBytes, packDelta } from '../state/digests/scuttle-depth.js'
 import { explainFailure } from '../state/events.js'
 import { formatDuration } from '../lib/clock.js'

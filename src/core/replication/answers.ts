@@ -1,9 +1,21 @@
-import { type Observable } from 'rxjs'
-import { mapToMany } from '../lib/operators.js'
-import { compare, missedGoodbyes, rememberedGeneration } from '../state/digests/comparison.js'
+import {
+  defer,
+  EMPTY,
+  expand,
+  ignoreElements,
+  map,
+  merge,
+  type Observable,
+  of,
+  type SchedulerLike,
+  share,
+  switchMap,
+  timer,
+} from 'rxjs'
+import { exhaustMapBy, filterMap, mapToMany } from '../lib/operators.js'
+import { compare, missedGoodbyes, type MissingDelta, rememberedGeneration } from '../state/digests/comparison.js'
 import { declinedNames, type DigestState } from '../state/digests/digest.js'
-import { RowList } from '../state/digests/message-budget.js'
-import type { MissingDelta } from '../state/digests/missing-delta.js'
+import { RowList } from '../state/messages/sizes.js'
 import { minUsefulBytes, packDepthFirst, packInOrder } from '../state/digests/scuttle-depth.js'
 import { isFetching } from '../state/join-progress.js'
 import type {
@@ -17,9 +29,10 @@ import type {
 } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { envelopeOf, type Outgoing, replyTo } from '../state/routing.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import { entriesPerTurn, maxWindowBytes, minWindowBytes, turnPauseMs } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
-
-type AnswerState = DigestState & State<'joining' | 'claim'>
+import { directTargets } from './rumors.js'
 
 /** Gives each node what its digest or its reply shows it to lack. */
 export const answers = (merged$: Observable<Merged>, state: AnswerState): Observable<Outgoing> =>
@@ -81,3 +94,95 @@ const withoutSecrets = (state: AnswerState, missing: readonly MissingDelta[]): M
     ({ peer, isUnknownPeer }) =>
       peer !== state.own || (state.claim.holder === undefined && !(isUnknownPeer === true && isFetching(state))),
   )
+
+type AnswerState = DigestState & State<'joining' | 'claim' | 'writes' | 'pushTargets'>
+
+/**
+ * Answers pulls, and adapts this node's writes to them. A pull renews the credit for pushes, and shows how fast the peer takes writes.
+ *
+ * The application's writes wait while the ways to all targets are congested, so a slow peer does not delay the others. They go out
+ * when one target catches up or stops pulling.
+ */
+export const pullAnswers = (
+  merged$: Observable<Merged>,
+  state: AnswerState,
+  scheduler: SchedulerLike,
+): Observable<Outgoing> => {
+  const answers$ = merged$.pipe(
+    filterMap(({ message, origin }) => (message.type === 'pull' ? { pull: message, origin } : undefined)),
+    exhaustMapBy(
+      ({ origin }) => origin.from,
+      ({ pull, origin }) => answerTo(pull, state, scheduler).pipe(map((message) => replyTo(origin, message))),
+    ),
+    share(),
+  )
+  const release$ = defer(() => (state.writes.release(entriesPerTurn) ? timer(turnPauseMs, scheduler) : EMPTY))
+  const throttle$ = answers$.pipe(
+    map(() => congestionOf(state)),
+    switchMap(({ remainingMs, writesPerSecond }) => {
+      if (remainingMs > 0) state.writes.limitTo(writesPerSecond)
+      const end$ = remainingMs > 0 ? timer(remainingMs, scheduler) : of(0)
+      return end$.pipe(expand(() => release$))
+    }),
+  )
+  return merge(answers$, throttle$.pipe(ignoreElements()))
+}
+
+/**
+ * The answer to a pull: as many messages as its window takes. They are all on their way at once, so a long round trip does not limit
+ * the rate. The node packs one at a time, so that the application runs in between.
+ */
+const answerTo = (pull: PullMessage, state: AnswerState, scheduler: SchedulerLike): Observable<DeltasMessage> => {
+  const next = (request: PullMessage): { message: DeltasMessage; rest: PullMessage } => {
+    const deltas = deltasForPull(state, request)
+    const windowBytes = Math.min(request.windowBytes, maxWindowBytes) - state.budget.bytes
+    const hasMore = (windowBytes >= minWindowBytes && deltas.some(isCut)) || undefined
+    const message: DeltasMessage = { type: 'deltas', ...envelopeOf(state), pull: pull.pull, hasMore, deltas }
+    renewCredit(state, request, message)
+    return { message, rest: { ...request, windowBytes, rows: request.rows.flatMap((row) => rowAfter(row, deltas)) } }
+  }
+  return of(next(pull)).pipe(
+    expand(({ message, rest }) =>
+      message.hasMore ? timer(turnPauseMs, scheduler).pipe(map(() => next(rest))) : EMPTY,
+    ),
+    map(({ message }) => message),
+  )
+}
+
+const isCut = ({ toVersion, senderMaxVersion }: Delta): boolean => toVersion < senderMaxVersion
+
+/** The row with which the peer would pull again after these deltas; none if it then lacks nothing. */
+const rowAfter = (row: DigestRow, deltas: readonly Delta[]): DigestRow[] => {
+  const delta = deltas.find(({ name }) => name === row.name)
+  if (delta === undefined) return [row]
+  if (delta.generation !== row.generation || !isCut(delta)) return []
+  return [{ ...row, maxVersion: delta.toVersion, gcVersion: Math.max(row.gcVersion, delta.gcVersion) }]
+}
+
+const renewCredit = (
+  { own, peers, now }: State<'own' | 'peers'>,
+  { sender, windowBytes }: PullMessage,
+  answer: DeltasMessage,
+): void => {
+  const peer = peers.get(sender.name)
+  const pushed = peer?.generation === sender.generation ? peer.pushed : undefined
+  const delta = answer.deltas.find(({ name }) => name === own.name)
+  if (delta === undefined || pushed?.generation !== own.generation) return
+  pushed.sentVersion = Math.max(pushed.sentVersion, delta.toVersion)
+  pushed.toldVersion = delta.senderMaxVersion
+  pushed.creditBytes = isCut(delta) ? 0 : Math.min(windowBytes, maxWindowBytes) - entryBytesOf([delta])
+  pushed.congestion.pulled(delta.entries.length, isCut(delta), now.awakeMs)
+  // After a cut answer the peer pulls again, and needs no announcement.
+  if (isCut(delta)) pushed.announcements.failed(now.awakeMs)
+  else pushed.announcements.succeeded()
+}
+
+/** For how long the ways to all targets count as congested unless they pull again, and how many writes the fastest one takes. */
+const congestionOf = (state: State<'peers' | 'pushTargets'>): { remainingMs: number; writesPerSecond: number } => {
+  const ways = directTargets(state).map(({ pushed }) => pushed?.congestion)
+  const untilMs = ways.length === 0 ? -Infinity : Math.min(...ways.map((way) => way?.untilMs ?? -Infinity))
+  return {
+    remainingMs: untilMs - state.now.awakeMs,
+    writesPerSecond: Math.max(...ways.map((way) => way?.writesPerSecond ?? 0)),
+  }
+}

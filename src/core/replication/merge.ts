@@ -1,12 +1,14 @@
-import { isSameAddress } from '../lib/address.js'
+import { formatAddress, isSameAddress } from '../lib/address.js'
 import type { Change } from '../state/maps/entry.js'
 import type { Delta, DigestRow, PeerName, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
-import { declareLeft, introduce, recover } from '../state/peers/status-changes.js'
-import { acceptsDelta, acceptsRow, isLongGone, type Sighting } from './acceptance.js'
-import { applyDelta } from './apply-delta.js'
+import { declareLeft, evictGone, introduce, recover, takeApplied } from '../state/peers/status-changes.js'
+import { isFromFarFuture } from '../state/generation.js'
+import { graceMs } from '../state/peers/forgotten-peers.js'
+import { Resync } from '../state/maps/resync.js'
+import { maxEntriesPerPeer } from '../state/own/own-peer.js'
 
 /** One thing that a row or a delta has changed about a peer. */
 export type PeerChange = { readonly peer: Replica } & (
@@ -134,4 +136,129 @@ const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): rea
   recordFalseAlarm(state, peer)
   state.peers.refutedMs = state.now.awakeMs
   return [{ kind: 'refuted', peer }]
+}
+
+/** What a row or a delta says about the life of a peer. */
+export type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
+
+/**
+ * Whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node notes that it gossips
+ * forgotten peers. The goodbye of a known peer counts at any age, and an observer shows all that its source keeps.
+ */
+export const isLongGone = (state: State<'peers'>, peer: Sighting, sender: PeerName): boolean => {
+  const { settings, peers } = state
+  if (peer.status === 'alive' || settings.isObserver || peer.ageMs < graceMs(settings, peer.status)) return false
+  const known = peers.get(peer.name)
+  if (peer.status === 'left' && peer.generation === known?.generation) return false
+  if (known === undefined) noteOutdated(state, peer, sender)
+  return true
+}
+
+/** Whether to request the state of the peer in a digest row. `compare` requests the peers that both nodes gossip. */
+export const acceptsRow = (state: State<'peers'>, row: DigestRow, sender: PeerName): boolean => {
+  const known = state.peers.get(row.name)
+  if (known === undefined) return acceptsGeneration(state, row) && acceptsNewPeer(state, row, sender)
+  return row.generation > known.generation && !state.peers.isGossiped(known) && acceptsGeneration(state, row)
+}
+
+/** Whether to apply a delta: it is about the known generation, a later one, or a new peer. */
+export const acceptsDelta = (state: State<'peers'>, delta: Delta, sender: PeerName): boolean => {
+  if (isLongGone(state, delta, sender)) return false
+  const known = state.peers.get(delta.name)
+  if (known?.generation === delta.generation) return true
+  if (!acceptsGeneration(state, delta)) return false
+  return known === undefined ? acceptsNewPeer(state, delta, sender) : delta.generation > known.generation
+}
+
+const acceptsGeneration = ({ now, journal }: State, { name, generation }: Sighting): boolean => {
+  if (!isFromFarFuture(generation, now.wallMs)) return true
+  const message = `${name} claims to have started more than 100 years from now, and is ignored: correct its clock and restart it`
+  journal.report({ kind: 'far-future-generation', message, peer: name })
+  return false
+}
+
+/** A live peer may replace one that failed or left. */
+const acceptsNewPeer = (state: State<'peers'>, peer: Sighting, sender: PeerName): boolean => {
+  const { peers, settings, journal } = state
+  if (peers.forgotten.lastKnown(peer) !== undefined) {
+    noteOutdated(state, peer, sender)
+    return false
+  }
+  if (peer.status === 'alive' ? !peers.isFull : !peers.isTaken) return true
+  const message = `more than maxPeers = ${settings.maxPeers} peers: ${peer.name} is not taken in; raise it, or find out who invents peers`
+  journal.report({ kind: 'too-many-peers', message, peer: peer.name })
+  return false
+}
+
+const noteOutdated = ({ peers }: State<'peers'>, peer: Sighting, sender: PeerName): void => {
+  if (peers.get(sender) !== undefined) peers.discovery.heardForgotten(peer, sender)
+}
+
+/** Applies the entries of a delta to a replica, and returns the changes. A peer whose state exceeds the limits is reported and declined. */
+export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica, delta: Delta): readonly Change[] => {
+  const { peers, settings, now, journal } = state
+  const { name, maxVersion } = replica
+  const nowMs = now.monotonicMs
+  const decline = (kind: 'state-full' | 'too-many-keys', message: string): void => {
+    journal.report({ kind, message, peer: name, address: formatAddress(replica.address) })
+    peers.backPressure.decline(name, nowMs)
+  }
+  const applied = makeRoom(state, replica, delta)
+    ? peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
+    : undefined
+  replica.heardOf(delta.senderMaxVersion, nowMs)
+  if (applied === undefined) {
+    const message = `${name} has more than fits: all peers together may take maxStateBytes = ${settings.maxStateBytes}; publish less, or raise it`
+    decline('state-full', message)
+    return []
+  }
+  takeApplied(state, replica, applied)
+  if (replica.resync?.isDone === true) peers.merging.add(replica)
+  if (replica.isIntroducedAsStarting && maxVersion === 0 && replica.maxVersion > 0) journal.emit({ kind: 'peers' })
+  if (applied.overKeyLimit) {
+    const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
+    decline('too-many-keys', message)
+  } else if (replica.maxVersion > maxVersion) peers.backPressure.accept(name)
+  if (applied.advanced) reportLargeEntry(state, delta)
+  return applied.changes
+}
+
+/** Such an entry is not dropped, because the nodes that get the peer's state from this one would never learn of it. */
+const reportLargeEntry = ({ settings: { maxEntryBytes }, journal }: State, { name, entries }: Delta): void => {
+  const entry = entries.find(({ bytes }) => bytes > maxEntryBytes)
+  if (entry === undefined) return
+  const message = `${name} publishes an entry of ${entry.bytes} bytes, more than maxEntryBytes = ${maxEntryBytes}: this node keeps and relays it; raise the limit here, or ignore this during a rolling update`
+  journal.report({ kind: 'large-entry', message, peer: name, key: entry.key })
+}
+
+/**
+ * Makes room for a delta, and returns whether its bytes fit. Collected tombstones go first. If the peer is alive, peers that failed or
+ * left follow.
+ */
+const makeRoom = (state: State<'peers'>, replica: Replica, delta: Delta): boolean => {
+  const { peers, settings, now } = state
+  const maxEntries = maxEntriesPerPeer(settings)
+  const isNearLimit =
+    (replica.resync ?? replica).entries.size + delta.entries.length > maxEntries ||
+    delta.entries.reduce((sum, { bytes }) => sum + bytes, peers.bytes) > settings.maxStateBytes
+  if (!isNearLimit || !replica.canApply(delta)) return true
+  peers.trackBytes(replica, () => replica.collect(delta, now.monotonicMs))
+  const missingBytes = peers.bytes + growthBytes(replica, delta, maxEntries) - settings.maxStateBytes
+  return missingBytes <= 0 || (replica.status === 'alive' && evictGone(state, missingBytes))
+}
+
+/** How many bytes a copy grows by a delta. If the limit of keys may cut the delta, this is the most that any part of it needs. */
+const growthBytes = (replica: Replica, delta: Delta, maxEntries: number): number => {
+  const { resync, maxVersion } = replica
+  const startsResync = Resync.isStartedBy(delta, resync?.goal ?? maxVersion)
+  const copy = startsResync ? undefined : (resync ?? replica)
+  let bytes = copy?.entries.bytes ?? 0
+  let maxBytes = bytes
+  for (const entry of delta.entries) {
+    if (copy !== undefined && entry.version <= copy.maxVersion) continue
+    bytes += entry.bytes - (copy?.entries.get(entry.key)?.bytes ?? 0)
+    maxBytes = Math.max(maxBytes, bytes)
+  }
+  const mayBeCut = (copy?.entries.size ?? 0) + delta.entries.length > maxEntries
+  return (mayBeCut ? maxBytes : bytes) - replica.bytes
 }

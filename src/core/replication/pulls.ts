@@ -15,16 +15,22 @@ import {
 } from 'rxjs'
 import { mapToMany } from '../lib/operators.js'
 import { BoundedMap } from '../lib/bounded-map.js'
-import { RowList } from '../state/digests/message-budget.js'
+import { RowList } from '../state/messages/sizes.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
 import type { Delta, DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
 import type { Offer, State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
-import { maxSources, maxUnansweredPulls } from '../state/tuning.js'
+import {
+  initialWindowBytes,
+  maxSources,
+  maxUnansweredPulls,
+  maxWindowBytes,
+  maxWindowGrowth,
+  minWindowBytes,
+} from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
-import { Window } from './window.js'
 
 type PullState = State<'own' | 'peers' | 'offers' | 'budget' | 'requests' | 'roundTrips'>
 
@@ -210,3 +216,36 @@ const settle = (
 /** A cut answer has used the whole window. */
 const usedBytes = (window: Window, deltas: readonly Delta[]): number =>
   deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion) ? window.bytes : entryBytesOf(deltas)
+
+/**
+ * How many bytes of writes one node may send to this one before it is asked again.
+ *
+ * The window follows the delay, so that a probe does not wait long behind writes. The rule is that of FAST TCP (Jin, Wei and Low
+ * 2004): scale the window to what arrives within the target delay, and add a constant. The round trip itself does not count as delay.
+ * The constant makes senders that share a slow link or a slow receiver converge on equal windows.
+ */
+export class Window {
+  #bytes = initialWindowBytes
+  /** The shortest round trip so far. Later ones include the wait behind the writes of this window. */
+  #baseMs = Infinity
+
+  constructor(private readonly targetDelayMs: number) {}
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /**
+   * An answer with so many bytes took `elapsedMs`. The window grows only as far as these bytes prove the bandwidth.
+   *
+   * @param roundTripMs How long a small message to that node and its reply take.
+   */
+  measured(answerBytes: number, elapsedMs: number, roundTripMs: number): void {
+    this.#baseMs = Math.min(this.#baseMs, roundTripMs, elapsedMs)
+    const delayMs = Math.max(1, elapsedMs - this.#baseMs)
+    const fitting = (bytes: number): number => (bytes * this.targetDelayMs) / delayMs + minWindowBytes
+    const bytes = this.#bytes
+    const proven = Math.max(bytes, fitting(answerBytes))
+    this.#bytes = Math.floor(Math.min(proven, fitting(bytes), maxWindowGrowth * bytes, maxWindowBytes))
+  }
+}

@@ -9,8 +9,7 @@ import { Congestion } from '../state/peers/congestion.js'
 import type { Pushed, Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import { initialWindowBytes, maxLastPushes, pushPauseMs } from '../state/tuning.js'
-import { directTargets, reachesAllPeers } from './targets.js'
-import type { Rumor } from './rumors.js'
+import { directTargets, reachesAllPeers, type Rumor } from './rumors.js'
 
 /** A message with one delta of this node, and the end and the size of that delta. */
 interface Push {

@@ -2,7 +2,7 @@ import { type Address, hostOf } from '../lib/address.js'
 import type { NodeTime } from '../lib/clock.js'
 import { RateLimiter } from '../lib/pacing.js'
 import type { Diagnostic, Heartbeat, MembershipEvent, Pressure, Round, Update } from './events.js'
-import { isMemberKey } from './maps/member-entries.js'
+import { isMemberKey } from './maps/peer-state.js'
 import type { Outgoing } from './routing.js'
 import type { PeerName } from './messages/message.js'
 

@@ -1,11 +1,11 @@
 import { type Address, isSameAddress, type SeedAddress } from '../lib/address.js'
-import { type MessageBudget, messageBudget } from './digests/message-budget.js'
+import { type MessageBudget, messageBudget } from './messages/sizes.js'
 import type { Environment } from './environment.js'
 import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
 import type { Generation } from './generation.js'
 import { Journal } from './journal.js'
-import { Deadlines } from './maps/deadlines.js'
+import { Deadlines } from './maps/versioned-map.js'
 import type { PeerName, Sender } from './messages/message.js'
 import { OwnPeer } from './own/own-peer.js'
 import { WriteThrottle } from './own/write-throttle.js'
@@ -140,7 +140,7 @@ export const initialState = (
     health: { backlogUntilMs: -Infinity, lastRequest: 0, isViewStale: false },
     lossRate: new LossRate(),
     roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
-    budget: messageBudget(environment, own),
+    budget: messageBudget(settings, sizes, own),
     // A late reply to an earlier generation must not match an exchange of this one.
     requests: { last: identity.generation % 2 ** 16 },
     counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },

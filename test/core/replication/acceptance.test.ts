@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { acceptsDelta, acceptsRow, isLongGone } from '../../../src/core/replication/acceptance.js'
+import { acceptsDelta, acceptsRow, isLongGone } from '../../../src/core/replication/merge.js'
 import type { DigestRow } from '../../../src/core/state/messages/message.js'
 import { delta, row } from '../support/make.js'
 import { generationAt } from '../support/settings.js'

@@ -1,6 +1,10 @@
 import { map } from 'rxjs'
-import { hearsayChecks } from '../../../src/core/replication/hearsay.js'
-import { type Arrival, incomingDeltas, type Merged } from '../../../src/core/replication/incoming-deltas.js'
+import {
+  type Arrival,
+  hearsayChecks,
+  incomingDeltas,
+  type Merged,
+} from '../../../src/core/replication/incoming-deltas.js'
 import type { PeerChange } from '../../../src/core/replication/merge.js'
 import type { Request } from '../../../src/core/rounds/exchange.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'

@@ -1,5 +1,5 @@
 import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, share, take, tap, timer } from 'rxjs'
-import { pullAnswers } from '../../../src/core/replication/flow-control.js'
+import { pullAnswers } from '../../../src/core/replication/answers.js'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import { pushes } from '../../../src/core/replication/pushes.js'
 import type { Rumor } from '../../../src/core/replication/rumors.js'

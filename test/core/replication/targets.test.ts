@@ -1,5 +1,5 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { directTargets, RumorTargets } from '../../../src/core/replication/targets.js'
+import { directTargets, RumorTargets } from '../../../src/core/replication/rumors.js'
 import type { Status } from '../../../src/core/state/messages/message.js'
 import { delta } from '../support/make.js'
 import { stateOn } from '../support/state.js'

@@ -1,6 +1,12 @@
 import { map, mergeMap, range, share, Subject } from 'rxjs'
-import { askThrough, exchangeOver, type Outcome, type Request } from '../../../src/core/rounds/exchange.js'
-import { pendingExchanges, type SendFailure } from '../../../src/core/rounds/pending-exchanges.js'
+import {
+  askThrough,
+  exchangeOver,
+  type Outcome,
+  pendingExchanges,
+  type Request,
+  type SendFailure,
+} from '../../../src/core/rounds/exchange.js'
 import type { Admitted } from '../../../src/core/state/routing.js'
 import { maxPendingExchanges } from '../../../src/core/state/tuning.js'
 import { inVirtualTime, type VirtualTime } from '../../support/virtual-time.js'

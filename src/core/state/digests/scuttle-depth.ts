@@ -1,11 +1,10 @@
 import { pickSome, randomBelow } from '../../lib/random.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
-import { isStarting } from '../maps/member-entries.js'
-import { ageMs, type PeerState } from '../maps/peer-state.js'
+import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
 import { deltaEntryOf } from '../maps/entry.js'
 import type { Environment } from '../environment.js'
-import type { MissingDelta } from './missing-delta.js'
+import type { MissingDelta } from './comparison.js'
 import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
 
 /**

@@ -43,3 +43,39 @@ export const digestRowOf = (peer: PeerState, nowMs: number): DigestRow => ({
   status: peer.status,
   ageMs: ageMs(peer, nowMs),
 })
+
+/**
+ * A node tells its peers about itself in reserved entries of its own map, so gossip needs no message for that. Most nodes have
+ * none of them. The keys begin with a NUL character, which hides them from the application.
+ */
+
+/** Holds `true` until the application has started. It is the first write of a node that waits for that. */
+export const startingKey = '\0starting'
+
+/** Holds the option `roles`. It is written before all values, so it arrives with the first of them. */
+export const rolesKey = '\0roles'
+
+/** Holds `true` from the moment at which the node drains. */
+export const drainingKey = '\0draining'
+
+export const isMemberKey = (key: string): boolean => key === startingKey || key === rolesKey || key === drainingKey
+
+/** The namespace of a key of the form NUL, name, slash, rest. `undefined` for a key of the application. */
+export const namespaceOf = (key: string): string | undefined =>
+  key.startsWith('\0') ? key.slice(1, key.indexOf('/')) : undefined
+
+const noRoles: readonly string[] = Object.freeze([])
+
+/** The roles of a member. An entry that is not a list of strings counts as no role. */
+export const rolesOf = ({ entries }: PeerState): readonly string[] => {
+  const roles = entries.get(rolesKey)?.value
+  return Array.isArray(roles) && roles.every((role) => typeof role === 'string') ? Object.freeze(roles) : noRoles
+}
+
+/** A rumor introduces a peer without its entries. Until the first one arrives, the introduction tells whether the peer is starting. */
+export const isStarting = ({ entries, maxVersion, isIntroducedAsStarting }: PeerState): boolean =>
+  maxVersion === 0 ? isIntroducedAsStarting === true : entries.get(startingKey)?.value === true
+
+export const isDraining = ({ entries }: PeerState): boolean => entries.get(drainingKey)?.value === true
+
+export const isReady = (peer: PeerState): boolean => peer.status === 'alive' && !isStarting(peer) && !isDraining(peer)

@@ -1,5 +1,6 @@
 import type { Json } from '../../lib/json.js'
-import type { Delta, IndirectProbe, PeerName, DigestRow, Sender, SuspicionReport } from './message.js'
+import type { Settings } from '../settings.js'
+import type { Delta, DigestRow, IndirectProbe, PeerName, Sender, SuspicionReport } from './message.js'
 
 /** Upper bounds for the encoded size of each part, in bytes. They are all that the core knows about the wire format. */
 export interface Sizes {
@@ -17,4 +18,52 @@ export interface Sizes {
   /** A delta without its entries. */
   readonly deltaHeader: (delta: Pick<Delta, 'name' | 'address'>) => number
   readonly entry: (key: string, value: Json) => number
+}
+
+/** An envelope names the address that was dialled. This is the longest one. */
+export const longestAddress = 'x'.repeat(262)
+
+/** How many bytes this node may use for the parts of a message. */
+export interface MessageBudget {
+  /** All parts together, without the envelope. */
+  readonly bytes: number
+  /** The digest: at most half of a message, so that deltas fit beside it. */
+  readonly digestBytes: number
+  /** The names of the declined peers, which are a part of the digest. */
+  readonly declinedBytes: number
+}
+
+export const messageBudget = (settings: Settings, sizes: Sizes, { name, address }: Sender): MessageBudget => {
+  const { cluster, maxMessageBytes, maxDigestBytes } = settings
+  // this node may take a later generation, with more digits
+  const envelopeBytes = sizes.envelope(cluster, { name, address, generation: Number.MAX_SAFE_INTEGER }, longestAddress)
+  const digestBytes = Math.min(maxDigestBytes, maxMessageBytes / 2 - envelopeBytes)
+  return { bytes: maxMessageBytes - envelopeBytes, digestBytes, declinedBytes: digestBytes / 8 }
+}
+
+/** The rows of a message, up to a number of bytes. */
+export class RowList {
+  readonly rows: DigestRow[] = []
+  #bytes = 0
+
+  constructor(private readonly sizes: Sizes) {}
+
+  /** An upper bound of the encoded bytes. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Adds a row if the list then takes at most `budget` bytes. Returns whether it did. */
+  add(row: DigestRow, budget: number): boolean {
+    const bytes = this.#bytes + this.sizes.row(row)
+    if (bytes > budget) return false
+    this.#bytes = bytes
+    this.rows.push(row)
+    return true
+  }
+
+  /** Adds the rows in their order up to the first that does not fit. Returns whether all did. */
+  addAll(rows: readonly DigestRow[], budget: number): boolean {
+    return rows.every((row) => this.add(row, budget))
+  }
 }

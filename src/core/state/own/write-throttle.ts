@@ -1,7 +1,7 @@
 import type { Pressure } from '../events.js'
 import type { Json } from '../../lib/json.js'
 import type { Entry } from '../maps/entry.js'
-import { namespaceOf } from '../maps/member-entries.js'
+import { namespaceOf } from '../maps/peer-state.js'
 import type { OwnPeer, PendingWrite } from './own-peer.js'
 import type { Environment } from '../environment.js'
 import { WriteQueue } from './write-queue.js'

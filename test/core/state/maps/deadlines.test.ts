@@ -1,9 +1,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import fc from 'fast-check'
-import { Deadlines } from '../../../../src/core/state/maps/deadlines.js'
+import { Deadlines, VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
 import type { Entry } from '../../../../src/core/state/maps/entry.js'
-import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
 
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void

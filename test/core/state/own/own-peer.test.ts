@@ -1,9 +1,7 @@
 import type { Json } from '../../../../src/core/lib/json.js'
-import { Deadlines } from '../../../../src/core/state/maps/deadlines.js'
+import { Deadlines, VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
 import type { Entry } from '../../../../src/core/state/maps/entry.js'
-import { OwnPeer } from '../../../../src/core/state/own/own-peer.js'
-import { TombstoneQueue, type TombstoneSettings } from '../../../../src/core/state/maps/tombstones.js'
-import { VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
+import { OwnPeer, TombstoneQueue, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
 import { jsonSizes } from '../../../../src/network/wire/messages.js'
 import { addressOf, liveMap } from '../../support/make.js'
 
