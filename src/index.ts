@@ -42,8 +42,8 @@ export type {
   SeedList,
   Tuning,
 } from './api/options/options.js'
-export type { InputsOf, Schema, ValuesOf } from './api/options/schema.js'
-export { defaults } from './api/options/defaults.js'
+export type { InputsOf, Schema, ValuesOf } from './api/schema.js'
+export { defaults } from './api/options/config.js'
 export {
   BindError,
   ConfigError,

@@ -8,7 +8,7 @@ import { fitsBytes } from '../network/wire/bytes.js'
 import { entryBytes } from '../network/wire/peer-state.js'
 import { isReserved } from './namespace.js'
 import type { Update } from './types.js'
-import { type ValueCodec, valueCodecOf } from './options/value-codec.js'
+import { type ValueCodec, valueCodecOf } from './schema.js'
 
 /** A value of a peer that passes validation, or the diagnostic to report instead. */
 export type Reading = { readonly value: unknown } | { readonly refused: Diagnostic }

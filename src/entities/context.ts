@@ -1,4 +1,4 @@
-import type { ValueCodec } from '../api/options/value-codec.js'
+import type { ValueCodec } from '../api/schema.js'
 import type { Diagnostic, Namespace } from '../index.js'
 import type { TypedMessages } from '../messages/index.js'
 import type { Bundles } from './bundles.js'

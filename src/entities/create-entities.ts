@@ -1,6 +1,5 @@
 import { AsyncSubject, auditTime, Subscription, takeUntil, tap, timer } from 'rxjs'
-import { isCodec, type Schema, type TypeOf } from '../api/options/schema.js'
-import { anyValue, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, isCodec, type Schema, type TypeOf, valueCodecOf } from '../api/schema.js'
 import { RateLimiter } from '../core/lib/pacing.js'
 import { ConfigError, type Gossip } from '../index.js'
 import {

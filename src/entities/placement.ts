@@ -13,7 +13,7 @@ import {
 import { toolRole } from '../api/ownership.js'
 import { BoundedMap } from '../core/lib/bounded-map.js'
 import type { Gossip, Namespace, Peer, PeerName } from '../index.js'
-import { rankedByScore } from '../lib/rendezvous.js'
+import { rankedByScore } from '../lib/hash.js'
 import { isSameTeam, nameOf, type Process, shardCount, type Team } from './protocol.js'
 
 /** What each process publishes for a type. */

@@ -1,9 +1,9 @@
-// Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 import { types } from 'node:util'
 import * as t from 'io-ts'
 import { ConfigError, LifecycleError } from './errors.js'
-import { nearest } from './options.js'
 import { show } from './show.js'
+
+// Checks for callers without a compiler. A wrong argument would otherwise cause a TypeError deep inside the library.
 
 /** Throws a `ConfigError` unless the first argument of `caller` is a node, and a `LifecycleError` if that node has stopped. */
 export const checkNode = (caller: string, gossip: { readonly status: { kind: string; reason?: Error } }): void => {
@@ -72,3 +72,29 @@ export const anything: Rule = t.unknown
 
 /** Node fires a longer timer at once. */
 export const maxTimerMs = 2 ** 31 - 1
+
+/** Values that replace defaults. `undefined` keeps the default. */
+export type Overrides<T> = { readonly [K in keyof T]?: T[K] | undefined }
+
+/** The known word that is closest to a mistyped one, if any is close. */
+export const nearest = (typed: string, words: readonly string[]): string | undefined => {
+  const closest = words
+    .map((word) => ({ word, distance: distance(typed, word) }))
+    .sort((a, b) => a.distance - b.distance)
+    .at(0)
+  return closest !== undefined && closest.distance <= Math.max(1, typed.length / 3) ? closest.word : undefined
+}
+
+/** How many letters must be added, dropped or changed (Levenshtein). */
+const distance = (a: string, b: string): number => {
+  let row = Array.from({ length: b.length + 1 }, (_, i) => i)
+  for (let i = 1; i <= a.length; i++) {
+    const next = [i]
+    for (let j = 1; j <= b.length; j++) {
+      const change = (row[j - 1] as number) + (a[i - 1] === b[j - 1] ? 0 : 1)
+      next.push(Math.min(change, (row[j] as number) + 1, (next[j - 1] as number) + 1))
+    }
+    row = next
+  }
+  return row[b.length] as number
+}

@@ -1,6 +1,5 @@
 import type { Observable, Subscription } from 'rxjs'
-import type { TypeOf } from '../api/options/schema.js'
-import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { type Payload, payloadOf } from './delivery/payload.js'

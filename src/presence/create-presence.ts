@@ -11,8 +11,7 @@ import {
   takeUntil,
   tap,
 } from 'rxjs'
-import { isCodec, type TypeOf } from '../api/options/schema.js'
-import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, isCodec, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import {
   type Gossip,
   type Json,

@@ -1,5 +1,5 @@
 import { finalize, type Observable, takeLast, tap } from 'rxjs'
-import type { ValueCodec } from '../api/options/value-codec.js'
+import type { ValueCodec } from '../api/schema.js'
 import { jsonEqual } from '../core/lib/json.js'
 import type { Json, Namespace, PeerName } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'

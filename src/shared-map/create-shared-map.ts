@@ -11,7 +11,7 @@ import {
   throwIfEmpty,
   timeout,
 } from 'rxjs'
-import { isCodec, type TypeOf } from '../api/options/schema.js'
+import { isCodec, type TypeOf } from '../api/schema.js'
 import { expiresInMs } from '../api/own-values.js'
 import {
   type AnyValues,

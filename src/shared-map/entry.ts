@@ -1,5 +1,5 @@
 import * as t from 'io-ts'
-import { defaults } from '../api/options/defaults.js'
+import { defaults } from '../api/options/config.js'
 import { isWithinDepth } from '../core/lib/json.js'
 import type { Json } from '../index.js'
 

@@ -17,8 +17,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
-import { isCodec } from '../api/options/schema.js'
-import { anyValue, type ValueCodec, valueCodecOf } from '../api/options/value-codec.js'
+import { anyValue, isCodec, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { jsonEqual } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { entriesPerTurn } from '../core/state/tuning.js'

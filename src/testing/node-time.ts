@@ -1,6 +1,6 @@
 import type { SchedulerLike, Subscription } from 'rxjs'
 import type { Clock } from '../core/lib/clock.js'
-import { TimerAction, type Timers, type Work } from '../lib/timer-action.js'
+import { TimerAction, type Timers, type Work } from '../lib/schedulers.js'
 import type { SimulatedCore } from './simulated-core.js'
 
 /** The wall time, Unix ms, at which every simulation starts. */

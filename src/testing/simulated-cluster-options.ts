@@ -1,5 +1,5 @@
 import type { AllOptions } from '../api/options/options.js'
-import type { InputsOf, Schema, ValuesOf } from '../api/options/schema.js'
+import type { InputsOf, Schema, ValuesOf } from '../api/schema.js'
 import type { FlatOptions } from '../api/options/config.js'
 import type { GossipEnvironment } from '../api/environment.js'
 import type { Gossip } from '../api/types.js'

@@ -1,7 +1,7 @@
 import { firstValueFrom, isObservable, type Observable, type SchedulerLike, type Subscription } from 'rxjs'
 import { isLeft } from 'fp-ts/lib/Either.js'
 import { mergeOptions, parseOptions } from '../api/options/parse.js'
-import type { Schema } from '../api/options/schema.js'
+import type { Schema } from '../api/schema.js'
 import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Random } from '../core/lib/random.js'
 import { BindError, ConfigError, GossipError } from '../lib/errors.js'

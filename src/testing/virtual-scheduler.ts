@@ -1,7 +1,7 @@
 import * as timers from 'node:timers/promises'
 import { defer, repeat, type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import { LazyDeletionHeap } from '../core/lib/heap.js'
-import { TimerAction, type Timers } from '../lib/timer-action.js'
+import { TimerAction, type Timers } from '../lib/schedulers.js'
 
 // The mock timers of test runners replace the exports of this module later. None of them replaces `scheduler.yield`.
 const { scheduler: eventLoop, setTimeout: realDelay } = timers

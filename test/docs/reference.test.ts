@@ -1,9 +1,8 @@
 // The reference states defaults, ranges and lists that the compiler cannot check: in doc comments, and in docs/reference.
 import { isLeft } from 'fp-ts/lib/Either.js'
 import * as errors from '../../src/lib/errors.js'
-import { defaults } from '../../src/api/options/defaults.js'
-import { optionPaths } from '../../src/api/options/option-codecs.js'
-import { parseOptions } from '../../src/api/options/parse.js'
+import { defaults } from '../../src/api/options/config.js'
+import { optionPaths, parseOptions } from '../../src/api/options/parse.js'
 import { nssocketDefaults } from '../../src/network/transport/tcp/options.js'
 import { codeSpans, pages, read, rowsUnder } from './support.js'
 

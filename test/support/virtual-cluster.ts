@@ -1,6 +1,6 @@
 import type { Observable } from 'rxjs'
 import type { AllOptions, GossipOptions } from '../../src/api/options/options.js'
-import type { Schema, ValuesOf } from '../../src/api/options/schema.js'
+import type { Schema, ValuesOf } from '../../src/api/schema.js'
 import { createGossip } from '../../src/api/create-gossip.js'
 import type { GossipEnvironment } from '../../src/api/environment.js'
 import type { Gossip } from '../../src/api/types.js'

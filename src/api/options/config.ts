@@ -1,10 +1,89 @@
 import { isObservable, type Observable, of } from 'rxjs'
 import type { Settings } from '../../core/state/settings.js'
 import { portsOf } from '../../lib/ports.js'
-import { defaults, derivedSettings, fixedSettings } from './defaults.js'
+import type { Schema } from '../schema.js'
+import { minProbingMs } from '../../core/state/tuning.js'
 import type { Admit, AllOptions, Limits, Tuning } from './options.js'
 import type { Addresses } from './addresses.js'
-import type { Schema } from './schema.js'
+
+/**
+ * The default values of `pauseToleranceMs`, `limits` and `tuning`.
+ *
+ * @example createGossip({ cluster: 'orders', limits: { maxStateBytes: 2 * defaults.limits.maxStateBytes } })
+ */
+export const defaults = {
+  pauseToleranceMs: 4000,
+  limits: {
+    maxMessageBytes: 65_536,
+    /** An eighth of a message: several fit beside a digest. */
+    maxEntryBytes: 8192,
+    maxKeyBytes: 512,
+    maxDepth: 32,
+    /** 100,000 keys, and room for the share of a node that fails. */
+    maxKeysPerPeer: 200_000,
+    maxPeers: 16_384,
+    /** 300,000 entries of 400 bytes. */
+    maxStateBytes: 134_217_728,
+    /** Half of a message. Digests are this large only while peers come and go. */
+    maxDigestBytes: 32_768,
+  },
+  tuning: {
+    roundIntervalMs: 1000,
+    heartbeatIntervalMs: 1000,
+    fanout: 1,
+    rumorFanout: 3,
+    rumorDelayMs: 20,
+    suspectPhi: 3,
+    phiDistribution: 'normal',
+    failedGraceMs: 3_600_000,
+    tombstoneGraceMs: 600_000,
+  },
+} as const satisfies { pauseToleranceMs: number; limits: Required<Limits>; tuning: Required<Tuning> }
+
+/** The settings of the protocol that have no option and do not depend on one. */
+export const fixedSettings = {
+  /** The size of the active view. Each partner is contacted every 4 s, before the TCP transport closes the idle connection. */
+  partners: 4,
+  /** How often a peer in doubt is evaluated and probed. Also the resolution at which a node detects its own pauses. */
+  evaluationIntervalMs: 250,
+  /** How long a node waits for a reply. If replies are usually slower, it waits up to eight times as long. */
+  exchangeTimeoutMs: 2000,
+  /** The longest wait between two attempts at a silent seed. An isolated node rejoins within this time after its seed returns. */
+  seedBackoffCapMs: 4000,
+  /** How many peers receive a goodbye. High, because they may leave at the same moment. */
+  goodbyeFanout: 16,
+  /** How many times each node pushes a rumor. With the default fan-out, about one node in 8,000 misses it. */
+  rumorRepeats: 3,
+  /** The minimum time that a node waits for an ack. It waits longer on a slow network. */
+  probeTimeoutMs: 250,
+  /** About how many nodes probe a silent or suspected peer at a time. */
+  probers: 8,
+  /** How many heartbeat intervals are averaged. */
+  phiWindow: 100,
+  /** The minimum standard deviation of heartbeat intervals. */
+  phiMinDeviationMs: 300,
+}
+
+/** The settings of the protocol that follow from `tuning`. */
+export const derivedSettings = ({
+  roundIntervalMs = defaults.tuning.roundIntervalMs,
+  heartbeatIntervalMs = defaults.tuning.heartbeatIntervalMs,
+  suspectPhi = defaults.tuning.suspectPhi,
+}: Tuning) => {
+  const slowestMs = Math.max(roundIntervalMs, heartbeatIntervalMs)
+  return {
+    /** By default, a suspected peer has three rounds to refute. */
+    pauseToleranceMs: minProbingMs + 3 * roundIntervalMs,
+    /** Each round comes up to this much earlier or later, so that nodes do not send at the same time. */
+    roundJitterMs: Math.min(100, Math.floor(roundIntervalMs / 10)),
+    /** A silent peer is probed at this phi, well before it can be suspected. */
+    probePhi: Math.min(1.5, suspectPhi / 2),
+    /** Longer heartbeat intervals count as outages and are not averaged. */
+    maxIntervalMs: 20 * Math.max(1000, slowestMs),
+    /** With dozens of nodes and a fanout of 1, every second exchange brings a newer heartbeat of a peer. */
+    assumedIntervals: { meanMs: 2 * slowestMs, deviationMs: slowestMs, weight: 8 },
+  }
+}
 
 /** The validated options, with defaults. */
 export interface Config extends Addresses {

@@ -1,4 +1,4 @@
-import type { Schema } from '../../api/options/schema.js'
+import type { Schema } from '../../api/schema.js'
 import type { LinkRule } from '../link.js'
 import type { SimulatedCluster } from '../simulated-cluster.js'
 import type { InputsFor, NodeOptions, ValuesFor } from '../simulated-cluster-options.js'

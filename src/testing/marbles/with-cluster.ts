@@ -1,6 +1,6 @@
 import type { Observable, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
-import type { Schema } from '../../api/options/schema.js'
+import type { Schema } from '../../api/schema.js'
 import { isThenable } from '../../lib/arguments.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'

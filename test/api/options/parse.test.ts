@@ -2,11 +2,9 @@ import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { type Either, isLeft } from 'fp-ts/lib/Either.js'
 import * as t from 'io-ts'
-import { defaults } from '../../../src/api/options/defaults.js'
+import { type Config, defaults } from '../../../src/api/options/config.js'
 import type { GossipOptions } from '../../../src/api/options/options.js'
-import type { Config } from '../../../src/api/options/config.js'
-import { optionPaths } from '../../../src/api/options/option-codecs.js'
-import { mergeOptions, parseOptions } from '../../../src/api/options/parse.js'
+import { mergeOptions, optionPaths, parseOptions } from '../../../src/api/options/parse.js'
 
 const parse = (options: object): Either<string, Config> => parseOptions({ cluster: 'orders', ...options })
 

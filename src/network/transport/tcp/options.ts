@@ -1,6 +1,5 @@
 import type { Random } from '../../../core/lib/random.js'
-import { aFunction, anything, checkOptions, maxTimerMs, wholeNumberIn } from '../../../lib/arguments.js'
-import type { Overrides } from '../../../lib/options.js'
+import { aFunction, anything, checkOptions, maxTimerMs, type Overrides, wholeNumberIn } from '../../../lib/arguments.js'
 import { systemRandom } from '../../../lib/random.js'
 import { lookUp, type Lookup } from './host-names.js'
 

@@ -1,4 +1,4 @@
-import { toSlot } from '../../../lib/process-scheduler.js'
+import { toSlot } from '../../../lib/schedulers.js'
 
 /**
  * Like `setTimeout`, but handles pending I/O before the callback. Returns a function that cancels it.

@@ -1,4 +1,4 @@
-import { processScheduler, toSlot } from '../../src/lib/process-scheduler.js'
+import { processScheduler, toSlot } from '../../src/lib/schedulers.js'
 
 beforeEach(() => jest.useFakeTimers({ now: 0 }))
 afterEach(() => jest.useRealTimers())
