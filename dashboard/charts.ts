@@ -1,5 +1,5 @@
 import { Component, computed, inject } from '@angular/core'
-import { type ByPeer, type Counts, highest, peersPerSample } from '../src/integrations/inspector/history/series.js'
+import { type ByPeer, type Counts, highest, peersPerSample } from '../src/integrations/inspector/message.js'
 import { formatDuration } from '../src/lib/words.js'
 import { Chart, type ChartOptions, type Line } from './chart.js'
 import { History } from './history.js'

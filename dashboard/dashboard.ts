@@ -1,6 +1,6 @@
 import { Component, computed, effect, inject } from '@angular/core'
 import { injectCluster } from '../src/integrations/angular/index.js'
-import type { Span } from '../src/integrations/inspector/history/series.js'
+import type { Span } from '../src/integrations/inspector/message.js'
 import { Charts } from './charts.js'
 import { Events } from './events.js'
 import { formatSecond } from './format.js'

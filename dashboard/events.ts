@@ -1,5 +1,5 @@
 import { Component, computed, inject, linkedSignal, signal } from '@angular/core'
-import type { LoggedEvent } from '../src/integrations/inspector/history/message.js'
+import type { LoggedEvent } from '../src/integrations/inspector/message.js'
 import { formatCount } from '../src/lib/words.js'
 import { formatTime } from './format.js'
 import { History } from './history.js'

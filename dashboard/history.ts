@@ -1,13 +1,14 @@
 import { DestroyRef, inject, Injectable, signal } from '@angular/core'
 import { type ConnectionState, serverSentEvents } from '../src/integrations/angular/server-sent-events.js'
-import type {
-  Changes,
-  HistoryMessage,
-  LoggedEvent,
-  LoggedJob,
-  NodeView,
-} from '../src/integrations/inspector/history/message.js'
-import { addSample, emptySeries } from '../src/integrations/inspector/history/series.js'
+import {
+  addSample,
+  type Changes,
+  emptySeries,
+  type HistoryMessage,
+  type LoggedEvent,
+  type LoggedJob,
+  type NodeView,
+} from '../src/integrations/inspector/message.js'
 
 /** The inspector sends a message each second. */
 const silenceMs = 10_000

@@ -1,5 +1,5 @@
 import { Component, computed, inject } from '@angular/core'
-import { addCounts, type Counts } from '../src/integrations/inspector/history/series.js'
+import { addCounts, type Counts } from '../src/integrations/inspector/message.js'
 import { formatAge, formatCount, formatDuration } from '../src/lib/words.js'
 import { errorsOf } from './charts.js'
 import { isProblem, lastAtOf } from './events.js'

@@ -8,7 +8,7 @@ const src = join(import.meta.dirname, '../src')
 export const embedDashboard = (files) => ({
   name: 'embed-dashboard',
   load(id) {
-    if (id !== join(src, 'integrations/inspector/http/dashboard-files.ts')) return
+    if (id !== join(src, 'integrations/inspector/dashboard-files.ts')) return
     const encoded = Object.entries(files).map(([name, bytes]) => [name, bytes.toString('base64')])
     return `const files = new Map(${JSON.stringify(encoded)})
       export const dashboardFile = async (name) => Buffer.from(files.get(name), 'base64')`

@@ -17,7 +17,7 @@ import {
   timer,
 } from 'rxjs'
 import type { Gossip } from '../../index.js'
-import { shardReader } from '../../integrations/metrics/shards.js'
+import { shardsOf } from '../../integrations/metrics/shards.js'
 import { recordsName, statusOf } from '../../jobs/records.js'
 import { formatShare } from '../../lib/words.js'
 import { clusterCommand, type ClusterFlags, observe } from '../cluster.js'
@@ -64,12 +64,11 @@ export const top: AddCommand = (program, { stdin, stdout, signal }) =>
       }
       await observe(flags, signal, async (gossip, source) => {
         const view = new TopView(flags.cluster, source, !process.env.NO_COLOR)
-        const shardsOf = shardReader(gossip)
         const draw = (): void => {
           const owners = new Set(gossip.owners('', { role: flags.role }))
           const members = membersOf(gossip, isSelected, Date.now()).map((member): TopMember => {
             const share = owners.has(member.name) ? formatShare(owners.size) : undefined
-            return { ...member, share, shards: member.status === 'alive' ? shardsOf(member.name) : {} }
+            return { ...member, share, shards: member.status === 'alive' ? shardsOf(gossip, member.name) : {} }
           })
           const lines = view.lines(members, size(), Date.now())
           stdout.write(home + lines.map((line) => clearLine + line).join('\r\n'))

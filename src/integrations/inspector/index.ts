@@ -4,5 +4,5 @@
  * @see docs/guides/operations.md
  * @module
  */
-export { inspect, type Inspector } from './inspect.js'
-export type { InspectedMap, InspectorOptions } from './options.js'
+export { inspect, type Inspector, type InspectorOptions } from './inspect.js'
+export type { InspectedMap } from './routes.js'

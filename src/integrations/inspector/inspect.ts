@@ -2,19 +2,51 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { Registry } from 'prom-client'
-import { Subject, Subscription } from 'rxjs'
-import type { Gossip } from '../../index.js'
-import { checkNode, checkOptionNames } from '../../lib/arguments.js'
+import { isObservable, Subject, Subscription } from 'rxjs'
 import { type Address, formatAddress } from '../../core/lib/address.js'
+import { ConfigError, type Gossip } from '../../index.js'
+import type { Jobs } from '../../jobs/index.js'
+import { checkNode, checkOptionNames } from '../../lib/arguments.js'
 import { bindError } from '../../lib/ports.js'
 import { InboundLimits } from '../../network/transport/tcp/inbound-limits.js'
-import { announce } from './history/other-inspectors.js'
-import { History } from './history/history.js'
-import { accessOf } from './http/access.js'
+import { checkMaps } from '../feed/checks.js'
 import { nodeMetrics } from '../metrics/node-metrics.js'
-import { checkAccess, checkShown, type InspectorOptions } from './options.js'
+import { accessOf, checkAccess } from './access.js'
+import { announce, History } from './history.js'
 import { register } from './prometheus.js'
-import { answer } from './http/routes.js'
+import { answer, type InspectedMap } from './routes.js'
+
+/** Where the inspector listens, who may use it, and what it shows. */
+export interface InspectorOptions {
+  /** Default 0: any free port. */
+  readonly port?: number | undefined
+  /** The address to listen on. Default `127.0.0.1`, which only this machine reaches. Any other needs a `token`. */
+  readonly host?: string | undefined
+  /**
+   * The password of the inspector: at least 16 letters, digits and symbols. Programs send it as `Authorization: Bearer TOKEN`. Browsers ask for it:
+   * any user name, and the token as password. Requests that change something always need a token.
+   */
+  readonly token?: string | undefined
+  /**
+   * The registry of prom-client that `/metrics` serves. Default: a new one, with the metrics of this node only. Pass yours to serve
+   * them together.
+   */
+  readonly registry?: Registry | undefined
+  /**
+   * The shared maps to show, by name, as for `clusterFeed`. Requests with the token may also change them. Both apply only to the
+   * `keys` of a map.
+   *
+   * @defaultValue None, because a map may hold secrets.
+   * @example { flags: { from: flags, keys: 'all' }, settings: { from: settings, keys: ['region'] } }
+   */
+  readonly maps?: Readonly<Record<string, InspectedMap>> | undefined
+  /**
+   * The result of `createJobs`. The dashboard then shows the last runs of the jobs of all nodes, with the messages of their errors.
+   *
+   * @defaultValue No jobs are shown.
+   */
+  readonly jobs?: Pick<Jobs, 'statuses$'> | undefined
+}
 
 /** A running inspector. */
 export interface Inspector {
@@ -53,7 +85,10 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
   checkOptionNames('inspect', options, ['port', 'host', 'token', 'registry', 'maps', 'jobs'])
   const { port = 0, host = '127.0.0.1', token, registry = new Registry(), maps, jobs } = options
   checkAccess(host, token)
-  checkShown({ maps, jobs })
+  checkMaps(maps)
+  if (jobs !== undefined && !isObservable(jobs.statuses$)) {
+    throw new ConfigError('option "jobs" must be the result of createJobs')
+  }
   const closing = new Subject<void>()
   const limits = new InboundLimits(connectionLimits)
   const history = new History(gossip, { maps, jobs })
@@ -64,35 +99,30 @@ export async function inspect(gossip: Gossip, options: InspectorOptions = {}): P
     void answer({ gossip, registry, token, maps, history, closing$: closing }, request, response)
   }).on('connection', (socket) => limits.add(socket))
   const { metrics, counting } = nodeMetrics(gossip)
-  const ended = new Subscription(() => history.close())
-  ended.add(counting)
-  let bound: Address
-  try {
-    ended.add(register(metrics, registry))
-    bound = await listen(server, { host, port })
-    checkNode('inspect', gossip) // it may have stopped meanwhile
-    ended.add(announce(gossip, bound))
-  } catch (cause) {
-    ended.unsubscribe()
-    await closeServer(server)
-    throw cause
-  }
-  server.on('error', ({ message }) => {
-    gossip.namespace('inspector').report({
-      kind: 'transport',
-      message: `the inspector cannot accept a connection (${message}); check the limit of open files`,
-    })
-  })
-
+  const resources = new Subscription(() => history.close())
+  resources.add(counting)
   let closed: Promise<void> | undefined
   const close = (): Promise<void> => {
     closed ??= closeServer(server)
     closing.next()
-    ended.unsubscribe()
+    resources.unsubscribe()
     return closed
   }
-  ended.add(gossip.status$.subscribe({ complete: () => void close() }))
-  return { url: `http://${formatAddress(bound)}/`, close, [Symbol.asyncDispose]: close }
+  try {
+    resources.add(register(metrics, registry))
+    const bound = await listen(server, { host, port })
+    server.on('error', (error) => {
+      const message = `the inspector cannot accept a connection (${error.message}); check the limit of open files`
+      gossip.namespace('inspector').report({ kind: 'transport', message })
+    })
+    checkNode('inspect', gossip) // it may have stopped meanwhile
+    resources.add(announce(gossip, bound))
+    resources.add(gossip.status$.subscribe({ complete: () => void close() }))
+    return { url: `http://${formatAddress(bound)}/`, close, [Symbol.asyncDispose]: close }
+  } catch (cause) {
+    await close()
+    throw cause
+  }
 }
 
 const listen = async (server: Server, bind: Address): Promise<Address> => {

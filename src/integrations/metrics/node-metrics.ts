@@ -1,7 +1,7 @@
 import { merge, type Subscription, tap } from 'rxjs'
 import { noPressure } from '../../core/state/own/write-throttle.js'
 import type { Diagnostic, Gossip } from '../../index.js'
-import { shardReader, type Shards } from './shards.js'
+import { type Shards, shardsOf } from './shards.js'
 
 /** One metric of a node, before it has the form of Prometheus or OpenTelemetry. */
 export interface Metric {
@@ -50,10 +50,9 @@ export const nodeMetrics = (gossip: Gossip): { metrics: readonly Metric[]; count
     const { answered, timedOut, unreachable } = gossip.stats.exchanges
     return { answered, timed_out: timedOut, unreachable }
   })
-  const shardsOf = shardReader(gossip)
   const shards = (count: keyof Shards[string]) =>
     by('type', () => {
-      const types = gossip.members.size === 0 ? {} : shardsOf(gossip.name) // a node may have no name before its start
+      const types = gossip.members.size === 0 ? {} : shardsOf(gossip, gossip.name) // a node may have no name before its start
       return Object.fromEntries(Object.entries(types).map(([type, counts]) => [type, counts[count]]))
     })
 

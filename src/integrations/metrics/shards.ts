@@ -10,11 +10,8 @@ interface NodeLike {
   namespace(name: string): { value(member: string, key: string): unknown }
 }
 
-/** Returns a function that reads what `grapevine-rx/entities` publishes on a member. */
-export const shardReader = (gossip: NodeLike): ((member: string) => Shards) => {
-  const keys = gossip.namespace('entities')
-  return (member) => {
-    const shards = keys.value(member, 'shards')
-    return Shards.is(shards) ? shards : {}
-  }
+/** What `grapevine-rx/entities` publishes on a member. */
+export const shardsOf = (gossip: NodeLike, member: string): Shards => {
+  const shards = gossip.namespace('entities').value(member, 'shards')
+  return Shards.is(shards) ? shards : {}
 }

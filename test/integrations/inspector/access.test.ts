@@ -1,8 +1,6 @@
 import { type IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { Socket } from 'node:net'
-import { type Access, authorize } from '../../../src/integrations/inspector/http/access.js'
-import type { RequestError } from '../../../src/integrations/inspector/http/commands.js'
-import { checkAccess } from '../../../src/integrations/inspector/options.js'
+import { type Access, authorize, checkAccess, type RequestError } from '../../../src/integrations/inspector/access.js'
 
 const token = 'sixteen:letters!'
 const login = (text: string): string => `Basic ${btoa(text)}`

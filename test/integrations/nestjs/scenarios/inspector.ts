@@ -5,7 +5,7 @@ import type { Inspector } from 'grapevine-rx/inspector'
 import { JobsService, SharedMapModule, sharedMapToken } from 'grapevine-rx/nestjs'
 import { InspectorModule, inspectorToken } from 'grapevine-rx/nestjs/inspector'
 import type { SharedMap } from 'grapevine-rx/shared-map'
-import type { HistoryMessage } from '../../../../src/integrations/inspector/history/message.js'
+import type { HistoryMessage } from '../../../../src/integrations/inspector/message.js'
 import { firstMessageOf } from '../../inspector/first-message.js'
 
 export const inspectedApplication = async () => {

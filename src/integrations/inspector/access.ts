@@ -1,15 +1,37 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { createHash, timingSafeEqual } from 'node:crypto'
-import { isLoopback } from '../../../lib/hosts.js'
-import { RequestError } from './commands.js'
+import { ConfigError } from '../../lib/errors.js'
+import { isLoopback } from '../../lib/hosts.js'
 
-/**
- * The permissions of a request.
- *
- * - `none`: nothing.
- * - `read`: see everything.
- * - `write`: also change values and let the node leave.
- */
+/** Printable ASCII without spaces, which every client can send in a header. */
+const usableToken = /^[!-~]{16,}$/
+const advice = 'at least 16 letters, digits and symbols, for example from: openssl rand -hex 16'
+
+/** Throws a `ConfigError` if the options would allow access from other machines without a strong token. */
+export const checkAccess = (host: string, token: string | undefined): void => {
+  if (token === undefined && !isLoopback(host)) {
+    throw new ConfigError(
+      `the inspector needs a "token" to listen on ${host}, which other machines can reach: ${advice}`,
+    )
+  }
+  if (token !== undefined && !usableToken.test(token)) {
+    throw new ConfigError(
+      `the "token" of the inspector is too short, or contains a space or a letter outside ASCII: it needs ${advice}`,
+    )
+  }
+}
+
+/** A request that the client has to change or to repeat. */
+export class RequestError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message)
+  }
+}
+
+/** `read` lets a request see everything. `write` also lets it change values, and let the node leave. */
 export type Access = 'none' | 'read' | 'write'
 
 /** Throws a `RequestError` with status 401 or 403 unless the request has the access that its route needs. */
@@ -19,24 +41,17 @@ export const authorize = (
   response: ServerResponse,
   token: string | undefined,
 ): void => {
-  if (needs === 'none') return
   const access = accessOf(request, token)
-  if (access === 'write' || access === needs) return
+  if (needs === 'none' || access === 'write' || access === needs) return
   if (token === undefined) {
-    throw new RequestError(
-      403,
-      needs === 'write'
-        ? 'start the inspector with a "token" to change something through it'
-        : 'open the inspector as localhost, or start it with a "token"',
-    )
+    if (needs === 'read') throw new RequestError(403, 'open the inspector as localhost, or start it with a "token"')
+    throw new RequestError(403, 'start the inspector with a "token" to change something through it')
   }
   if (access === 'none') response.setHeader('www-authenticate', 'Basic realm="grapevine-rx", charset="UTF-8"')
   throw new RequestError(401, 'send the token: Authorization: Bearer TOKEN')
 }
 
 /**
- * The access that a request has.
- *
  * With a token, browsers send it as the password of a login, which they also attach to requests that other sites cause. So a login
  * may only read, and writing takes the `Authorization: Bearer` header.
  *

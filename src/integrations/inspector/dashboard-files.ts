@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { RequestError } from './commands.js'
+import { RequestError } from './access.js'
 
 /**
  * Returns a compressed file of the dashboard, as `scripts/build-dashboard.mjs` wrote it.
@@ -8,6 +8,6 @@ import { RequestError } from './commands.js'
  * is part of an application's bundle.
  */
 export const dashboardFile = (name: string): Promise<Buffer> =>
-  readFile(new URL(`../../../../dist/dashboard/${name}.gz`, import.meta.url)).catch(() => {
+  readFile(new URL(`../../../dist/dashboard/${name}.gz`, import.meta.url)).catch(() => {
     throw new RequestError(404, 'the dashboard has not been built: npm run build')
   })

@@ -1,13 +1,14 @@
+import * as t from 'io-ts'
 import { concat, defer, EMPTY, interval, map, merge, type Observable, of, Subject, type Subscription, tap } from 'rxjs'
-import type { GossipInstance } from '../../../api/gossip.js'
-import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../../index.js'
-import { shardReader } from '../../metrics/shards.js'
-import type { InspectorOptions } from '../options.js'
-import { EventLog } from './event-log.js'
-import { JobLog } from './job-log.js'
-import type { Changes, HistoryMessage, NodeView } from './message.js'
-import { otherInspectors } from './other-inspectors.js'
-import { addCounts, addSample, type ByPeer, emptySeries, highest, type Sample } from './series.js'
+import type { GossipInstance } from '../../api/gossip.js'
+import { type Address, formatAddress } from '../../core/lib/address.js'
+import type { AnyValues, Diagnostic, Gossip, PhiSample } from '../../index.js'
+import type { Jobs } from '../../jobs/index.js'
+import { isLoopback, isWildcard } from '../../lib/hosts.js'
+import { shardsOf } from '../metrics/shards.js'
+import { EventLog, JobLog } from './logs.js'
+import type { ByPeer, Changes, HistoryMessage, NodeView, Sample } from './message.js'
+import { addCounts, addSample, emptySeries, highest } from './message.js'
 
 const sampleIntervalMs = 1000
 
@@ -20,32 +21,30 @@ export class History {
   readonly #jobs = new JobLog()
   readonly #samples = new Subject<Sample>()
   readonly #recording: Subscription
-  readonly #clock: ReturnType<Gossip['namespace']>['clock']
   readonly #startedAt: number
   #series = emptySeries
   #phi: PhiSample = new Map()
   #waitingKeys = 0
   /** The peaks and counts since the last sample. */
-  #period = newPeriod()
+  #period = newPeriod(0)
   /** The counters at the last sample. */
-  #totals: Totals
+  #totals: ReturnType<typeof totalsOf>
 
   constructor(
     private readonly gossip: Gossip,
-    private readonly shown: Pick<InspectorOptions, 'jobs' | 'maps'>,
+    private readonly shown: { jobs?: Pick<Jobs, 'statuses$'> | undefined; maps?: object | undefined },
   ) {
-    const { scheduler, clock } = gossip.namespace('inspector')
-    this.#clock = clock
+    const { scheduler } = gossip.namespace('inspector')
     this.#startedAt = this.#now()
-    this.#totals = this.#readTotals()
+    this.#totals = totalsOf(gossip)
     for (const { lastFailure } of gossip.peers.values()) if (lastFailure) this.#events.addMembership(lastFailure)
     const earlierStatus = gossip.status
     this.#recording = merge(
       gossip.status$.pipe(tap((status) => status !== earlierStatus && this.#events.addStatus(status, this.#now()))),
       gossip.membership$.pipe(tap((event) => this.#events.addMembership(event))),
       // A peer often fails between two readings of phi.
-      gossip.failures$.pipe(tap(({ peer, phi }) => this.#addPhi(peer, phi))),
-      gossip.phi$.pipe(tap((phi) => this.#addPhis(phi))),
+      gossip.failures$.pipe(tap(({ peer, phi }) => this.#addPhi([[peer, phi]]))),
+      gossip.phi$.pipe(tap((phi) => this.#addPhi((this.#phi = phi)))),
       gossip.diagnostics$.pipe(tap((diagnostic) => this.#addDiagnostic(diagnostic))),
       gossip.pressure$.pipe(tap(({ waitingKeys }) => this.#addWaitingKeys(waitingKeys))),
       shown.jobs?.statuses$.pipe(tap((status) => this.#jobs.add(status))) ?? EMPTY,
@@ -66,14 +65,8 @@ export class History {
     this.#samples.complete()
   }
 
-  #addPhis(phis: PhiSample): void {
-    this.#phi = phis
-    phis.forEach((phi, peer) => this.#addPhi(peer, phi))
-  }
-
-  #addPhi(peer: string, phi: number): void {
-    const peaks = this.#period.phi
-    peaks.set(peer, Math.max(phi, peaks.get(peer) ?? 0))
+  #addPhi(phi: Iterable<ByPeer[number]>): void {
+    this.#period.phi = highest([...this.#period.phi, ...phi])
   }
 
   #addDiagnostic(diagnostic: Diagnostic): void {
@@ -89,13 +82,13 @@ export class History {
   }
 
   #endPeriod(): void {
-    const [before, totals, { phi, ...counts }] = [this.#totals, this.#readTotals(), this.#period]
+    const [before, totals, { phi, ...counts }] = [this.#totals, totalsOf(this.gossip), this.#period]
     this.#totals = totals
-    this.#period = { ...newPeriod(), waitingKeys: this.#waitingKeys }
+    this.#period = newPeriod(this.#waitingKeys)
     const sample: Sample = {
       at: this.#now(),
       durationMs: Math.round(totals.monotonicMs - before.monotonicMs),
-      phi: rounded(highest([...phi]), 2),
+      phi: rounded(phi, 2),
       lagMs: rounded(highest([...this.gossip.stats.lagMsByPeer]), 0),
       alive: [...this.gossip.members.values()].filter(({ status }) => status === 'alive').length,
       relayed: this.gossip.traffic.relayedPeers.length,
@@ -109,20 +102,14 @@ export class History {
     this.#samples.next(sample)
   }
 
-  #readTotals(): Totals {
-    const { sent, received, requests } = this.gossip.traffic
-    const [{ monotonicMs }, pauseMs] = [this.#clock(), this.gossip.stats.pauseSumMs]
-    return { monotonicMs, sent: sent.messages, received: received.messages, requests, pauseMs }
-  }
-
   #view(): NodeView {
     const { gossip, shown } = this
     const { config, node } = gossip as Gossip & Pick<GossipInstance<AnyValues>, 'config' | 'node'>
     const { cluster, suspectPhi, maxStateBytes } = config.settings
     const { lagMsByPeer, keys, stateBytes } = gossip.stats
-    const shardsOf = shardReader(gossip)
     const present = [...gossip.members.values()].filter(({ status }) => status !== 'left')
     const live = present.filter(({ status }) => status === 'alive')
+    const shards = live.map(({ name }) => [name, shardsOf(gossip, name)] as const)
     const roles = [...new Set(present.flatMap(({ roles }) => roles))].sort()
     return {
       at: this.#now(),
@@ -135,7 +122,7 @@ export class History {
       lagMs: rounded([...lagMsByPeer], 0),
       relayedPeers: gossip.traffic.relayedPeers,
       owners: [undefined, ...roles].map((role) => ({ role, names: gossip.owners('', { role }) })),
-      shards: live.map(({ name }) => [name, shardsOf(name)] as const).filter(([, of]) => Object.keys(of).length > 0),
+      shards: shards.filter(([, of]) => Object.keys(of).length > 0),
       otherInspectors: otherInspectors(gossip),
       keys,
       stateBytes,
@@ -146,13 +133,17 @@ export class History {
   }
 
   #now(): number {
-    return Math.round(this.#clock().wallMs)
+    return Math.round(this.gossip.namespace('inspector').clock().wallMs)
   }
 }
 
-type Totals = Pick<Sample, 'sent' | 'received' | 'requests' | 'pauseMs'> & { readonly monotonicMs: number }
+const totalsOf = (gossip: Gossip) => {
+  const { sent, received, requests } = gossip.traffic
+  const { monotonicMs } = gossip.namespace('inspector').clock()
+  return { monotonicMs, sent: sent.messages, received: received.messages, requests, pauseMs: gossip.stats.pauseSumMs }
+}
 
-const newPeriod = () => ({ phi: new Map<string, number>(), lost: 0, missed: 0, waitingKeys: 0 })
+const newPeriod = (waitingKeys: number) => ({ phi: [] as ByPeer, lost: 0, missed: 0, waitingKeys })
 
 /** More decimals than a chart shows would only make the messages longer. */
 const rounded = (values: ByPeer, decimals: number): ByPeer =>
@@ -169,4 +160,29 @@ const changesOf = <T extends { readonly id: string }>(read: () => readonly T[]):
       deleted: [...before.keys()].filter((id) => !known.has(id)),
     }
   }
+}
+
+const maxOffered = 3
+const Bound = t.type({ host: t.string, port: t.number })
+
+/** Tells the peers where the inspector of this node listens, until the returned function is called. */
+export const announce = (gossip: Gossip, { host, port }: Address): (() => void) => {
+  const keys = gossip.namespace('inspector')
+  keys.set('address', { host, port })
+  return () => gossip.status.kind !== 'stopped' && keys.delete('address')
+}
+
+/** The inspectors that a dashboard offers when its own is gone. The youngest peers come first, because a deploy replaces the oldest. */
+const otherInspectors = (gossip: Gossip): NodeView['otherInspectors'] => {
+  const keys = gossip.namespace('inspector')
+  return [...gossip.peers.values()]
+    .filter(({ status, isDraining }) => status === 'alive' && !isDraining)
+    .sort((one, other) => other.generation - one.generation)
+    .flatMap(({ name, address: { host } }) => {
+      const bound = keys.value(name, 'address')
+      // A link to the loopback address of another machine would lead to the wrong process.
+      if (!Bound.is(bound) || (isLoopback(bound.host) && host !== gossip.address.host)) return []
+      return { name, url: `http://${formatAddress(isWildcard(bound.host) ? { host, port: bound.port } : bound)}/` }
+    })
+    .slice(0, maxOffered)
 }

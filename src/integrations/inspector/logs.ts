@@ -1,8 +1,9 @@
-import { explainFailure } from '../../../core/state/events.js'
-import { BoundedMap } from '../../../core/lib/bounded-map.js'
-import type { Diagnostic, MembershipEvent, NodeStatus } from '../../../index.js'
-import { show } from '../../../lib/show.js'
-import type { LoggedEvent } from './message.js'
+import { explainFailure } from '../../core/state/events.js'
+import { BoundedMap } from '../../core/lib/bounded-map.js'
+import type { Diagnostic, MembershipEvent, NodeStatus } from '../../index.js'
+import { show } from '../../lib/show.js'
+import type { JobStatus } from '../../jobs/index.js'
+import type { LoggedEvent, LoggedJob, LoggedRun } from './message.js'
 
 /** Each kind has its own limit, so that neither a deploy nor a flood of one diagnostic displaces the failure that came before. */
 const maxPerMembershipKind = 300
@@ -11,52 +12,11 @@ const maxPerDiagnosticKind = 30
 const repeatWithinMs = 120_000
 const maxTextLength = 1000
 
-/** Returns a sentence in place of the message; `undefined` keeps the message. */
-type Replacement = (diagnostic: Diagnostic) => string | undefined
-
-/** The diagnostics whose messages quote no data of the application. A new kind has to be listed here or in `withoutData`. */
-type Harmless =
-  | 'refused-message'
-  | 'wrong-cluster'
-  | 'refused-by-peer'
-  | 'other-key'
-  | 'keys'
-  | 'unencrypted'
-  | 'not-joined'
-  | 'unreachable'
-  | 'transport'
-  | 'seed-unresolved'
-  | 'self-as-seed'
-  | 'address-unreachable'
-  | 'address-changed'
-  | 'generation-raised'
-  | 'name-conflict'
-  | 'far-future-generation'
-  | 'own-pause'
-  | 'replication-lag'
-  | 'too-many-peers'
-  | 'too-many-keys'
-  | 'large-entry'
-  | 'state-full'
-  | 'write-pressure'
-  | 'relayed'
-  | 'messages-unavailable'
-  | 'messages-delayed'
-  | Exclude<Diagnostic['kind'] & `entities-${string}`, 'entities-store'>
-  | 'rate-limit-local'
-  | 'map-unconfirmed'
-  | 'leave-timeout'
-  | 'job-late'
-  | 'job-skipped'
-  | 'job-repeated'
-  | 'job-clock'
-  | 'internal-error'
-
 /**
  * The messages of these diagnostics may quote what the inspector does not show: keys and values of shared maps, presence and
- * messages, or errors of the application. The log keeps a sentence of its own in their place.
+ * messages, or errors of the application. The log keeps a sentence of its own in their place; `undefined` keeps the message.
  */
-const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
+export const withoutData = {
   'value-refused': ({ peer = 'a peer' }) => `${peer} publishes a value that fails validation on this node`,
   'unknown-key': ({ peer = 'a peer' }) => `${peer} publishes a key that is not in the schema of this node`,
   'clock-ahead': ({ peer = 'a peer' }) => `${peer} publishes an entry of a shared map with a time in the future`,
@@ -75,13 +35,13 @@ const withoutData: Partial<Record<Diagnostic['kind'], Replacement>> = {
     `this node refuses ${peer ?? address} because of its certificate or the option "admit"`,
   sink: () => 'a stream that writes a key failed, or emitted an invalid value',
   stopped: () => 'the application writes to a node that has stopped',
-} satisfies Record<Exclude<Diagnostic['kind'], Harmless>, Replacement>
+} satisfies Replacements
+
+type Replacements = Partial<Record<Diagnostic['kind'], (diagnostic: Diagnostic) => string | undefined>>
 
 /** The latest events and diagnostics of a node. */
 export class EventLog {
   readonly #byKind = new Map<LoggedEvent['kind'], BoundedMap<string, LoggedEvent>>()
-  /** The id of the latest entry about each subject of a diagnostic. */
-  readonly #latestIds = new BoundedMap<string, string>(1000)
 
   /** An entry that changes becomes a new object. */
   get all(): readonly LoggedEvent[] {
@@ -102,7 +62,7 @@ export class EventLog {
   addDiagnostic(diagnostic: Diagnostic, at: number): void {
     const { kind, severity, peer, address, key, count = 0 } = diagnostic
     const subject = JSON.stringify([kind, peer ?? address, kind.startsWith('job-') ? key : undefined])
-    const latest = this.#byKind.get(kind)?.get(this.#latestIds.get(subject) ?? '')
+    const latest = [...(this.#byKind.get(kind)?.values() ?? [])].findLast(({ id }) => id.endsWith(subject))
     const earlier = latest && at - (latest.repeated?.lastAt ?? latest.at) <= repeatWithinMs ? latest : undefined
     const isLoss = kind === 'messages-lost' || kind === 'messages-missed'
     const event: LoggedEvent = {
@@ -111,7 +71,6 @@ export class EventLog {
       ...(earlier && { repeated: { times: (earlier.repeated?.times ?? 1) + 1, lastAt: at } }),
       ...(isLoss && { lostMessages: (earlier?.lostMessages ?? 0) + count }),
     }
-    this.#latestIds.set(subject, event.id)
     this.#set(event, maxPerDiagnosticKind)
   }
 
@@ -123,8 +82,49 @@ export class EventLog {
 
 const textOf = (diagnostic: Diagnostic): string => {
   const { kind, message } = diagnostic
-  const replacement = withoutData[kind]?.(diagnostic)
+  const replacements: Replacements = withoutData
+  const replacement = replacements[kind]?.(diagnostic)
   if (replacement !== undefined) return `${replacement}; its log has the details`
   // A slice would keep the whole message in memory, and a clone does not.
   return message.length > maxTextLength ? structuredClone(`${message.slice(0, maxTextLength)}…`) : message
+}
+
+const maxRuns = 10
+
+/** The last runs of the jobs that have changed most recently. The cluster itself remembers only one run of each. */
+export class JobLog {
+  readonly #scheduled = new BoundedMap<string, LoggedJob>(200)
+  /** Apart from the others, because an application may start any number of them. */
+  readonly #once = new BoundedMap<string, LoggedJob>(20)
+
+  /** A job that changes becomes a new object. */
+  get all(): readonly LoggedJob[] {
+    return [...this.#scheduled.values(), ...this.#once.values()]
+  }
+
+  add({ name, kind, lastRun, nextRunAt }: JobStatus): void {
+    const isScheduled = kind === 'schedule'
+    const jobs = isScheduled ? this.#scheduled : this.#once
+    const { runs = [], lastFailure } = jobs.get(name) ?? {}
+    const run = lastRun && { ...lastRun, scheduledAt: lastRun.scheduledAt?.getTime() }
+    jobs.set(name, {
+      id: `${kind}:${name}`,
+      name,
+      isScheduled,
+      nextRunAt: nextRunAt?.getTime(),
+      runs: run === undefined ? runs : withRun(runs, run),
+      lastFailure: run?.state === 'failed' ? run : lastFailure,
+    })
+  }
+}
+
+const withRun = (runs: readonly LoggedRun[], run: LoggedRun): readonly LoggedRun[] => {
+  const others = runs.flatMap((other): LoggedRun[] => {
+    const isSameRun = other.scheduledAt === run.scheduledAt
+    if (isSameRun && other.attempt === run.attempt) return []
+    if (other.state !== 'running') return [other]
+    // A node that was cut off misses the end of a run, and cannot say how it went.
+    return isSameRun ? [{ ...other, state: 'interrupted' }] : []
+  })
+  return [...others, run].slice(-maxRuns)
 }

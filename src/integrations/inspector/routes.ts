@@ -1,0 +1,150 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Registry } from 'prom-client'
+import { type Observable, takeUntil } from 'rxjs'
+import { clusterFeed, type Expiry, type Gossip, GossipError, UnknownKeyError, ValueError } from '../../index.js'
+import { messageOf, show } from '../../lib/show.js'
+import { type MapFeedOptions, permits } from '../feed/maps.js'
+import { type Access, authorize, RequestError } from './access.js'
+import type { History } from './history.js'
+import { sendDashboard, sendEvents, sendJson } from './responses.js'
+
+/** A shared map in the option `maps` of an inspector. */
+export interface InspectedMap extends MapFeedOptions {
+  /** The result of `createSharedMap`. */
+  readonly from: MapFeedOptions['from'] & {
+    readonly isReady: boolean
+    set(key: never, value: never, expiry?: Expiry): void
+    delete(key: never): void
+    replicated(): Promise<number>
+  }
+}
+
+/** The state that all routes share. */
+interface Inspected {
+  readonly gossip: Gossip
+  readonly registry: Registry
+  readonly token: string | undefined
+  readonly maps: Readonly<Record<string, InspectedMap>> | undefined
+  readonly history: History
+  /** Ends the open event streams. */
+  readonly closing$: Observable<void>
+}
+
+/** `parts` are the groups of the route's path. */
+type Handler = (inspected: Inspected, response: ServerResponse, ...parts: string[]) => void | Promise<void>
+
+const page: Handler = (_, response, file) => sendDashboard(response, file || 'index.html')
+
+const health: Handler = ({ gossip: { status } }, response, probe) =>
+  sendJson(response, probe === 'live' || status.kind === 'ready' ? 200 : 503, { status: status.kind })
+
+const metrics: Handler = async ({ registry }, response) => {
+  const text = await registry.metrics()
+  response.writeHead(200, { 'content-type': registry.contentType }).end(text)
+}
+
+const events: Handler = ({ gossip, maps, closing$ }, response) =>
+  sendEvents(response, clusterFeed(gossip, { keys: 'all', maps, endsAt: 'stopped' }).pipe(takeUntil(closing$)))
+
+const writeValue: Handler = async ({ gossip }, response, key) => {
+  await write(gossip, key, response.req)
+  response.writeHead(204).end()
+}
+
+const writeToMap: Handler = async ({ maps = {} }, response, name, key) => {
+  const map = Object.hasOwn(maps, name) ? maps[name] : undefined
+  if (map === undefined) {
+    const known = Object.keys(maps).map(show).join(', ') || 'none'
+    throw new RequestError(404, `the option "maps" of the inspector has no map ${show(name)}; it has ${known}`)
+  }
+  const { from, keys } = map
+  if (!permits(keys, key)) {
+    throw new RequestError(403, `the option "maps.${name}.keys" of the inspector excludes ${show(key)}`)
+  }
+  // The write would lose against an entry with a later time that this node has not received yet.
+  if (!from.isReady) throw new RequestError(503, `the shared map ${show(name)} is not ready here; ask another node`)
+  await write(from, key, response.req)
+  const peers = await from.replicated().catch((cause: unknown) => {
+    if (!(cause instanceof GossipError)) throw cause
+    throw new RequestError(504, `${cause.message}; the write is not undone, and may still spread`)
+  })
+  sendJson(response, 200, { peers })
+}
+
+const leave: Handler = async ({ gossip }, response) => {
+  await gossip.leave()
+  response.writeHead(204, { connection: 'close' }).end()
+}
+
+const routes: readonly (readonly [path: RegExp, methods: readonly string[], needs: Access, Handler])[] = [
+  [/^\/(|main\.js|style\.css)$/, ['GET'], 'read', page],
+  [/^\/health\/(live|ready)$/, ['GET'], 'none', health],
+  [/^\/metrics$/, ['GET'], 'read', metrics],
+  [/^\/events$/, ['GET'], 'read', events],
+  [/^\/history$/, ['GET'], 'read', ({ history }, response) => sendEvents(response, history.messages$)],
+  [/^\/values\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeValue],
+  [/^\/maps\/([^/]+)\/([^/]+)$/, ['PUT', 'DELETE'], 'write', writeToMap],
+  [/^\/leave$/, ['POST'], 'write', leave],
+]
+
+/** Answers a request. Errors of the client get one sentence as JSON: `{ "error": "..." }`. */
+export async function answer(inspected: Inspected, request: IncomingMessage, response: ServerResponse): Promise<void> {
+  response.setHeader('cache-control', 'no-store')
+  try {
+    const { pathname } = urlOf(request)
+    const route = routes.find(([path]) => path.test(pathname))
+    if (route === undefined) throw new RequestError(404, `there is nothing at ${pathname}`)
+    const [path, methods, needs, handle] = route
+    // Node leaves out the body of an answer to HEAD.
+    const method = request.method === 'HEAD' ? 'GET' : String(request.method)
+    if (!methods.includes(method)) throw new RequestError(405, `use ${methods.join(' or ')}`)
+    const parts = path.exec(pathname)?.slice(1).map(decode) ?? []
+    authorize(needs, request, response, inspected.token)
+    await handle(inspected, response, ...parts)
+  } catch (error) {
+    if (response.headersSent) response.destroy()
+    else if (error instanceof RequestError) sendJson(response, error.status, { error: error.message })
+    else sendJson(response, 500, { error: `the inspector failed: ${messageOf(error)}` })
+  }
+}
+
+const urlOf = ({ url = '/' }: IncomingMessage): URL => new URL(url, 'http://inspector')
+
+const decode = (text: string): string => {
+  try {
+    return decodeURIComponent(text)
+  } catch {
+    throw new RequestError(400, 'the key is not encoded as a part of a URL')
+  }
+}
+
+/** Writes the JSON in the body of a PUT request to a node or a shared map, or deletes the key. `?ttlMs=` lets the value expire. */
+const write = async (values: Pick<InspectedMap['from'], 'set' | 'delete'>, key: string, request: IncomingMessage) => {
+  const ttlMs = urlOf(request).searchParams.get('ttlMs')
+  const expiry = ttlMs === null ? undefined : { ttlMs: Number(ttlMs) }
+  try {
+    if (request.method === 'DELETE') values.delete(key as never)
+    else values.set(key as never, (await jsonOf(request)) as never, expiry)
+  } catch (cause) {
+    const isRefused = cause instanceof ValueError || cause instanceof UnknownKeyError
+    throw isRefused ? new RequestError(400, cause.message) : cause
+  }
+}
+
+/** No value of a node is longer: the option `maxEntryBytes` is at most this. */
+const maxValueBytes = 4 * 1024 * 1024
+
+const jsonOf = async (body: AsyncIterable<Buffer>): Promise<unknown> => {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of body) {
+    bytes += chunk.length
+    if (bytes > maxValueBytes) throw new RequestError(413, `a value has at most ${maxValueBytes} bytes`)
+    chunks.push(chunk)
+  }
+  try {
+    return JSON.parse(Buffer.concat(chunks).toString())
+  } catch {
+    throw new RequestError(400, 'the body must be the value as JSON, for example 0.5 or "text"')
+  }
+}
