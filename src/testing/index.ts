@@ -5,12 +5,17 @@
  * @module
  */
 export { seededRandom } from '../lib/random.js'
-export { type LinkRule, perfectLink, type Traffic } from './link.js'
-export { NodeTime, simulationEpochMs } from './node-time.js'
-export { SimulatedCore } from './simulated-core.js'
+export {
+  type Interceptor,
+  type LinkRule,
+  perfectLink,
+  type SimulatedNetworkOptions,
+  type Tap,
+  type Traffic,
+} from './link.js'
+export { NodeTime, SimulatedCore, simulationEpochMs } from './node-time.js'
 export { VirtualScheduler } from './virtual-scheduler.js'
-export { SimulatedNetwork, type Interceptor, type SimulatedNetworkOptions, type Tap } from './simulated-network.js'
-export { SimulatedTransport } from './simulated-transport.js'
+export { SimulatedNetwork, SimulatedTransport } from './simulated-network.js'
 export { SimulatedCluster, simulatedPort } from './simulated-cluster.js'
 export type { NodeOptions, SimulatedClusterOptions } from './simulated-cluster-options.js'
 export { differences, type Staleness, staleness } from './views.js'
@@ -21,4 +26,3 @@ export {
   withCluster,
   type WithClusterOptions,
 } from './marbles/with-cluster.js'
-export type { Action, Actions } from './marbles/actions.js'

@@ -1,6 +1,10 @@
 import { asapScheduler, type SchedulerLike, type Subscription } from 'rxjs'
-import { type Random, randomBelow } from '../core/lib/random.js'
+import type { Address } from '../core/lib/address.js'
+import type { Random } from '../core/lib/random.js'
+import type { Encoded } from '../core/state/messages/codec.js'
+import type { Message } from '../core/state/messages/message.js'
 import { seededRandom } from '../lib/random.js'
+import { messageBytes } from '../network/wire/codec.js'
 
 /** How a link treats the packets of the connections that cross it. */
 export interface LinkRule {
@@ -45,22 +49,27 @@ export interface Traffic {
   slowestMs: number
 }
 
-/** What the links of a simulated network need. */
-export interface LinksOptions {
+/** How a simulated network is made. */
+export interface SimulatedNetworkOptions {
   /** Schedules the deliveries. Default `asapScheduler`, which runs in real time. */
   readonly scheduler?: SchedulerLike
   /** Decides loss and jitter. Default `seededRandom(1)`. */
   readonly random?: Random
   /** The rule of all links that have none of their own. Default `perfectLink`. */
   readonly link?: Partial<LinkRule>
+  /** Sends every message through both codecs, as a real network does, instead of handing over the object. */
+  readonly encode?: boolean
   /** @internal Lets the methods that take hosts take the names of nodes, too. */
   readonly hostOf?: (name: string) => string
 }
 
-/** The payload of a full TCP packet on Ethernet. */
-export const packetBytes = 1460
+/** Sees each gossip message when a node sends it, even if it never arrives. */
+export type Tap = (message: Message, from: Address, to: Address) => void
 
-/** The links between hosts. They decide what happens to each packet. Any name is a valid host. */
+/** Sees each encoded gossip frame as it enters a connection. It may return the frames that travel in its place. */
+export type Interceptor = (frame: Encoded, from: Address, to: Address) => readonly Encoded[] | undefined
+
+/** The links between hosts. They have the rules for the packets, and observe the traffic. Any name is a valid host. */
 export class Links {
   /** Counters since the network was created. */
   readonly traffic: Traffic = {
@@ -73,6 +82,8 @@ export class Links {
     queued: 0,
     slowestMs: 0,
   }
+  /** Whether messages travel in their encoded form. Those of nodes with keys must. */
+  encodes: boolean
   /** @internal */
   readonly scheduler: SchedulerLike
   /** @internal */
@@ -85,13 +96,15 @@ export class Links {
   readonly #busyUntilMs = new Map<string, number>()
   #groups: ReadonlyMap<string, number> | undefined
   #rule: LinkRule
+  #tap: Tap | undefined
+  #interceptor: Interceptor | undefined
 
-  constructor(options: LinksOptions) {
-    const { scheduler = asapScheduler, random = seededRandom(1), link, hostOf = (name: string) => name } = options
-    this.scheduler = scheduler
-    this.random = random
-    this.hostOf = hostOf
-    this.#rule = { ...perfectLink, ...link }
+  constructor(options: SimulatedNetworkOptions = {}) {
+    this.encodes = options.encode === true
+    this.scheduler = options.scheduler ?? asapScheduler
+    this.random = options.random ?? seededRandom(1)
+    this.hostOf = options.hostOf ?? ((name) => name)
+    this.#rule = { ...perfectLink, ...options.link }
   }
 
   /** Changes the rule of all links that have none of their own. */
@@ -141,6 +154,32 @@ export class Links {
     return !isSplit && (this.#cuts.size === 0 || !this.#cuts.has(linkKey(from, to)))
   }
 
+  /** Sets a listener for all gossip messages. `undefined` removes it. */
+  tap(tap: Tap | undefined): void {
+    this.#tap = tap
+  }
+
+  /** Lets a test record, change, repeat or drop frames, as an attacker on the path can. It needs `encodes`. `undefined` ends it. */
+  intercept(interceptor: Interceptor | undefined): void {
+    this.#interceptor = interceptor
+  }
+
+  /** @internal Counts a gossip message, and returns its size in bytes. */
+  count(message: Message, from: Address, to: Address): number {
+    const bytes = messageBytes(message)
+    this.traffic.messages += 1
+    this.traffic.bytes += bytes
+    if (message.type === 'rumor' || ('pull' in message && message.pull !== undefined)) this.traffic.rumorBytes += bytes
+    this.traffic.largestBytes = Math.max(this.traffic.largestBytes, bytes)
+    this.#tap?.(message, from, to)
+    return bytes
+  }
+
+  /** @internal */
+  intercepted(frame: Encoded, from: Address, to: Address): readonly Encoded[] {
+    return this.#interceptor?.(frame, from, to) ?? [frame]
+  }
+
   /** @internal */
   blockOf(host: string): 'drop' | 'reject' | undefined {
     return this.#blocks.get(host)
@@ -150,23 +189,6 @@ export class Links {
   ruleOf(from: string, to: string): LinkRule {
     const own = this.#rules.size === 0 ? undefined : this.#rules.get(linkKey(from, to))
     return own === undefined ? this.#rule : { ...this.#rule, ...own }
-  }
-
-  /** @internal */
-  roundTripMs(from: string, to: string): number {
-    return this.ruleOf(from, to).latencyMs + this.ruleOf(to, from).latencyMs
-  }
-
-  /** @internal After how long a message has arrived whole, or `undefined` if its last packet is lost. */
-  travelMs(from: string, to: string, bytes: number): number | undefined {
-    if (!this.connects(from, to)) return void (this.traffic.cutOff += 1)
-    const { latencyMs, jitterMs, loss, mtuBytes } = this.ruleOf(from, to)
-    if (bytes > mtuBytes || this.#losesAny(1, loss)) return void (this.traffic.lost += 1)
-    const travelMs = latencyMs + (jitterMs > 0 ? randomBelow(this.random, jitterMs + 1) : 0)
-    if (!this.#losesAny(Math.ceil(bytes / packetBytes) - 1, loss)) return travelMs
-    // The last packet shows the gap, so an earlier packet is sent again after one round trip.
-    this.traffic.lost += 1
-    return travelMs + this.roundTripMs(from, to)
   }
 
   /** @internal Queues a packet for the bandwidth of its link, and returns after how long it has left. */
@@ -183,10 +205,6 @@ export class Links {
   /** @internal */
   later(work: () => void, delayMs: number): Subscription {
     return this.scheduler.schedule(work, delayMs)
-  }
-
-  #losesAny(packets: number, loss: number): boolean {
-    return loss > 0 && packets > 0 && this.random() >= (1 - loss) ** packets
   }
 }
 

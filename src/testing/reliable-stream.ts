@@ -1,5 +1,9 @@
 import type { Subscription } from 'rxjs'
-import { type Links, packetBytes } from './link.js'
+import { randomBelow } from '../core/lib/random.js'
+import type { Links } from './link.js'
+
+/** The payload of a full TCP packet on Ethernet. */
+const packetBytes = 1460
 
 // The retransmission timeouts of Linux. Each timeout in a row doubles the next one.
 const handshakeTimeoutMs = 1000
@@ -83,14 +87,31 @@ export class ReliableStream {
   }
 
   #transmit(segment: Segment): void {
-    const { links, from, to } = this
-    const block = this.isInbound ? links.blockOf(to) : undefined
-    const isDropped = block === 'drop' || (block === 'reject' && segment.sequence > 0)
-    const travelMs = isDropped ? void (links.traffic.cutOff += 1) : links.travelMs(from, to, segment.bytes)
+    const travelMs = this.#travelMs(segment)
     if (travelMs !== undefined) return void this.#later(() => this.#arrive(segment), travelMs)
     this.#lost.splice(this.#lost.findLastIndex(({ sequence }) => sequence < segment.sequence) + 1, 0, segment)
-    const timeoutMs = segment.sequence === 0 ? handshakeTimeoutMs : minTimeoutMs + links.roundTripMs(from, to)
+    const timeoutMs = segment.sequence === 0 ? handshakeTimeoutMs : minTimeoutMs + this.#roundTripMs
     this.#timer ??= this.#later(() => this.#timeOut(), Math.min(maxTimeoutMs, timeoutMs * 2 ** this.#timeoutsInARow))
+  }
+
+  /** After how long a segment has arrived whole, or `undefined` if its last packet is lost. */
+  #travelMs({ sequence, bytes }: Segment): number | undefined {
+    const { links, from, to } = this
+    const block = this.isInbound ? links.blockOf(to) : undefined
+    const isBlocked = block === 'drop' || (block === 'reject' && sequence > 0)
+    if (isBlocked || !links.connects(from, to)) return void (links.traffic.cutOff += 1)
+    const { latencyMs, jitterMs, loss, mtuBytes } = links.ruleOf(from, to)
+    const losesAny = (packets: number): boolean => loss > 0 && packets > 0 && links.random() >= (1 - loss) ** packets
+    if (bytes > mtuBytes || losesAny(1)) return void (links.traffic.lost += 1)
+    const travelMs = latencyMs + (jitterMs > 0 ? randomBelow(links.random, jitterMs + 1) : 0)
+    if (!losesAny(Math.ceil(bytes / packetBytes) - 1)) return travelMs
+    // The last packet shows the gap, so an earlier packet is sent again after one round trip.
+    links.traffic.lost += 1
+    return travelMs + this.#roundTripMs
+  }
+
+  get #roundTripMs(): number {
+    return this.links.ruleOf(this.from, this.to).latencyMs + this.links.ruleOf(this.to, this.from).latencyMs
   }
 
   #timeOut(): void {

@@ -9,16 +9,12 @@ import { isWildcard } from '../lib/hosts.js'
 import { GossipInstance } from '../api/gossip.js'
 import type { NodeStatus } from '../api/lifecycle-types.js'
 import { seededRandom } from '../lib/random.js'
-import { NodeTime } from './node-time.js'
+import { NodeTime, SimulatedCore } from './node-time.js'
 import type { NodeFor, NodeOptions, SimulatedClusterOptions, ValuesFor } from './simulated-cluster-options.js'
-import { SimulatedCore } from './simulated-core.js'
-import { SimulatedNetwork } from './simulated-network.js'
-import type { SimulatedTransport } from './simulated-transport.js'
+import { SimulatedNetwork, type SimulatedTransport } from './simulated-network.js'
 import { VirtualScheduler } from './virtual-scheduler.js'
 
 interface Process<V extends object> {
-  /** The name that the test gave to `start`. */
-  readonly name: string
   readonly gossip: GossipInstance<V>
   readonly time: NodeTime
   readonly transport: SimulatedTransport
@@ -99,16 +95,14 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#process(name).time
   }
 
-  /**
-   * Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them.
-   */
+  /** Prepares a node that `run` will start, so that its streams can be subscribed to before anything happens on them. */
   prepare(name: string, nodeOptions: NodeOptions<S> = {}): NodeFor<S> {
     if (this.#running.has(name)) throw new Error(`${name} runs already`)
-    const { clockOffsetMs = 0 } = nodeOptions
     const time = new NodeTime(this.scheduler, Math.floor(this.random() * 1e9), this.core)
-    time.step(clockOffsetMs)
+    time.step(nodeOptions.clockOffsetMs ?? 0)
     const transport = this.network.transport(time)
-    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map((seed) => this.#seedOf(seed))
+    const withPort = (seed: string): string => (seed.includes(':') ? seed : formatAddress(this.#addressOf(seed)))
+    const seeds = (nodeOptions.seeds ?? this.names.slice(0, 1)).map(withPort)
     const place = { cluster: 'simulation', host: name, port: simulatedPort, seeds }
     const options = mergeOptions({ ...place, ...this.cluster.options }, nodeOptions.options)
     // The simulated machine has one address, which is the name of the node.
@@ -120,11 +114,11 @@ export class SimulatedCluster<S extends object = Schema> {
     const environment = { transport, scheduler: time, clock: time.clock, random: this.#derived(), watch }
     const gossip = new GossipInstance<ValuesFor<S>>(config.right, environment)
     const known = { nodeOptions, address: { host: config.right.host, port: config.right.ports[0] ?? simulatedPort } }
-    const process = { name, gossip, time, transport, known }
+    const process = { gossip, time, transport, known }
     this.#known.set(name, known)
     this.#running.set(name, process)
     // the node may also stop through its own API, or after a name conflict
-    const ended = (): void => this.#ended(process)
+    const ended = (): void => this.#ended(name, process)
     gossip.heartbeats$.subscribe({ complete: ended, error: ended })
     gossip.status$.subscribe({ next: rethrowInternalError, error: ended })
     return gossip as NodeFor<S>
@@ -159,8 +153,7 @@ export class SimulatedCluster<S extends object = Schema> {
     names: N,
     nodeOptions: NodeOptions<S> = {},
   ): { -readonly [I in keyof N]: NodeFor<S> } {
-    const gossips = names.map((name) => this.start(name, nodeOptions))
-    return gossips as { -readonly [I in keyof N]: NodeFor<S> }
+    return names.map((name) => this.start(name, nodeOptions)) as { -readonly [I in keyof N]: NodeFor<S> }
   }
 
   /** Advances time until all running nodes know each other. Throws if they do not after two minutes. */
@@ -176,7 +169,7 @@ export class SimulatedCluster<S extends object = Schema> {
     const process = this.#process(name)
     process.transport.crash()
     void process.gossip.stop()
-    this.#ended(process)
+    this.#ended(this.#givenName(name), process)
   }
 
   /** Lets a node drain, say goodbye and stop. A node with running work stays in `names` until it has stopped. */
@@ -286,18 +279,14 @@ export class SimulatedCluster<S extends object = Schema> {
     return this.#known.get(this.#givenName(name))?.address ?? { host: name, port: simulatedPort }
   }
 
-  #seedOf(seed: string): string {
-    return seed.includes(':') ? seed : formatAddress(this.#addressOf(seed))
-  }
-
   #process(name: string): Process<ValuesFor<S>> {
     const process = this.#running.get(this.#givenName(name))
     if (process === undefined) throw new Error(`${name} does not run; running: ${this.names.join(', ')}`)
     return process
   }
 
-  #ended(process: Process<ValuesFor<S>>): void {
-    if (this.#running.get(process.name) === process) this.#running.delete(process.name)
+  #ended(name: string, process: Process<ValuesFor<S>>): void {
+    if (this.#running.get(name) === process) this.#running.delete(name)
   }
 
   #derived(): Random {

@@ -1,32 +1,14 @@
-import { type Either, right } from 'fp-ts/lib/Either.js'
+import { right } from 'fp-ts/lib/Either.js'
 import type { Subscription } from 'rxjs'
-import { type Address, formatAddress } from '../core/lib/address.js'
 import type { Message } from '../core/state/messages/message.js'
 import { nssocketDefaults } from '../network/transport/tcp/options.js'
-import type { Encoded, Received, Session, Sessions, WireError } from '../network/transport/transport.js'
-import type { Links } from './link.js'
-import type { NodeTime } from './node-time.js'
+import type { Session, SessionConnection, Sessions } from '../network/transport/transport.js'
 import type { Frame, SimulatedSocket, SocketEvents } from './simulated-socket.js'
 
-/** What a connection for gossip needs of its network. */
-export interface GossipNetwork extends Links {
-  readonly encodes: boolean
-  readonly count: (message: Message, from: Address, to: Address) => number
-  readonly intercepted: (frame: Encoded, from: Address, to: Address) => readonly Encoded[]
-}
-
 /** What one end of a connection for gossip needs of its transport. */
-export interface GossipHandler {
-  readonly network: GossipNetwork
-  readonly time: NodeTime
-  readonly sessions: Sessions
-  /** Left out for an inbound connection. */
-  readonly dialled?: Address
-  /** The connection closes if nothing arrives for this time. */
-  readonly idleTimeoutMs: number
+interface GossipHandler extends Pick<SessionConnection, 'dialled' | 'received'> {
   /** Whether it stays open although it is idle. It still closes if the peer has not answered the last message. */
-  readonly isKept?: () => boolean
-  readonly received: (received: Received) => void
+  readonly isKept: () => boolean
   /** Called once, when the connection takes no more messages. `lost` is the reason, unless this side has closed it. */
   readonly ended: (lost: string | undefined) => void
 }
@@ -43,12 +25,16 @@ export class SimulatedGossip implements SocketEvents {
 
   constructor(
     private readonly socket: SimulatedSocket,
+    sessions: Sessions,
     private readonly handler: GossipHandler,
   ) {
-    this.#session = handler.sessions.open({
+    this.#session = sessions.open({
       dialled: handler.dialled,
-      write: (frame) => this.#writeEncoded(frame),
-      received: (content) => this.#emit(content),
+      received: handler.received,
+      write: (written) => {
+        const frames = socket.owner.links.intercepted(written, socket.local, socket.remote)
+        for (const frame of frames) this.#writeFrame(frame, Buffer.byteLength(frame))
+      },
       close: () => {
         this.end()
         socket.close()
@@ -68,7 +54,7 @@ export class SimulatedGossip implements SocketEvents {
 
   readonly send = (message: Message): void => {
     if (this.#stage !== 'open') return
-    const bytes = this.handler.network.count(message, this.socket.local, this.socket.remote)
+    const bytes = this.socket.owner.links.count(message, this.socket.local, this.socket.remote)
     if (this.#waiting === undefined) this.#write(message, bytes)
     else this.#waiting.push([message, bytes])
   }
@@ -92,7 +78,7 @@ export class SimulatedGossip implements SocketEvents {
     else if (this.#nowMs > this.#dueMs) return this.socket.close()
     this.#awaitsAnswer = false
     if (typeof frame === 'string' || frame instanceof Uint8Array) this.#session.receive(frame)
-    else this.#emit(right(frame))
+    else this.handler.received(right(frame))
   }
 
   closed(lost: string | undefined): void {
@@ -103,14 +89,8 @@ export class SimulatedGossip implements SocketEvents {
   }
 
   #write(message: Message, bytes: number): void {
-    if (this.handler.network.encodes) this.#session.send(message)
+    if (this.socket.owner.links.encodes) this.#session.send(message)
     else this.#writeFrame(message, bytes)
-  }
-
-  #writeEncoded(written: Encoded): void {
-    const { local, remote } = this.socket
-    for (const frame of this.handler.network.intercepted(written, local, remote))
-      this.#writeFrame(frame, Buffer.byteLength(frame))
   }
 
   #writeFrame(frame: Frame, bytes: number): void {
@@ -120,31 +100,27 @@ export class SimulatedGossip implements SocketEvents {
     this.socket.write(frame, bytes)
   }
 
-  #emit(content: Either<WireError, Message>): void {
-    const { dialled = this.socket.remote, received } = this.handler
-    received({ from: formatAddress(dialled), remote: formatAddress(this.socket.remote), content, reply: this.send })
-  }
-
   /** A timer that is running stays, and starts again for the rest of the time when it fires. */
   #postponeTimeout(): void {
-    this.#dueMs = this.#nowMs + this.handler.idleTimeoutMs
+    const { idleTimeoutMs, inboundIdleTimeoutMs } = nssocketDefaults
+    this.#dueMs = this.#nowMs + (this.handler.dialled === undefined ? inboundIdleTimeoutMs : idleTimeoutMs)
     if (this.#timer === undefined) this.#startTimer()
   }
 
   /** It occupies the process only to close the connection. The process then first reads what has arrived meanwhile. */
   #startTimer(): void {
-    const { network, time, isKept } = this.handler
+    const { links, time } = this.socket.owner
     const dueMs = this.#dueMs
-    const mustClose = (): boolean => this.#dueMs === dueMs && (this.#awaitsAnswer || isKept?.() !== true)
+    const mustClose = (): boolean => this.#dueMs === dueMs && (this.#awaitsAnswer || !this.handler.isKept())
     const check = (): void => {
       this.#timer = undefined
       if (mustClose()) this.end()
       else if (this.#stage !== 'ended' && this.#dueMs > dueMs) this.#startTimer()
     }
-    this.#timer = network.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
+    this.#timer = links.later(() => (mustClose() ? time.whenRunning(check) : check()), dueMs - this.#nowMs)
   }
 
   get #nowMs(): number {
-    return this.handler.network.scheduler.now()
+    return this.socket.owner.links.scheduler.now()
   }
 }

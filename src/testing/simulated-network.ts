@@ -1,24 +1,24 @@
-import { type Address, formatAddress } from '../core/lib/address.js'
+import { type Observable, of, Subject } from 'rxjs'
+import { type Address, formatAddress, isAddress, isDialable } from '../core/lib/address.js'
 import { pickOne } from '../core/lib/random.js'
-import type { Encoded } from '../core/state/messages/codec.js'
 import type { Message } from '../core/state/messages/message.js'
 import { BindError } from '../lib/errors.js'
-import { messageBytes } from '../network/wire/codec.js'
-import { Links, type LinksOptions } from './link.js'
+import { attempt$, type Connections, type FrameConnection, ignored } from '../network/channels/channel.js'
+import { maxIdle } from '../network/transport/tcp/pool.js'
+import type { Received, Route, Sessions, Transport, TransportProblem } from '../network/transport/transport.js'
+import { Links } from './link.js'
 import { NodeTime } from './node-time.js'
-import { SimulatedTransport } from './simulated-transport.js'
+import { SimulatedGossip } from './simulated-gossip.js'
+import {
+  type DialEvents,
+  type Listener,
+  SimulatedSocket,
+  type SocketEvents,
+  type SocketOwner,
+} from './simulated-socket.js'
 
-/** How a simulated network is made. */
-export interface SimulatedNetworkOptions extends LinksOptions {
-  /** Sends every message through both codecs, as a real network does, instead of handing over the object. */
-  readonly encode?: boolean
-}
-
-/** Sees each gossip message when a node sends it, even if it never arrives. */
-export type Tap = (message: Message, from: Address, to: Address) => void
-
-/** Sees each encoded gossip frame as it enters a connection. It may return the frames that travel in its place. */
-export type Interceptor = (frame: Encoded, from: Address, to: Address) => readonly Encoded[] | undefined
+const wildcards: readonly string[] = ['0.0.0.0', '::']
+const firstFreePort = 10_000
 
 /**
  * A network in memory that behaves as TCP does. Gossip and messages travel over connections, whole, once and in order. Loss, cuts
@@ -27,17 +27,8 @@ export type Interceptor = (frame: Encoded, from: Address, to: Address) => readon
  * A transport that listens on `0.0.0.0` or `::` receives the connections for its port on every host.
  */
 export class SimulatedNetwork extends Links {
-  /** Whether messages travel in their encoded form. Those of nodes with keys must. */
-  encodes: boolean
   readonly #transports = new Map<string, SimulatedTransport>()
   readonly #names = new Map<string, readonly string[]>()
-  #tap: Tap | undefined
-  #interceptor: Interceptor | undefined
-
-  constructor(options: SimulatedNetworkOptions = {}) {
-    super(options)
-    this.encodes = options.encode === true
-  }
 
   /** Creates a transport for a process. Bind it with `listen`, or synchronously with `bind`. */
   transport(time: NodeTime = new NodeTime(this.scheduler)): SimulatedTransport {
@@ -53,32 +44,6 @@ export class SimulatedNetwork extends Links {
    */
   setDns(name: string, hosts: readonly string[]): void {
     this.#names.set(name, hosts.map(this.hostOf))
-  }
-
-  /** Sets a listener for all gossip messages. `undefined` removes it. */
-  tap(tap: Tap | undefined): void {
-    this.#tap = tap
-  }
-
-  /** Lets a test record, change, repeat or drop frames, as an attacker on the path can. It needs `encodes`. `undefined` ends it. */
-  intercept(interceptor: Interceptor | undefined): void {
-    this.#interceptor = interceptor
-  }
-
-  /** @internal Counts a gossip message, and returns its size in bytes. */
-  count(message: Message, from: Address, to: Address): number {
-    const bytes = messageBytes(message)
-    this.traffic.messages += 1
-    this.traffic.bytes += bytes
-    if (message.type === 'rumor' || ('pull' in message && message.pull !== undefined)) this.traffic.rumorBytes += bytes
-    this.traffic.largestBytes = Math.max(this.traffic.largestBytes, bytes)
-    this.#tap?.(message, from, to)
-    return bytes
-  }
-
-  /** @internal */
-  intercepted(frame: Encoded, from: Address, to: Address): readonly Encoded[] {
-    return this.#interceptor?.(frame, from, to) ?? [frame]
   }
 
   /** @internal The hosts behind a DNS name; empty for any other host. */
@@ -126,5 +91,175 @@ export class SimulatedNetwork extends Links {
   }
 }
 
-const wildcards: readonly string[] = ['0.0.0.0', '::']
-const firstFreePort = 10_000
+/** Gossip and the channels of `grapevine-rx/messages` share the port, and each has its own connections. */
+type Protocol = 'gossip' | 'channel'
+
+type Take = (connection: FrameConnection) => void
+
+type Port = { readonly sessions: Sessions; readonly bound: Address }
+
+/** One process's port on a simulated network. It opens, keeps and closes connections as the TCP transport does. */
+export class SimulatedTransport implements Transport {
+  readonly isProtected = true
+  readonly #received = new Subject<Received>()
+  readonly #problems = new Subject<TransportProblem>()
+  readonly received$ = this.#received.asObservable()
+  readonly problems$ = this.#problems.asObservable()
+  /** @internal The connections for `grapevine-rx/messages`, once the transport is bound. */
+  connections: Connections | undefined
+  readonly #owner: SocketOwner
+  readonly #gossips = new Set<SimulatedGossip>()
+  /** The connection for each dialled address. In order of use, the longest unused first. */
+  readonly #pool = new Map<string, SimulatedGossip>()
+  #acceptChannel: Take | undefined
+  #port: Port | undefined
+  #stage: 'open' | 'closed' | 'crashed' = 'open'
+
+  /** @internal */
+  constructor(
+    private readonly network: SimulatedNetwork,
+    time: NodeTime,
+  ) {
+    this.#owner = { links: network, time, sockets: new Set() }
+  }
+
+  /** Binds synchronously, because virtual time cannot wait for a promise. Throws a `BindError` on failure. */
+  bind(sessions: Sessions, address: Address): Address {
+    const refuse = (why: string): BindError => new BindError(`cannot listen on ${formatAddress(address)}: ${why}`)
+    if (this.#stage !== 'open') throw refuse('this transport was closed; make a new one')
+    if (this.#port !== undefined) throw refuse('this transport listens already; make another one')
+    if (!isAddress(address)) throw refuse('no host with a port from 0 to 65535')
+    const bound = this.network.bind(address, this)
+    this.#port = { sessions, bound }
+    this.connections = {
+      listen: (take) => {
+        this.#acceptChannel = take
+        return Promise.resolve(() => Promise.resolve((this.#acceptChannel = undefined)))
+      },
+      dial$: (to) =>
+        attempt$((succeed, failed) => {
+          const socket = new SimulatedSocket(this.#owner, bound, this.network.pickAddress(to))
+          this.#dial(socket, 'channel', { connected: () => channelOn(socket, succeed), failed })
+          return () => socket.destroy()
+        }),
+    }
+    return bound
+  }
+
+  // eslint-disable-next-line @typescript-eslint/require-await -- so that a refusal is a rejection, as it is with sockets
+  readonly listen = async (sessions: Sessions, address: Address): Promise<Address> => this.bind(sessions, address)
+
+  readonly send = (to: Address, message: Message, route: Route = 'any'): void => {
+    if (this.#stage !== 'open') return
+    const address = formatAddress(to)
+    if (this.#port === undefined || !isDialable(to)) {
+      const detail = this.#port === undefined ? 'sent before listening' : 'not an address that can be dialled'
+      return void this.#owner.time.schedule(() => this.#report('unreachable', address, detail))
+    }
+    const pooled = route === 'any' ? this.#pool.get(address) : undefined
+    const gossip = pooled ?? this.#dialGossip(this.#port, to, route)
+    if (route === 'any') {
+      this.#pool.delete(address)
+      this.#pool.set(address, gossip)
+    }
+    gossip.send(message)
+  }
+
+  readonly resolve = (host: string): Observable<readonly string[]> => of(this.network.resolve(host))
+
+  /** Resolves at once. The messages in transit still arrive, and so do those whose connection is being opened. */
+  readonly close = (): Promise<void> => {
+    if (this.#stage === 'open' && this.#port !== undefined) this.network.unbind(this.#port.bound)
+    if (this.#stage === 'open') this.#stage = 'closed'
+    for (const gossip of this.#gossips) gossip.stop()
+    this.#received.complete()
+    this.#problems.complete()
+    return Promise.resolve()
+  }
+
+  /** Closes as when the process is killed. Only the messages that are on a connection still arrive. */
+  crash(): void {
+    void this.close()
+    this.#stage = 'crashed'
+    for (const socket of this.#owner.sockets) socket.close()
+  }
+
+  /** Resets all open connections of this process. The messages in transit are lost, and both ends notice the reset. */
+  resetConnections(): void {
+    for (const socket of this.#owner.sockets) socket.reset()
+  }
+
+  #dial(socket: SimulatedSocket, protocol: Protocol, events: DialEvents): void {
+    const findListener = (): Listener | undefined => {
+      const transport = this.network.transportAt(socket.remote)
+      return transport === undefined ? undefined : transport.#listener(protocol)
+    }
+    if (this.#stage === 'crashed') socket.close()
+    else socket.dial(findListener, events)
+  }
+
+  #listener(protocol: Protocol): Listener | undefined {
+    const [port, take] = [this.#port, this.#acceptChannel]
+    if (protocol === 'channel') return take && { ...this.#owner, accept: (socket) => channelOn(socket, take) }
+    return port && { ...this.#owner, accept: (socket) => this.#gossipOn(socket, port.sessions).connected() }
+  }
+
+  #dialGossip({ bound, sessions }: Port, to: Address, route: Route): SimulatedGossip {
+    const socket = new SimulatedSocket(this.#owner, bound, this.network.pickAddress(to))
+    const gossip = this.#gossipOn(socket, sessions, to, route)
+    this.#dial(socket, 'gossip', {
+      connected: () => gossip.connected(),
+      failed: (detail, refused) => {
+        gossip.closed(undefined)
+        this.#report('unreachable', formatAddress(to), detail, refused)
+      },
+    })
+    return gossip
+  }
+
+  /** An inbound connection has neither `dialled` nor `route`. */
+  #gossipOn(socket: SimulatedSocket, sessions: Sessions, dialled?: Address, route?: Route): SimulatedGossip {
+    const [from, remote] = [formatAddress(dialled ?? socket.remote), formatAddress(socket.remote)]
+    const gossip: SimulatedGossip = new SimulatedGossip(socket, sessions, {
+      dialled,
+      isKept: () => [...this.#pool.values()].slice(-maxIdle).includes(gossip),
+      received: (content) => {
+        this.#received.next({ from, remote, content, reply: gossip.send })
+        // A new route serves one exchange.
+        if (route === 'new') this.network.later(() => gossip.end(), 0)
+      },
+      ended: (lost) => {
+        this.#gossips.delete(gossip)
+        if (this.#pool.get(from) === gossip) this.#pool.delete(from)
+        if (dialled !== undefined && lost !== undefined) this.#report('disconnected', from, lost)
+      },
+    })
+    this.#gossips.add(gossip)
+    return gossip
+  }
+
+  #report(kind: TransportProblem['kind'], address: string, detail: string, refused = false): void {
+    this.#problems.next({ kind, address, outbound: true, refused, detail })
+  }
+}
+
+const channelOn = (socket: SimulatedSocket, take: Take): SocketEvents => {
+  const connection: FrameConnection = {
+    remote: formatAddress(socket.remote),
+    events: ignored,
+    write: (...parts) => {
+      const frame = Buffer.concat(parts)
+      return socket.write(frame, frame.length)
+    },
+    prove: () => undefined,
+    setPaused: (isPaused) => socket.setPaused(isPaused),
+    end: () => socket.close(),
+    destroy: () => socket.destroy(),
+  }
+  take(connection)
+  return {
+    received: (frame) => connection.events.received(frame as Buffer),
+    drained: () => connection.events.drained(),
+    closed: (detail) => connection.events.closed(detail),
+  }
+}

@@ -1,6 +1,8 @@
+import type { Subscription } from 'rxjs'
 import type { Address } from '../core/lib/address.js'
 import type { Encoded } from '../core/state/messages/codec.js'
 import type { Message } from '../core/state/messages/message.js'
+import { nssocketDefaults } from '../network/transport/tcp/options.js'
 import type { Links } from './link.js'
 import type { NodeTime } from './node-time.js'
 import { ReliableStream } from './reliable-stream.js'
@@ -25,6 +27,7 @@ export interface DialEvents {
 
 /** The process that has a socket. */
 export interface SocketOwner {
+  readonly links: Links
   readonly time: NodeTime
   /** Its sockets that can still write. Each adds and removes itself. */
   readonly sockets: Set<SimulatedSocket>
@@ -49,7 +52,7 @@ export class SimulatedSocket {
   #outgoing: ReliableStream
   #other: SimulatedSocket | undefined
   #events: SocketEvents | undefined
-  #cancelDial: (() => void) | undefined
+  #dialTimer: Subscription | undefined
   /** The events that wait for the process at this end. */
   readonly #unread: (() => void)[] = []
   /** Written here, and not yet read at the other end. */
@@ -57,8 +60,7 @@ export class SimulatedSocket {
   #isPaused = false
 
   constructor(
-    private readonly links: Links,
-    private readonly owner: SocketOwner,
+    readonly owner: SocketOwner,
     readonly local: Address,
     readonly remote: Address,
     private readonly isDialler = true,
@@ -68,24 +70,24 @@ export class SimulatedSocket {
   }
 
   /** Opens the connection, which takes one round trip. `findListener` is asked when the first packet arrives. */
-  dial(findListener: () => Listener | undefined, timeoutMs: number, { connected, failed }: DialEvents): void {
+  dial(findListener: () => Listener | undefined, { connected, failed }: DialEvents): void {
     const fail = (detail: string, refused: boolean): void => {
       if (this.#stage !== 'connecting') return
       this.destroy()
       this.owner.time.whenRunning(() => failed(detail, refused))
     }
-    const timer = this.links.later(() => fail(`no answer in ${timeoutMs} ms`, false), timeoutMs)
-    this.#cancelDial = () => timer.unsubscribe()
+    const { connectTimeoutMs } = nssocketDefaults
+    this.#dialTimer = this.owner.links.later(() => fail(`no answer in ${connectTimeoutMs} ms`, false), connectTimeoutMs)
     const established = (): void => {
       if (this.#stage !== 'connecting') return
-      timer.unsubscribe()
+      this.#dialTimer?.unsubscribe()
       this.#stage = 'open'
       this.#whenReading(() => (this.#events = connected()))
     }
     this.#outgoing.send(0, () => {
-      const listener = this.links.blockOf(this.remote.host) === 'reject' ? undefined : findListener()
+      const listener = this.owner.links.blockOf(this.remote.host) === 'reject' ? undefined : findListener()
       if (listener === undefined) return this.#refusedBy(() => fail('nobody listens there', true))
-      const other = new SimulatedSocket(this.links, listener, this.remote, this.local, false)
+      const other = new SimulatedSocket(listener, this.remote, this.local, false)
       this.#other = other
       other.#other = this
       other.#stage = 'open'
@@ -114,7 +116,7 @@ export class SimulatedSocket {
   /** Stops or continues to read. */
   setPaused(isPaused: boolean): void {
     this.#isPaused = isPaused
-    if (!isPaused) this.links.later(() => [...this.#unread].forEach(() => this.#readOldest()), 0)
+    if (!isPaused) this.owner.links.later(() => [...this.#unread].forEach(() => this.#readOldest()), 0)
   }
 
   /** Closes after the frames in transit, and still receives. */
@@ -144,31 +146,31 @@ export class SimulatedSocket {
     if (this.#stage !== 'open' || this.#other === undefined) return
     for (const end of [this, this.#other]) {
       end.#outgoing.abort()
-      this.links.later(() => end.#lose(wasReset), 0)
+      this.owner.links.later(() => end.#lose(wasReset), 0)
     }
   }
 
   #refusedBy(refused: () => void): void {
-    const answer = new ReliableStream(this.links, this.remote.host, this.local.host, () => undefined)
+    const answer = new ReliableStream(this.owner.links, this.remote.host, this.local.host, () => undefined)
     answer.isOrphan = true
     answer.send(0, refused)
   }
 
   #drainSoon(): void {
-    const { latencyMs } = this.links.ruleOf(this.remote.host, this.local.host)
-    this.links.later(() => this.owner.time.whenRunning(() => this.#events?.drained?.()), latencyMs)
+    const { latencyMs } = this.owner.links.ruleOf(this.remote.host, this.local.host)
+    this.owner.links.later(() => this.owner.time.whenRunning(() => this.#events?.drained?.()), latencyMs)
   }
 
   /** The other end may be kept for long, and must not keep this process in memory. */
   #markClosed(): void {
     this.#stage = 'closed'
-    this.#events = this.#cancelDial = undefined
+    this.#events = this.#dialTimer = undefined
   }
 
   #stopWriting(): void {
     this.#stage = 'ending'
     this.#outgoing.isOrphan = true
-    this.#cancelDial?.()
+    this.#dialTimer?.unsubscribe()
     this.owner.sockets.delete(this)
   }
 
@@ -209,6 +211,6 @@ export class SimulatedSocket {
 
   #newStream(): ReliableStream {
     const gaveUp = (): void => this.#lose('the connection timed out')
-    return new ReliableStream(this.links, this.local.host, this.remote.host, gaveUp, this.isDialler)
+    return new ReliableStream(this.owner.links, this.local.host, this.remote.host, gaveUp, this.isDialler)
   }
 }

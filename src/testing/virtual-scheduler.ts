@@ -28,15 +28,14 @@ export class VirtualScheduler implements SchedulerLike {
   }
   #nowMs = 0
   #enqueued = 0
-  #leader: Leader | undefined
+  /** Exists during `follow`. `setAlarm` waits on the other scheduler for the next timer of this one. */
+  #leader: { readonly now: () => number; readonly setAlarm: () => void } | undefined
   /** How many calls of `advanceUntil` run. */
   #advancing = 0
 
   /** Milliseconds since the scheduler was made. */
   now(): number {
-    const leader = this.#leader
-    if (leader === undefined) return this.#nowMs
-    return Math.max(this.#nowMs, Math.min(leader.endMs, leader.scheduler.now() + leader.offsetMs))
+    return this.#leader === undefined ? this.#nowMs : Math.max(this.#nowMs, this.#leader.now())
   }
 
   schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delay = 0, state?: T): Subscription {
@@ -92,22 +91,30 @@ export class VirtualScheduler implements SchedulerLike {
    */
   follow(scheduler: SchedulerLike, durationMs: number): Subscription {
     this.#refuseWhileFollowing()
-    const leader: Leader = { scheduler, offsetMs: this.#nowMs - scheduler.now(), endMs: this.#nowMs + durationMs }
-    leader.following = new Subscription(() => {
+    const [offsetMs, endMs] = [this.#nowMs - scheduler.now(), this.#nowMs + durationMs]
+    let alarm: Subscription | undefined
+    const following = new Subscription(() => {
       this.#nowMs = this.now()
       this.#leader = undefined
-      leader.alarm?.unsubscribe()
+      alarm?.unsubscribe()
     })
-    this.#leader = leader
-    this.#setAlarm(leader)
-    return leader.following
+    const setAlarm = (): void => {
+      alarm?.unsubscribe()
+      const dueMs = Math.min(this.#queue.peek()?.dueMs ?? Infinity, endMs)
+      if (following.closed || dueMs === Infinity) return
+      const ring = (): void => (this.#runNext(dueMs) || dueMs < endMs ? setAlarm() : following.unsubscribe())
+      alarm = scheduler.schedule(ring, Math.max(0, dueMs - offsetMs - scheduler.now()))
+    }
+    this.#leader = { now: () => Math.min(endMs, scheduler.now() + offsetMs), setAlarm }
+    setAlarm()
+    return following
   }
 
   #enqueue(run: () => void, delayMs: number): Timer {
     this.#enqueued += 1
     const timer = { dueMs: this.now() + delayMs, order: this.#enqueued, run }
     this.#queue.push(timer)
-    if (this.#leader !== undefined && this.#queue.peek() === timer) this.#setAlarm(this.#leader)
+    if (this.#leader !== undefined && this.#queue.peek() === timer) this.#leader.setAlarm()
     return timer
   }
 
@@ -122,33 +129,10 @@ export class VirtualScheduler implements SchedulerLike {
     return true
   }
 
-  #setAlarm(leader: Leader): void {
-    leader.alarm?.unsubscribe()
-    const dueMs = Math.min(this.#queue.peek()?.dueMs ?? Infinity, leader.endMs)
-    const ring = (): void => {
-      if (!this.#runNext(dueMs) && dueMs === leader.endMs) leader.following?.unsubscribe()
-      if (this.#leader === leader) this.#setAlarm(leader)
-    }
-    if (dueMs === Infinity) return
-    leader.alarm = leader.scheduler.schedule(ring, Math.max(0, dueMs - leader.offsetMs - leader.scheduler.now()))
-  }
-
   #refuseWhileFollowing(): void {
     if (this.#leader === undefined) return
     throw new Error('a marble test advances the time now: put this step into its diagram, or before the test')
   }
-}
-
-/** The scheduler that a `VirtualScheduler` follows. */
-interface Leader {
-  readonly scheduler: SchedulerLike
-  /** The time of the follower minus that of the leader. */
-  readonly offsetMs: number
-  /** The time of the follower at which it stops following. */
-  readonly endMs: number
-  /** Waits on the leader for the next timer of the follower. */
-  alarm?: Subscription
-  following?: Subscription
 }
 
 /** When an action runs. `order` breaks ties. */

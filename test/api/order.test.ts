@@ -23,7 +23,7 @@ const eventsWithStatus$ = ({ updates$, membership$, peers$ }: Gossip): Observabl
 
 describe('the state streams emit before the events of the same step', () => {
   test('a node that joins lists each peer before its values, and reaches "ready" and an owner after them', () =>
-    withCluster(pair, ({ cluster, timeline, set, expectStream }) => {
+    withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const node = cluster.prepare('new', { seeds: ['a'] })
       const joined$ = node.status$.pipe(filter(({ kind }) => kind === 'ready'))
       const discovered$ = node.updates$.pipe(
@@ -34,7 +34,7 @@ describe('the state streams emit before the events of the same step', () => {
       const owned$ = node.owner$('job').pipe(withLatestFrom(node.status$, (_, { kind }) => `owner while ${kind}`))
       const values = { u: 'http://a', j: { kind: 'ready' }, o: 'owner while ready' }
       timeline('                                            s-r------', {
-        s: set('a', 'url', 'http://a'),
+        s: () => cluster.gossip('a').set('url', 'http://a'),
         r: () => cluster.run('new'),
       })
       expectStream(merge(discovered$, joined$, owned$)).toBe('--(ujo)--', values)
@@ -53,11 +53,11 @@ describe('the state streams emit before the events of the same step', () => {
     }))
 
   test('the successor of a failed owner sees itself as the owner when failures$ emits', () =>
-    withCluster(pair, ({ cluster, timeline, crash, expectStream }) => {
+    withCluster(pair, ({ cluster, timeline, expectStream }) => {
       const a = cluster.gossip('a')
       const key = ['p', 'q', 'r', 's', 't', 'u'].find((key) => a.owner(key) === 'b:7000')!
       const owners$ = a.failures$.pipe(withLatestFrom(a.owner$(key), (_, owner) => owner))
-      timeline('                                      -x----------', { x: crash('b') })
+      timeline('                                      -x----------', { x: () => cluster.crash('b') })
       expectStream(owners$, { withinMs: 10_000 }).toBe('-a----------', { a: 'a:7000' })
     }))
 })

@@ -1,6 +1,5 @@
 import { interval, type SchedulerAction, timer } from 'rxjs'
-import { NodeTime, simulationEpochMs } from '../../src/testing/node-time.js'
-import { SimulatedCore } from '../../src/testing/simulated-core.js'
+import { NodeTime, SimulatedCore, simulationEpochMs } from '../../src/testing/node-time.js'
 import { VirtualScheduler } from '../../src/testing/virtual-scheduler.js'
 
 const make = (originMs = 0) => {

@@ -29,8 +29,8 @@ export type AsCreateGossip = [
 ]
 
 differences(new SimulatedCluster<Values>({ options: { schema } }))
-withCluster<Values>({}, ({ set }) => {
-  set('a', 'load', 1)
+withCluster<Values>({}, ({ cluster }) => {
+  cluster.gossip('a').set('load', 1)
   // @ts-expect-error -- a load is a number
-  set('a', 'load', 'high')
+  cluster.gossip('a').set('load', 'high')
 })

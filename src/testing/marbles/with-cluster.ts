@@ -1,14 +1,10 @@
-import type { Observable, Subscription } from 'rxjs'
+import { type Observable, Subscription } from 'rxjs'
 import { TestScheduler } from 'rxjs/testing'
 import type { Schema } from '../../api/schema.js'
 import { isThenable } from '../../lib/arguments.js'
 import { SimulatedCluster } from '../simulated-cluster.js'
 import type { SimulatedClusterOptions } from '../simulated-cluster-options.js'
-import type { SimulatedNetwork } from '../simulated-network.js'
-import { type Action, type Actions, actionsFor } from './actions.js'
-import { compare } from './compare.js'
-import { type Diagram, readDiagram } from './diagram.js'
-import type { Moment } from './moment.js'
+import { compare, type Diagram, type Moment, readDiagram } from './diagram.js'
 
 /** How a cluster is set up before its time line begins. */
 export interface WithClusterOptions<S extends object = Schema> extends SimulatedClusterOptions<S> {
@@ -40,26 +36,19 @@ export interface StreamExpectation {
 }
 
 /** The helpers that `withCluster` passes to its callback. */
-export interface ClusterStage<S extends object = Schema> extends Actions<S> {
+export interface ClusterStage<S extends object = Schema> {
   readonly cluster: SimulatedCluster<S>
-  readonly network: SimulatedNetwork
-  /** What happens when: each letter of the diagram is an action. May be called several times. */
-  readonly timeline: (marbles: string, actions: Readonly<Record<string, Action<S>>>) => void
+  /** What happens when: each letter of the diagram names a function to call. May be called several times. */
+  readonly timeline: (marbles: string, actions: Readonly<Record<string, () => unknown>>) => void
   /** Subscribes at once. The events are compared after the timeline has ended. */
   readonly expectStream: (stream$: Observable<unknown>, options?: ExpectOptions) => StreamExpectation
 }
 
-/** The expected and the received events of a stream. */
-interface Watched {
-  readonly label: string
-  readonly withinMs: number | undefined
-  readonly received: Moment[]
-  readonly subscription: Subscription
-  expected: Diagram | undefined
-}
-
 /** A column lasts until just before the next one. */
 const withinColumn = 1 - 1e-9
+
+const asyncCallback =
+  'the callback of withCluster must not be async: await before the test, and pass the option "cluster"'
 
 /**
  * Runs a marble test of a whole cluster. The callback defines the timeline and the expected streams. Virtual time then
@@ -69,8 +58,8 @@ const withinColumn = 1 - 1e-9
  * synchronous and works with any test runner. At time 0 the nodes know each other.
  *
  * @example
- * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, partition, heal, expectStream }) => {
- *   timeline('                                  ---p----------------h-----', { p: partition(['a'], ['b']), h: heal() })
+ * withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
+ *   timeline('                                  ---k----------------------', { k: () => cluster.crash('a') })
  *   expectStream(cluster.gossip('b').failures$, { withinMs: 10_000 })
  *     .toBe('                                   ---f----------------------', { f: { peer: 'a:7000' } })
  * })
@@ -82,79 +71,68 @@ export const withCluster = <S extends object = Schema>(
   const { cluster = new SimulatedCluster<S>(options), columnMs = 1, settled = true } = options
   cluster.startMany(options.nodes ?? (cluster.names.length === 0 ? ['a', 'b', 'c'] : []))
   if (settled) cluster.runUntilSettled()
-  const testScheduler = new TestScheduler(() => undefined) // `judge` compares the events
-  const failures = testScheduler.run(({ flush }) => {
-    const following = cluster.follow(testScheduler, Infinity)
+  const testScheduler = new TestScheduler(() => undefined) // the stage compares the events
+  const stage = new Stage(cluster, columnMs)
+  testScheduler.run(({ flush }) => {
+    stage.subscriptions.add(cluster.follow(testScheduler, Infinity))
     try {
-      const { watched, lengthMs } = readStage(cluster, columnMs, draw)
-      testScheduler.maxFrames = lengthMs
-      testScheduler.schedule(() => undefined, lengthMs) // time passes even if no timer is left
+      // TypeScript accepts an async function where the return type is void.
+      if (isThenable((draw as (stage: ClusterStage<S>) => unknown)(stage))) throw new TypeError(asyncCallback)
+      testScheduler.maxFrames = stage.lengthMs
+      testScheduler.schedule(() => undefined, stage.lengthMs) // time passes even if no timer is left
       flush()
-      for (const { subscription } of watched) subscription.unsubscribe()
-      return watched.flatMap((watch) => judge(watch, columnMs) ?? [])
     } finally {
-      following.unsubscribe()
+      stage.subscriptions.unsubscribe()
     }
   })
+  const failures = stage.checks.flatMap((check) => check() ?? [])
   if (failures.length > 0) throw new Error(failures.join('\n\n'))
 }
 
-/** Calls the callback of a test. Returns its streams, and the length of its longest diagram. */
-const readStage = <S extends object>(
-  cluster: SimulatedCluster<S>,
-  columnMs: number,
-  draw: (stage: ClusterStage<S>) => void,
-): { readonly watched: readonly Watched[]; readonly lengthMs: number } => {
-  const startMs = cluster.scheduler.now()
-  const nowMs = (): number => cluster.scheduler.now() - startMs
-  const watched: Watched[] = []
-  const lengths = [0]
-  // TypeScript accepts an async function where the return type is void
-  const drawing: (stage: ClusterStage<S>) => unknown = draw
-  const drawn = drawing({
-    cluster,
-    network: cluster.network,
-    ...actionsFor<S>(),
-    timeline: (marbles, actions) => {
-      const { moments, lengthMs } = readDiagram(marbles, columnMs, actions)
-      lengths.push(lengthMs)
-      for (const { atMs, kind, value, symbol } of moments) {
-        if (kind !== 'next') continue
-        if (typeof value !== 'function') throw new TypeError(`"${marbles}": no action is given for "${symbol}"`)
-        cluster.scheduler.schedule(() => (value as Action<S>)(cluster), atMs)
-      }
-    },
-    expectStream: (stream$, { withinMs, label = `stream ${watched.length + 1}` } = {}) => {
-      const received: Moment[] = []
-      const take = (kind: Moment['kind'], value?: unknown): void => void received.push({ atMs: nowMs(), kind, value })
-      const subscription = stream$.subscribe({
-        next: (value) => take('next', value),
-        error: (error: unknown) => take('error', error),
-        complete: () => take('complete'),
-      })
-      const watch: Watched = { label, withinMs, received, subscription, expected: undefined }
-      watched.push(watch)
-      return {
-        toBe: (marbles, values) => {
-          watch.expected = readDiagram(marbles, columnMs, values)
-          const lastMs = watch.expected.moments.at(-1)?.atMs ?? 0
-          // a completion may be late, too
-          lengths.push(watch.expected.lengthMs, lastMs + allowedMs(watch, columnMs))
-        },
-      }
-    },
-  })
-  if (isThenable(drawn))
-    throw new TypeError(
-      'the callback of withCluster must not be async: await before the test, and pass the option "cluster"',
+class Stage<S extends object> implements ClusterStage<S> {
+  /** The duration of the longest diagram. */
+  lengthMs = 0
+  /** Each describes how one stream differs from its diagram. */
+  readonly checks: (() => string | undefined)[] = []
+  readonly subscriptions = new Subscription()
+  readonly #startMs: number
+
+  constructor(
+    readonly cluster: SimulatedCluster<S>,
+    private readonly columnMs: number,
+  ) {
+    this.#startMs = cluster.scheduler.now()
+  }
+
+  readonly timeline: ClusterStage['timeline'] = (marbles, actions) => {
+    const { moments, lengthMs } = readDiagram(marbles, this.columnMs)
+    this.lengthMs = Math.max(this.lengthMs, lengthMs)
+    for (const { atMs, symbol = '' } of moments.filter(({ kind }) => kind === 'next')) {
+      const action = actions[symbol]
+      if (typeof action !== 'function') throw new TypeError(`"${marbles}": no action is given for "${symbol}"`)
+      this.cluster.scheduler.schedule(() => void action(), atMs)
+    }
+  }
+
+  readonly expectStream: ClusterStage['expectStream'] = (stream$, options = {}) => {
+    const { withinMs = this.columnMs * withinColumn, label = `stream ${this.checks.length + 1}` } = options
+    const { scheduler } = this.cluster
+    const received: Moment[] = []
+    const take = (kind: Moment['kind']) => (value?: unknown) =>
+      received.push({ atMs: scheduler.now() - this.#startMs, kind, value })
+    this.subscriptions.add(stream$.subscribe({ next: take('next'), error: take('error'), complete: take('complete') }))
+    let drawn: Diagram | undefined
+    this.checks.push(() =>
+      drawn === undefined
+        ? `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
+        : compare({ label, expected: drawn.moments, received, withinMs }),
     )
-  return { watched, lengthMs: Math.max(...lengths) }
+    return {
+      toBe: (marbles, values) => {
+        drawn = readDiagram(marbles, this.columnMs, values)
+        // The last event may be late, too.
+        this.lengthMs = Math.max(this.lengthMs, drawn.lengthMs, (drawn.moments.at(-1)?.atMs ?? 0) + withinMs)
+      },
+    }
+  }
 }
-
-const judge = (watch: Watched, columnMs: number): string | undefined => {
-  const { label, received, expected } = watch
-  if (expected === undefined) return `${label}: nothing is drawn for it: call toBe('...') on what expectStream returns`
-  return compare({ label, expected: expected.moments, received, withinMs: allowedMs(watch, columnMs) })
-}
-
-const allowedMs = ({ withinMs }: Watched, columnMs: number): number => withinMs ?? columnMs * withinColumn

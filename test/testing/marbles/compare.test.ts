@@ -1,8 +1,7 @@
 import { List } from '../../../src/lib/presence-list.js'
 import { SortedMap } from '../../../src/lib/sorted-map.js'
-import { compare } from '../../../src/testing/marbles/compare.js'
-import { readDiagram } from '../../../src/testing/marbles/diagram.js'
-import { isAlike, type Moment } from '../../../src/testing/marbles/moment.js'
+import { isAlike } from '../../../src/testing/marbles/alike.js'
+import { compare, type Moment, readDiagram } from '../../../src/testing/marbles/diagram.js'
 
 const next = (atMs: number, value: unknown): Moment => ({ atMs, kind: 'next', value })
 const drawn = (marbles: string, values?: Record<string, unknown>): readonly Moment[] =>

@@ -11,32 +11,43 @@ const noBob = { 'bob:7000': 'unreachable', 'cid:7000': 'free' }
 
 describe('presence', () => {
   test('shows the values of peers, and their departure', () => {
-    withCluster(office, ({ cluster, timeline, expectStream, set, leave }) => {
+    withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
       timeline('                   -b-c-l-', {
-        b: set('bob', 'status', 'busy'),
-        c: set('cid', 'status', 'free'),
-        l: leave('bob'),
+        b: () => cluster.gossip('bob').set('status', 'busy'),
+        c: () => cluster.gossip('cid').set('status', 'free'),
+        l: () => cluster.leave('bob'),
       })
       expectStream(page$).toBe('-b-c-l-', { b: { 'bob:7000': 'busy' }, c: both, l: { 'cid:7000': 'free' } })
     })
   })
 
   test('a peer is unreachable during a short partition, and returns with its values', () => {
-    withCluster(office, ({ cluster, timeline, expectStream, set, partition, heal }) => {
+    withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
-      timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })
-      timeline('   ------p--------------h------------', { p: partition(['ann', 'cid'], ['bob']), h: heal() })
+      timeline('   (bc)-', {
+        b: () => cluster.gossip('bob').set('status', 'busy'),
+        c: () => cluster.gossip('cid').set('status', 'free'),
+      })
+      timeline('   ------p--------------h------------', {
+        p: () => cluster.network.partition(['ann', 'cid'], ['bob']),
+        h: () => cluster.network.heal(),
+      })
       expectStream(page$, { withinMs: 12_000, label: "Ann's page" }) //
         .toBe('    (bc)--u--------------c------------', { b: { 'bob:7000': 'busy' }, c: both, u: noBob })
     })
   })
 
   test('a long partition removes a peer after the grace period', () => {
-    withCluster(office, ({ cluster, timeline, expectStream, set, partition }) => {
+    withCluster(office, ({ cluster, timeline, expectStream }) => {
       const page$ = presence(cluster.gossip('ann'), graceMs)
-      timeline('   (bc)-', { b: set('bob', 'status', 'busy'), c: set('cid', 'status', 'free') })
-      timeline('   ------p--------------------------------------', { p: partition(['ann', 'cid'], ['bob']) })
+      timeline('   (bc)-', {
+        b: () => cluster.gossip('bob').set('status', 'busy'),
+        c: () => cluster.gossip('cid').set('status', 'free'),
+      })
+      timeline('   ------p--------------------------------------', {
+        p: () => cluster.network.partition(['ann', 'cid'], ['bob']),
+      })
       expectStream(page$, { withinMs: 12_000, label: "Ann's page" }) //
         .toBe('    (bc)--u-------------------g------------------', {
           b: { 'bob:7000': 'busy' },

@@ -22,20 +22,20 @@ describe('inside withCluster', () => {
   const inSeconds = { nodes: ['a', 'b'], columnMs: 1000 }
 
   test('debounceTime runs in the time of the cluster', () => {
-    withCluster<Values>(inSeconds, ({ cluster, timeline, set, expectStream }) => {
+    withCluster<Values>(inSeconds, ({ cluster, timeline, expectStream }) => {
       timeline('                                             -s--t---', {
-        s: set('a', 'load', 1),
-        t: set('a', 'load', 2),
+        s: () => cluster.gossip('a').set('load', 1),
+        t: () => cluster.gossip('a').set('load', 2),
       })
       expectStream(calmLoad$(cluster.gossip('b'))).toBe('    --a--b--', { a: 1, b: 2 })
     })
   })
 
   test('an endless interval drives writes and ends with the diagram, and timeout notices the silence', () => {
-    withCluster<Values>(inSeconds, ({ cluster, timeline, partition, expectStream }) => {
+    withCluster<Values>(inSeconds, ({ cluster, timeline, expectStream }) => {
       publishLoad(cluster.gossip('a'))
       const load$ = calmLoad$(cluster.gossip('b')).pipe(timeout({ each: 4000, with: () => of('silent') }))
-      timeline('                    -----p-----', { p: partition(['a']) })
+      timeline('                    -----p-----', { p: () => cluster.network.partition(['a']) })
       expectStream(load$).toBe('    ---a-b---(s|)', { a: 0, b: 1, s: 'silent' })
     })
   })

@@ -15,10 +15,10 @@ const failureOf = (options: WithClusterOptions, draw: (stage: ClusterStage) => v
 
 describe('withCluster', () => {
   test('a write and a deletion reach the peers', () => {
-    withCluster(inSeconds, ({ cluster, timeline, expectStream, set, unset }) => {
+    withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
       timeline('                                          -s---d---', {
-        s: set('a', 'load', 0.3),
-        d: unset('a', 'load'),
+        s: () => cluster.gossip('a').set('load', 0.3),
+        d: () => cluster.gossip('a').delete('load'),
       })
       expectStream(cluster.gossip('b').updates$).toBe('   -u---d---', {
         u: { kind: 'set', peer: 'a:7000', key: 'load', value: 0.3 },
@@ -28,10 +28,10 @@ describe('withCluster', () => {
   })
 
   test('a partition is a failure on both sides, and heals', () => {
-    withCluster(inSeconds, ({ cluster, timeline, expectStream, partition, heal }) => {
+    withCluster(inSeconds, ({ cluster, timeline, expectStream }) => {
       timeline('                          --p-----------------------h---------', {
-        p: partition(['a'], ['b', 'c']),
-        h: heal(),
+        p: () => cluster.network.partition(['a'], ['b', 'c']),
+        h: () => cluster.network.heal(),
       })
       const whom = map(({ peer }: { peer: string }) => peer)
       const failedAt = { withinMs: 14_000 }
@@ -50,9 +50,12 @@ describe('withCluster', () => {
   })
 
   test('peers$ emits the current peers, then each change, and completes at a crash', () => {
-    withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream, start, crash }) => {
+    withCluster({ nodes: ['a', 'b'], columnMs: 1000 }, ({ cluster, timeline, expectStream }) => {
       const names$ = cluster.gossip('a').peers$.pipe(map((peers) => [...peers.keys()]))
-      timeline('                     -----s-----x---', { s: start('c', { seeds: ['a'] }), x: crash('a') })
+      timeline('                     -----s-----x---', {
+        s: () => cluster.start('c', { seeds: ['a'] }),
+        x: () => cluster.crash('a'),
+      })
       expectStream(names$).toBe('   p----q-----|---', { p: ['b:7000'], q: ['b:7000', 'c:7000'] })
     })
   })
@@ -65,8 +68,8 @@ describe('withCluster', () => {
   })
 
   test('a column is a millisecond unless said otherwise, and times may be written out', () => {
-    withCluster({ nodes: ['a', 'b'], link: { latencyMs: 5 } }, ({ cluster, timeline, expectStream, set }) => {
-      timeline('1s s', { s: set('a', 'k', 1) })
+    withCluster({ nodes: ['a', 'b'], link: { latencyMs: 5 } }, ({ cluster, timeline, expectStream }) => {
+      timeline('1s s', { s: () => cluster.gossip('a').set('k', 1) })
       expectStream(cluster.gossip('b').updates$.pipe(map(({ value }) => value)), { withinMs: 100 }).toBe('1s v 1s', {
         v: 1,
       })
@@ -82,8 +85,8 @@ describe('withCluster', () => {
 
   test('the same diagram gives the same events', () => {
     const lossy = { ...inSeconds, link: { loss: 0.4 }, seed: 11 }
-    const draw = ({ cluster, timeline, expectStream, crash }: ClusterStage): void => {
-      timeline('-x', { x: crash('c') })
+    const draw = ({ cluster, timeline, expectStream }: ClusterStage): void => {
+      timeline('-x', { x: () => cluster.crash('c') })
       expectStream(cluster.gossip('a').failures$).toBe('- 60s')
     }
     expect(failureOf(lossy, draw)).toEqual(failureOf(lossy, draw))
@@ -93,7 +96,7 @@ describe('withCluster', () => {
 
 describe('invalid diagrams throw', () => {
   test('a letter without an action', () => {
-    expect(failureOf(inSeconds, ({ timeline, heal }) => timeline('-p-h', { h: heal() }))).toBe(
+    expect(failureOf(inSeconds, ({ cluster, timeline }) => timeline('-p-h', { h: () => cluster.network.heal() }))).toBe(
       '"-p-h": no action is given for "p"',
     )
   })
