@@ -1,9 +1,12 @@
+import { types } from 'node:util'
 import {
   auditTime,
   concatAll,
   defer,
+  EMPTY,
   filter,
   interval,
+  isObservable,
   map,
   merge,
   type Observable,
@@ -11,16 +14,17 @@ import {
   type SchedulerLike,
   switchMap,
   takeUntil,
+  tap,
 } from 'rxjs'
-import { inContextOfSubscriber } from '../../lib/async-context.js'
+import type { GossipInstance } from '../../api/gossip.js'
 import type { Gossip } from '../../api/types.js'
-import { checkFeed } from './checks.js'
-import { type MapFeedOptions, mapsPart } from './maps.js'
-import { membersPart, type Source } from './members.js'
+import type { MembershipEvent } from '../../core/state/events.js'
+import { aFunction, anObject, anything, checkOptions, checkValue, type Rule, where } from '../../lib/arguments.js'
+import { inContextOfSubscriber } from '../../lib/async-context.js'
+import { Backlog, type FeedMap } from './backlog.js'
+import { followMap$, type MapFeedOptions } from './maps.js'
 import { type ClusterFeedMessage, keepAliveMs } from './message.js'
-import { pages$ } from './pages.js'
-import type { FeedPart } from './part.js'
-import { type PresenceFeedOptions, presencePart$ } from './presence.js'
+import { allowedTopics$, followTopic$, type PresenceFeedOptions } from './presence.js'
 
 /** What one browser may see. A feed contains only what you name here. A part that is missing or `undefined` sends nothing. */
 export interface ClusterFeedOptions<V extends object, M = unknown> {
@@ -63,46 +67,93 @@ export function clusterFeed<V extends object, M = unknown>(
   options: ClusterFeedOptions<V, M>,
 ): Observable<ClusterFeedMessage> {
   checkFeed(gossip, options)
-  const { keys, maps, presence, endsAt = 'draining' } = options
-  const { scheduler } = gossip.namespace('feed')
+  const { keys, maps = {}, presence, endsAt = 'draining' } = options
   const end$ = gossip.status$.pipe(filter(({ kind }) => kind === endsAt || kind === 'stopped'))
-  return defer(() => (presence === undefined ? of(undefined) : presencePart$(presence)))
-    .pipe(
-      switchMap((presencePart) => {
-        const parts = [
-          keys && membersPart(gossip as Source<V>, keys === 'all' ? undefined : keys),
-          maps && mapsPart(maps),
-          presencePart,
-        ]
-        return messagesOf$(
-          parts.filter((part) => part !== undefined),
-          scheduler,
+  const feed$ = defer(() => {
+    const backlog = new Backlog()
+    return (presence === undefined ? of([]) : allowedTopics$(presence, backlog)).pipe(
+      switchMap((topics) => {
+        const changes$ = merge(
+          keys === undefined ? EMPTY : followMembers$(gossip as Source<V>, keys === 'all' ? undefined : keys, backlog),
+          ...Object.entries(maps).map(([name, map]) => followMap$(name, map, backlog)),
+          ...(presence === undefined ? [] : topics.map((topic) => followTopic$(topic, presence, backlog))),
         )
+        return messagesOf$(backlog, changes$, gossip.namespace('feed').scheduler)
       }),
-      takeUntil(end$),
     )
-    .pipe(inContextOfSubscriber())
+  })
+  return feed$.pipe(takeUntil(end$)).pipe(inContextOfSubscriber())
 }
 
-const messagesOf$ = (parts: readonly FeedPart[], scheduler: SchedulerLike): Observable<ClusterFeedMessage> => {
-  const take$ = (kind: ClusterFeedMessage['kind']): Observable<ClusterFeedMessage> =>
-    defer(() => {
-      const shares = parts.map((part) => part.take())
-      const lists = shares.flatMap((share) => Object.entries(share))
-      const head = Object.fromEntries(lists.filter(([name, list]) => name !== 'changed' && list.length > 0))
-      return pages$(
-        { kind, ...head },
-        shares.flatMap(({ changed }) => changed),
-        scheduler,
-      )
-    })
-  const changes$ = take$('changes').pipe(filter((message) => Object.keys(message).length > 1))
+const messagesOf$ = (backlog: Backlog, changes$: Observable<unknown>, scheduler: SchedulerLike) => {
+  const changed$ = defer(() => backlog.take$('changes', scheduler)).pipe(filter((page) => Object.keys(page).length > 1))
   return merge(
-    merge(...parts.map((part) => part.changes$)).pipe(
+    changes$.pipe(
       auditTime(collectMs, scheduler),
-      map(() => changes$),
+      map(() => changed$),
     ),
     interval(keepAliveMs, scheduler).pipe(map(() => of({ kind: 'changes' as const }))),
-    of(take$('all')), // last, so that no change falls between the snapshot and the subscriptions
+    of(defer(() => backlog.take$('all', scheduler))), // last, so that no change falls between the snapshot and the subscriptions
   ).pipe(inContextOfSubscriber(), concatAll())
+}
+
+/** Every node has these methods, but the public type leaves them out. */
+type Source<V extends object> = Gossip<V> & Pick<GossipInstance<V>, 'allKeys' | 'visibleValue' | 'changedKeys$'>
+
+/** Adds the members and their values under these keys, by default under all, to the backlog. Then emits whenever it adds a change. */
+const followMembers$ = <V extends object>(gossip: Source<V>, keys: readonly string[] | undefined, backlog: Backlog) => {
+  const valuesOf = (name: string): FeedMap => ({
+    list: 'values',
+    name,
+    keys: () => keys ?? gossip.allKeys(name),
+    get: (key) => gossip.visibleValue(name, key),
+  })
+  const addEvent = (event: MembershipEvent): void => {
+    backlog.events.push(event)
+    // No update reports the end of the values of an earlier generation.
+    if (event.kind === 'restarted' || event.kind === 'forgotten') backlog.addMap(valuesOf(event.peer))
+  }
+  for (const name of gossip.members.keys()) backlog.addMap(valuesOf(name))
+  return merge(
+    gossip.membership$.pipe(tap(addEvent)),
+    gossip.members$.pipe(tap((members) => (backlog.members = members))),
+    gossip.changedKeys$(keys).pipe(tap(({ peer, key }) => backlog.addKey(valuesOf(peer), key))),
+  )
+}
+
+const isSynchronous = (test: unknown): boolean => typeof test === 'function' && !types.isAsyncFunction(test)
+const allOr = (description: string, isValid: (value: unknown) => boolean): Rule =>
+  where(`'all' or ${description}`, (value) => value === 'all' || isValid(value))
+
+const feedRules = {
+  keys: allOr('a list of keys', Array.isArray),
+  maps: anObject,
+  presence: anObject,
+  endsAt: where(`'draining' or 'stopped'`, (kind) => kind === 'draining' || kind === 'stopped'),
+}
+const aMap = where('{ from: map, keys }, with a result of createSharedMap', (options) =>
+  isObservable((options as Partial<MapFeedOptions> | undefined)?.from?.changes$),
+)
+const mapKeys = allOr('a list of keys or a synchronous test', (keys) => Array.isArray(keys) || isSynchronous(keys))
+
+/** The options decide what a browser sees. So a mistake in them must throw, and never widen the feed. */
+const checkFeed = <V extends object, M>(gossip: Gossip, options: ClusterFeedOptions<V, M>): void => {
+  checkOptions('clusterFeed', options, feedRules)
+  const { keys, maps, presence } = options
+  if (typeof keys === 'object') for (const key of keys) gossip.get(key)
+  checkMaps(maps)
+  if (presence === undefined) return
+  checkOptions('option "presence"', presence, { from: anything, url: anything, allow: anything, select: anything })
+  checkValue('option "presence.allow"', presence.allow, aFunction)
+  checkValue('option "presence.select"', presence.select, allOr('a synchronous function', isSynchronous))
+}
+
+/** Like `checkFeed`, for the option `maps`, which the inspector has, too. */
+export const checkMaps = (maps: Readonly<Record<string, MapFeedOptions>> = {}): void => {
+  for (const [name, map] of Object.entries(maps)) {
+    checkValue(`option "maps.${name}"`, map, aMap)
+    checkOptions(`option "maps.${name}"`, map, { from: anything, keys: anything })
+    checkValue(`option "maps.${name}.keys"`, map.keys, mapKeys)
+    if (typeof map.keys === 'object') for (const key of map.keys) map.from.get(key as never)
+  }
 }

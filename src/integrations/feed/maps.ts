@@ -1,6 +1,6 @@
 import { catchError, defer, EMPTY, filter, map, merge, type Observable, tap } from 'rxjs'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
-import { ChangedKeys, type FeedPart, type MapReader } from './part.js'
+import type { Backlog, FeedMap } from './backlog.js'
 
 /** A shared map in a feed. */
 export interface MapFeedOptions {
@@ -24,35 +24,22 @@ export interface MapFeedOptions {
 export const permits = (keys: MapFeedOptions['keys'], key: string): boolean =>
   keys === 'all' || (typeof keys === 'function' ? (keys(key) as unknown) === true : keys.includes(key))
 
-/** The visible entries of some shared maps, under the names that the browser uses. */
-export const mapsPart = (options: Readonly<Record<string, MapFeedOptions>>): FeedPart => {
-  const mapOf = (name: string) => options[name] as MapFeedOptions
-  const reader: MapReader = {
+/** Adds the visible entries of a shared map to the backlog, and then emits whenever it adds a change. */
+export const followMap$ = (name: string, options: MapFeedOptions, backlog: Backlog): Observable<unknown> => {
+  const { from, keys } = options
+  const visible: FeedMap = {
     list: 'maps',
-    keys: (name) => {
-      const { from, keys } = mapOf(name)
-      return typeof keys === 'object' ? keys : from.keys()
-    },
-    get: (name, key) => {
-      const { from, keys } = mapOf(name)
-      return typeof keys === 'object' || permits(keys, key) ? from.get(key as never) : undefined
-    },
+    name,
+    keys: () => (typeof keys === 'object' ? keys : from.keys()),
+    get: (key) => (typeof keys === 'object' || permits(keys, key) ? from.get(key as never) : undefined),
   }
-  const changed = new ChangedKeys(reader, Object.keys(options))
-  const changes = Object.entries(options).map(([name, each]) =>
-    changedKeys$(each).pipe(tap((key) => changed.add(name, key))),
-  )
+  backlog.addMap(visible)
   // The first entries of a map are no changes.
-  const arrivals = Object.entries(options).map(([name, { from }]) =>
-    defer(() => (from.isReady ? EMPTY : from.ready())).pipe(
-      catchError(() => EMPTY),
-      tap(() => changed.addWhole(name)),
-    ),
+  const ready$ = defer(() => (from.isReady ? EMPTY : from.ready())).pipe(catchError(() => EMPTY))
+  return merge(
+    changedKeys$(options).pipe(tap((key) => backlog.addKey(visible, key))),
+    ready$.pipe(tap(() => backlog.addMap(visible))),
   )
-  return {
-    changes$: merge(...changes, ...arrivals),
-    take: () => ({ changed: changed.take() }),
-  }
 }
 
 /** With a list of keys, a change of the map does no work for other keys. */

@@ -2,8 +2,8 @@ import { types } from 'node:util'
 import { filter, forkJoin, map, merge, type Observable, type ObservableInput, of, take, tap } from 'rxjs'
 import type { PresenceList } from '../../lib/presence-list.js'
 import { inContextOfSubscriber } from '../../lib/async-context.js'
+import { type Backlog, type FeedMap, serializable } from './backlog.js'
 import { topicParameter } from './message.js'
-import { ChangedKeys, type FeedPart, serializable } from './part.js'
 
 /** The part of a change of presence that a feed reads. */
 interface Change<M> {
@@ -35,8 +35,8 @@ export interface PresenceFeedOptions<M> {
 /** Bounds the work that one request causes, such as database queries in `allow`. */
 const maxTopics = 100
 
-/** The lists of the requested topics that `allow` permits. Emits at once, unless `allow` returns a promise. */
-export const presencePart$ = <M>(options: PresenceFeedOptions<M>): Observable<FeedPart> => {
+/** Emits the requested topics that `allow` permits, and adds the others to the backlog. Emits at once, unless `allow` returns a promise. */
+export const allowedTopics$ = <M>(options: PresenceFeedOptions<M>, backlog: Backlog): Observable<string[]> => {
   const query = /\?(.*)/.exec(options.url ?? '')?.[1]
   const requested = [...new Set(new URLSearchParams(query).getAll(topicParameter))]
   const answers = requested.slice(0, maxTopics).map((topic): ObservableInput<unknown> => {
@@ -46,59 +46,39 @@ export const presencePart$ = <M>(options: PresenceFeedOptions<M>): Observable<Fe
   return (answers.length === 0 ? of([]) : forkJoin(answers)).pipe(
     map((results) => {
       // Only `true` allows: JavaScript may return any object, such as the record of a ban.
-      const allowed = requested.filter((_, i) => results[i] === true)
-      const refused = requested.filter((_, i) => results[i] !== true)
-      return presencePart(options, allowed, refused)
+      backlog.refusedTopics = requested.filter((_, i) => results[i] !== true)
+      return requested.filter((_, i) => results[i] === true)
     }),
   )
 }
 
-const presencePart = <M>(
-  options: PresenceFeedOptions<M>,
-  topics: readonly string[],
-  refusedTopics: string[],
-): FeedPart => {
+/** Adds the visible entries of a topic to the backlog, and then emits whenever it adds a change. */
+export const followTopic$ = <M>(topic: string, options: PresenceFeedOptions<M>, backlog: Backlog) => {
   const { from } = options
-  const select = (meta: M, entry: { topic: string; id: string }): unknown => {
-    const visible = options.select === 'all' ? meta : options.select(meta, entry)
-    return types.isPromise(visible) ? undefined : visible
+  const select = (meta: M, id: string): unknown => {
+    const selected = options.select === 'all' ? meta : options.select(meta, { topic, id })
+    return types.isPromise(selected) ? undefined : selected
   }
-  const get = (topic: string, id: string): readonly unknown[] | undefined => {
+  const get = (id: string): readonly unknown[] | undefined => {
     const metas = from.list(topic).get(id) ?? []
-    const visible = metas.map((meta) => select(meta, { topic, id })).filter((meta) => meta !== undefined)
-    return visible.length > 0 ? visible : undefined
+    const selected = metas.map((meta) => select(meta, id)).filter((meta) => meta !== undefined)
+    return selected.length > 0 ? selected : undefined
   }
-  function* keys(topic: string): Generator<string> {
+  function* keys(): Generator<string> {
     for (const { id } of from.list(topic)) yield id
   }
-  const changed = new ChangedKeys({ list: 'presence', keys, get }, topics)
-
   /** A message about any other change would tell the browser of a hidden id, or of activity in a hidden field. */
-  const isVisible = (topic: string, { kind, id, meta, previous }: Change<M>): boolean => {
-    const before = kind === 'updated' ? select(previous as M, { topic, id }) : undefined
-    return JSON.stringify(serializable(before)) !== JSON.stringify(serializable(select(meta, { topic, id })))
+  const isVisible = ({ kind, id, meta, previous }: Change<M>): boolean => {
+    const before = kind === 'updated' ? select(previous as M, id) : undefined
+    return JSON.stringify(serializable(before)) !== JSON.stringify(serializable(select(meta, id)))
   }
-  const changesOf$ = (topic: string): Observable<unknown> =>
-    from.changes$(topic, { skipCurrent: true }).pipe(
-      inContextOfSubscriber(),
-      filter((change) => isVisible(topic, change)),
-      tap(({ id }) => changed.add(topic, id)),
-    )
+  const visible: FeedMap = { list: 'presence', name: topic, keys, get }
+  const changes$ = from.changes$(topic, { skipCurrent: true }).pipe(inContextOfSubscriber(), filter(isVisible))
   // The lists of a new server are incomplete until `list$` emits. They must not replace what the browser has from its last server.
-  const complete = new Set<string>()
-  const completionOf$ = (topic: string): Observable<unknown> =>
-    from.list$(topic).pipe(
-      take(1),
-      tap(() => {
-        complete.add(topic)
-        changed.addWhole(topic)
-      }),
-    )
-  return {
-    changes$: merge(...topics.map(changesOf$), ...topics.map(completionOf$)),
-    take: () => ({
-      changed: changed.take().map((list) => ({ ...list, isWhole: list.isWhole && complete.has(list.name) })),
-      refusedTopics: refusedTopics.splice(0),
-    }),
-  }
+  backlog.addMap(visible, { isWhole: false })
+  const complete$ = from.list$(topic).pipe(take(1))
+  return merge(
+    changes$.pipe(tap(({ id }) => backlog.addKey(visible, id))),
+    complete$.pipe(tap(() => backlog.addMap(visible))),
+  )
 }

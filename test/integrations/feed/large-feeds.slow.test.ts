@@ -77,6 +77,6 @@ test('large values come in smaller messages, over several turns', async () => {
   await cluster.advanceByAsync(200)
   expect([browser.pages, turns]).toEqual([
     ['all 4+', 'changes 4+', 'changes 2'],
-    [1, 2],
+    [1, 1, 1],
   ])
 })

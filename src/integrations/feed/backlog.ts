@@ -1,0 +1,129 @@
+import { concat, filter, interval, map, type Observable, of, type SchedulerLike, takeWhile } from 'rxjs'
+import type { Peer } from '../../api/types.js'
+import { formatAddress } from '../../core/lib/address.js'
+import type { MembershipEvent } from '../../core/state/events.js'
+import { entriesPerTurn } from '../../core/state/tuning.js'
+import { hasMethod } from '../../lib/arguments.js'
+import { inContextOfSubscriber } from '../../lib/async-context.js'
+import type { ClusterFeedMessage, MemberView } from './message.js'
+
+/** The values of a member, a shared map, or the list of a presence topic, as one subscriber may see it. */
+export interface FeedMap {
+  /** The list of a message that holds the map. */
+  readonly list: 'values' | 'maps' | 'presence'
+  readonly name: string
+  /** Read on demand, because a map may be large. They may include keys that the subscriber may not see. */
+  readonly keys: () => Iterable<string>
+  /** `undefined` also for a key that the subscriber may not see. */
+  readonly get: (key: string) => unknown
+}
+
+interface ChangedMap extends FeedMap {
+  readonly isWhole: boolean
+  /** Only keys that the subscriber may see. `undefined` stands for all keys. */
+  readonly changedKeys?: Set<string>
+}
+
+/** What has changed since the last message to one subscriber. It holds only the keys: a message reads their latest values. */
+export class Backlog {
+  readonly events: MembershipEvent[] = []
+  refusedTopics: string[] = []
+  /** The latest members, until they are compared with those that were sent. */
+  members: ReadonlyMap<string, Peer> | undefined
+  /** The members that the subscriber knows, each as text. */
+  readonly #sentMembers = new Map<string, string>()
+  readonly #maps = new Map<string, ChangedMap>()
+
+  addKey(map: FeedMap, key: string): void {
+    const changed = this.#maps.get(idOf(map)) ?? { ...map, isWhole: false, changedKeys: new Set<string>() }
+    changed.changedKeys?.add(key)
+    this.#maps.set(idOf(map), changed)
+  }
+
+  /** Adds all keys. If the map `isWhole`, the browser drops the others that it knows. */
+  addMap(map: FeedMap, { isWhole } = { isWhole: true }): void {
+    this.#maps.set(idOf(map), { ...map, isWhole })
+  }
+
+  /** Empties the backlog, and emits it in pages, at most one in each turn of the event loop. */
+  take$(kind: ClusterFeedMessage['kind'], scheduler: SchedulerLike): Observable<ClusterFeedMessage> {
+    const lists = { ...this.#takeMembers(), events: this.events.splice(0), refusedTopics: this.refusedTopics.splice(0) }
+    const head = Object.fromEntries(Object.entries(lists).filter(([, list]) => list.length > 0))
+    const pages = pagesOf({ kind, ...head }, [...this.#maps.values()])
+    this.#maps.clear()
+    return concat(of(0), interval(0, scheduler)).pipe(
+      inContextOfSubscriber(),
+      map(() => pages.next().value),
+      filter((page) => page !== undefined),
+      takeWhile(({ hasMore }) => hasMore === true, true),
+    )
+  }
+
+  #takeMembers(): Pick<ClusterFeedMessage, 'members' | 'forgotten'> {
+    const [members, sent] = [this.members, this.#sentMembers]
+    if (members === undefined) return {}
+    this.members = undefined
+    const forgotten = [...sent.keys()].filter((name) => !members.has(name))
+    for (const name of forgotten) sent.delete(name)
+    const changed = [...members.values()].filter((peer) => sent.get(peer.name) !== textOf(peer))
+    for (const peer of changed) sent.set(peer.name, textOf(peer))
+    return { members: changed.map(viewOf), forgotten }
+  }
+}
+
+const idOf = ({ list, name }: FeedMap): string => `${list} ${name}`
+
+/** `since` is left out: it is computed from two clocks, and varies by a millisecond. */
+const textOf = (peer: Peer): string => JSON.stringify({ ...peer, since: undefined })
+
+const viewOf = (peer: Peer): MemberView => {
+  const { name, address, status, since, roles, isReady, isDraining, lastFailure } = peer
+  return { name, address: formatAddress(address), status, since, roles, isReady, isDraining, lastFailure }
+}
+
+/** A page ends with the value that reaches this size. */
+const pageBytes = 256 * 1024
+
+/**
+ * Reads the maps into messages of at most a thousand keys. The first has the head and names all maps, and each later one adds keys
+ * to them. Hidden keys do not count, so the messages do not tell how many there are. Yields `undefined` where only the turn ends.
+ */
+function* pagesOf(head: ClusterFeedMessage, maps: ChangedMap[]): Generator<ClusterFeedMessage | undefined, undefined> {
+  let page = { message: { ...head }, keyCount: 0, bytes: 0 }
+  const addToPage = ({ list, name }: FeedMap, isWhole: boolean) => {
+    const changes = { name, isWhole, set: [] as [string, unknown][], deleted: [] as string[] }
+    page.message[list] = [...(page.message[list] ?? []), changes]
+    return changes
+  }
+  const onPage = new Map(maps.map((map) => [map, addToPage(map, map.isWhole)]))
+  let readCount = 0
+  for (const map of maps) {
+    for (const key of map.changedKeys ?? map.keys()) {
+      if (readCount > 0 && readCount % entriesPerTurn === 0) yield
+      readCount += 1
+      const value = map.get(key)
+      if (value === undefined && map.changedKeys === undefined) continue
+      if (page.keyCount === entriesPerTurn || page.bytes >= pageBytes) {
+        yield { ...page.message, hasMore: true }
+        page = { message: { kind: 'changes' }, keyCount: 0, bytes: 0 }
+        onPage.clear()
+      }
+      const changes = onPage.get(map) ?? addToPage(map, false)
+      onPage.set(map, changes)
+      const pair: [string, unknown] = [key, serializable(value)]
+      if (value === undefined) changes.deleted.push(key)
+      else changes.set.push(pair)
+      page.keyCount += 1
+      page.bytes += Buffer.byteLength(JSON.stringify(pair))
+    }
+  }
+  yield page.message
+}
+
+/** Converts the results of a schema that `JSON.stringify` would refuse or empty: a bigint to a string, a `Set` or `Map` to an array. */
+export const serializable = (value: unknown): unknown => {
+  if (typeof value === 'bigint') return String(value)
+  if (typeof value !== 'object' || value === null || hasMethod(value, 'toJSON')) return value
+  if (Symbol.iterator in value) return Array.from(value as Iterable<unknown>, serializable)
+  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, serializable(part)]))
+}
