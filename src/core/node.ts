@@ -3,7 +3,7 @@ import { type Delay, exceedsTolerance, timerToleranceMs } from './detection/loca
 import type { Input, Inputs } from './inputs.js'
 import { joinIfAlone } from './joining/joining.js'
 import { type Address, isSameAddress } from './lib/address.js'
-import { type Instant, SuspendedTime } from './lib/clock.js'
+import { type Instant, suspendedMsBetween } from './lib/clock.js'
 import type { Json } from './lib/json.js'
 import { KeyedSubject } from './lib/keyed-subject.js'
 import { NodeScheduler } from './lib/node-scheduler.js'
@@ -41,7 +41,6 @@ export class GossipNode implements WatchedNode {
   readonly writes: WriteThrottle
   readonly #state: NodeState
   readonly #scheduler: NodeScheduler
-  readonly #suspendedTime: SuspendedTime
   readonly #inputs = new KeyedSubject<Input>()
   readonly #delays = new Subject<Delay>()
   readonly #steps = new Subject<void>()
@@ -60,7 +59,6 @@ export class GossipNode implements WatchedNode {
     this.own = state.own
     this.peers = state.peers
     this.writes = state.writes
-    this.#suspendedTime = new SuspendedTime(now)
 
     const inputs = ((kind) => this.#inputs.of$(kind)) as Inputs
     const protocol = settings.isObserver ? observerProtocol : memberProtocol
@@ -138,7 +136,7 @@ export class GossipNode implements WatchedNode {
    * because a timer of the application may run first.
    */
   isViewStale(now: Instant): boolean {
-    const pausedMs = Math.max(now.monotonicMs - this.#scheduler.monotonicMs, this.#suspendedTime.since(now))
+    const pausedMs = Math.max(now.monotonicMs - this.#scheduler.monotonicMs, suspendedMsBetween(this.#scheduler, now))
     return this.#state.health.isViewStale || exceedsTolerance(this.#state, pausedMs)
   }
 
@@ -148,14 +146,14 @@ export class GossipNode implements WatchedNode {
 
   /** This node's own value of a key. Expiry accounts for a suspension of the machine since the last step. */
   ownValue(key: string, now: Instant): Json | undefined {
-    return this.writes.value(key, now.monotonicMs + this.#suspendedTime.since(now))
+    return this.writes.value(key, now.monotonicMs + suspendedMsBetween(this.#scheduler, now))
   }
 
   /** Values expire before each input and on the monotonic clock, because a lease must end during a pause, too. */
   #moveTo(now: Instant): void {
     const idleMs = now.monotonicMs - this.#scheduler.monotonicMs
+    const suspendedMs = suspendedMsBetween(this.#scheduler, now)
     const lostMs = this.#scheduler.moveTo(now)
-    const suspendedMs = this.#suspendedTime.take(now)
     if (suspendedMs > 0) this.writes.shortenLeases(suspendedMs)
     const { deadlines } = this.#state
     if (this.#mayExpire && deadlines.earliestMs <= now.monotonicMs) {

@@ -24,6 +24,9 @@ export const settleMs = 3000
 /** A seed of another cluster delays the bootstrap this long. Either `cluster` has a typo, or the address has a new user. */
 const otherClusterMs = 300_000
 
+/** A node repeats its refusal of a key only once a minute. */
+const refusalLastsMs = 90_000
+
 /** How many seeds or peers a report names. */
 export const maxReportedNames = 3
 
@@ -31,10 +34,11 @@ export const maxReportedNames = 3
 export const bootstrapMs = (state: BootstrapState, startMs: number): number => {
   const { seeds, peers, joining, claim, settings } = state
   const mayBeInCluster = knowsMember(state) || (peers.live.size > 0 && !joining.hasReply) || claim.holder !== undefined
-  if (!seeds.hasList || mayBeInCluster || seeds.others.some((seed) => mayHoldCluster(state, seed))) return Infinity
+  if (!seeds.list || mayBeInCluster || seeds.others.some((seed) => mayHoldCluster(state, seed))) return Infinity
   if (settings.aloneAfterMs !== undefined) return startMs + settings.aloneAfterMs
-  if (seeds.others.length === 0 && !seeds.mayGrow) return -Infinity
-  const isOneMachine = !seeds.mayGrow && seeds.others.every(({ isLocal }) => isLocal)
+  const mayGrow = seeds.isDiscovered || seeds.list.some(({ name }) => name !== undefined)
+  if (seeds.others.length === 0 && !mayGrow) return -Infinity
+  const isOneMachine = !mayGrow && seeds.others.every(({ entry }) => entry.isLocal)
   return seeds.ownSinceMs + (isOneMachine ? 0 : settleMs)
 }
 
@@ -44,12 +48,13 @@ export const bootstrapMs = (state: BootstrapState, startMs: number): number => {
  * network policy that is not ready refuses connections, too. That wait is the same for all addresses, so a new one cannot restart it.
  */
 const mayHoldCluster = ({ now, settings, seeds }: State<'seeds'>, seed: Seed): boolean => {
-  const { result, refusal } = seed
-  if (refusal !== undefined && now.awakeMs < refusal.untilMs) {
-    return !refusal.isOtherCluster || (!seed.isInRange && now.awakeMs - refusal.sinceMs < otherClusterMs)
+  const { entry, result, refusal } = seed
+  if (refusal !== undefined && now.awakeMs < refusal.lastMs + refusalLastsMs) {
+    return !refusal.isOtherCluster || (!entry.isInRange && now.awakeMs - refusal.sinceMs < otherClusterMs)
   }
   if (result === undefined || result === 'member') return true
-  if (result === 'joining' || (result !== 'silent' && seed.isLocal) || settings.aloneAfterMs !== undefined) return false
+  if (result === 'joining' || (result !== 'silent' && entry.isLocal) || settings.aloneAfterMs !== undefined)
+    return false
   if (!seeds.isListed(seed)) return seed.failedMs - seed.failingSinceMs < silentSeedMs
   return result !== 'closed' || seed.failedMs - seeds.firstContactMs < silentSeedMs
 }
@@ -74,14 +79,15 @@ export const selfChecks = (outcomes$: Observable<Outcome>, ask: Exchange, state:
 /** Why a node that knows no member has not bootstrapped a cluster, with advice. */
 export const reasonNotToBootstrap = (state: BootstrapState): string => {
   const { seeds, own } = state
-  if (!seeds.hasList) return 'the source of "seeds" has given no list'
+  if (!seeds.list) return 'the source of "seeds" has given no list'
   const blocking = seeds.others.filter((seed) => mayHoldCluster(state, seed))
   const refusing = blocking.filter(({ refusal }) => refusal !== undefined)
   if (refusing.length > 0) {
     return `${listOf(refusing)} refuses it; correct the mismatch that "refused-by-peer" names, or remove the seed`
   }
-  if (seeds.unresolved.length > 0) {
-    return `DNS has no address for ${seeds.unresolved[0]}; correct "seeds", or let the name list nodes that are not ready`
+  const unresolved = seeds.list.find(({ isUnresolved }) => isUnresolved)
+  if (unresolved !== undefined) {
+    return `DNS has no address for ${formatAddress(unresolved)}; correct "seeds", or let the name list nodes that are not ready`
   }
   const searching = `it has reached no member${seeds.others.length > 0 ? ` at ${listOf(seeds.others)}` : ''}`
   if (!mayBootstrap(state)) {
@@ -106,6 +112,6 @@ export const reasonNotToBootstrap = (state: BootstrapState): string => {
 const listOf = (seeds: readonly Seed[]): string => {
   const named = seeds
     .slice(0, maxReportedNames)
-    .map(({ address, name }) => formatAddress(address) + (name === undefined ? '' : ` (${name})`))
+    .map(({ address, entry: { name } }) => formatAddress(address) + (name === undefined ? '' : ` (${name})`))
   return named.join(', ') + (seeds.length > named.length ? ` and ${seeds.length - named.length} more` : '')
 }

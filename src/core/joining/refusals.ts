@@ -81,11 +81,11 @@ export class Refusals {
 
   /** Reports a refusal: a peer refused this node, or a process that uses the peer's name. */
   reportRefusal({ sender, reason, expected, received, exchange }: RefusalMessage, origin: Origin): void {
-    const { own, seeds, now } = this.state
+    const { own, seeds } = this.state
     if (reason === 'name')
       return sender.name === own.name ? undefined : this.#reportConflict(sender.name, expected, received)
     // A node that cannot read a digest does not know the number of its exchange.
-    if (exchange === undefined) seeds.refused(origin.from, reason === 'cluster', now.awakeMs)
+    if (exchange === undefined) seeds.refused(origin.from, reason === 'cluster')
     if (this.#isReused(origin.from, reason === 'cluster') || !this.#markReported('refused-by-peer', sender)) return
     const from = who(sender, origin)
     const mismatch = {
@@ -101,7 +101,7 @@ export class Refusals {
   /** Reports something that is not an acceptable message, and tells its sender why if that helps. */
   refuseInvalid({ kind, detail, refusal, versions }: WireError, origin: Origin): void {
     if (kind === 'unknown-type') return
-    if (mismatches.includes(kind)) this.state.seeds.refused(origin.from, false, this.state.now.awakeMs)
+    if (mismatches.includes(kind)) this.state.seeds.refused(origin.from, false)
     if (versions !== undefined) {
       const [expected, received] = [formatVersions(protocolVersions), formatVersions(versions)]
       this.#answer({ reason: 'protocol-version', expected, received }, origin)

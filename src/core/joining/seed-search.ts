@@ -28,7 +28,7 @@ import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Diagnostic } from '../state/events.js'
 import { isSearching } from '../state/join-progress.js'
 import type { State } from '../state/node-state.js'
-import type { Failure } from '../state/peers/seeds.js'
+import type { Failure, Seed } from '../state/peers/seeds.js'
 
 type SeedState = DigestState & State<'seeds' | 'joining'>
 
@@ -55,13 +55,13 @@ export const seedSearch = (
   scheduler: SchedulerLike,
 ): Observable<never> =>
   defer(() => {
-    const { seeds, random } = state
+    const { seeds } = state
     // Each attempt subscribes again, which must not restart a timer among the occasions.
     const triggers$ = merge(occasions$, newSeeds$).pipe(share())
     let attempts = 0
     /** Emits when the next attempt is due. */
     const attempt$ = defer(() => {
-      const seed = seeds.pick(random, scheduler.now())
+      const seed = seeds.pick()
       if (seed === undefined) {
         const waitMs = seeds.backoffEndsMs - scheduler.now()
         return merge(waitMs < Infinity ? timer(waitMs, scheduler) : NEVER, triggers$)
@@ -84,51 +84,54 @@ export const seedSearch = (
     )
   })
 
-/** Records what the node has found at the address of each seed, and emits the problems. */
-export const seedResults = (
-  outcomes$: Observable<Outcome>,
-  state: State<'seeds' | 'joining' | 'peers'>,
-): Observable<Diagnostic> =>
+/** Records what the node has found at the address of each seed, and emits the problems of a node that knows no member. */
+export const seedResults = (outcomes$: Observable<Outcome>, state: SeedState): Observable<Diagnostic> =>
   outcomes$.pipe(
-    filter(() => state.seeds.others.length > 0),
-    filterMap((outcome): Diagnostic | undefined => {
-      const { seeds, joining, now } = state
-      const address = formatAddress(outcome.request.to)
-      const failed = (result: Failure, detail: string): Diagnostic | undefined => {
-        if (!seeds.failed(address, result, joining.hasJoined) || !isSearching(state)) return undefined
-        if (seeds.unresolved.includes(address)) {
-          const message = `the seed ${address} has no address (${detail}): wait if a DNS cache hides new nodes, or correct "seeds"`
-          return { kind: 'seed-unresolved', message, address }
-        }
-        const message = `the seed ${address} does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`
-        return { kind: 'unreachable', message, address }
-      }
-      switch (outcome.kind) {
-        case 'replied':
-          seeds.answered(address, outcome.message.sender, outcome.message.isJoining)
-          return undefined
-        case 'refused': {
-          const { reason } = outcome.message
-          if (reason !== 'name') seeds.refused(address, reason === 'cluster', now.awakeMs)
-          return undefined
-        }
-        case 'unreachable':
-          return outcome.after === 'timed-out'
-            ? undefined
-            : failed(outcome.isClosed === true ? 'closed' : 'unreachable', outcome.detail)
-        case 'timed-out':
-          return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)
-        case 'echoed': {
-          const message = `the seed ${address} was this node itself: it is asked again, as it may stand for several; if not, leave it out`
-          return seeds.recordSelf(address) && isSearching(state)
-            ? { kind: 'self-as-seed', message, address }
-            : undefined
-        }
-        default:
-          return undefined
-      }
+    filterMap((outcome) => {
+      const seed = state.seeds.at(formatAddress(outcome.request.to))
+      return seed && recordResult(state, seed, outcome)
     }),
+    filter(() => isSearching(state)),
   )
+
+const recordResult = ({ seeds, joining }: SeedState, seed: Seed, outcome: Outcome): Diagnostic | undefined => {
+  const address = formatAddress(seed.address)
+  const problem = (kind: Diagnostic['kind'], text: string) => ({
+    kind,
+    message: `the seed ${address} ${text}`,
+    address,
+  })
+  const failed = (result: Failure, detail: string): Diagnostic | undefined => {
+    seed.failed(result)
+    // Lists often name more addresses than there are nodes, so a member does not report those at which it never found one.
+    if (!seed.takeReport() || (joining.hasJoined && seed.member === undefined)) return undefined
+    return seed.entry.isUnresolved === true
+      ? problem(
+          'seed-unresolved',
+          `has no address (${detail}): wait if a DNS cache hides new nodes, or correct "seeds"`,
+        )
+      : problem('unreachable', `does not answer (${detail}): the node keeps trying it; start it, or correct "seeds"`)
+  }
+  if (outcome.kind === 'replied') {
+    seed.answered(outcome.message.sender, outcome.message.isJoining)
+    if (seed.askedMs > -Infinity) seeds.contacted(seed.askedMs)
+  } else if (outcome.kind === 'refused' && outcome.message.reason !== 'name') {
+    seeds.refused(address, outcome.message.reason === 'cluster')
+  } else if (outcome.kind === 'unreachable' && outcome.after !== 'timed-out') {
+    return failed(outcome.isClosed === true ? 'closed' : 'unreachable', outcome.detail)
+  } else if (outcome.kind === 'timed-out') {
+    return failed('silent', `no answer within ${Math.round(outcome.elapsedMs)} ms`)
+  } else if (outcome.kind === 'echoed') {
+    seed.failed('silent')
+    if (seed.isSelf) return undefined
+    seed.isSelf = true
+    return problem(
+      'self-as-seed',
+      'was this node itself: it is asked again, as it may stand for several; if not, leave it out',
+    )
+  }
+  return undefined
+}
 
 /**
  * Handles new addresses of this node. A move is neither a restart nor a failure. It takes a version, as a write does, so gossip brings

@@ -46,22 +46,12 @@ export const formatAddress = ({ host, port }: Address): string =>
  */
 export const parseAddress = (text: string): Address | undefined => {
   const known = parsed.get(text)
-  if (known !== undefined) return known
-  const address = readAddress(text)
-  if (address === undefined) return undefined
+  if (known !== undefined || text.length > longestHost + 8) return known
+  const [, ipv6, host = ipv6 ?? '', digits] = /^(?:\[([^\]:]*:[^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text) ?? []
+  const address = Object.freeze({ host, port: Number(digits) })
+  if (!isAddress(address)) return undefined
   parsed.set(text, address)
   return address
-}
-
-const readAddress = (text: string): Address | undefined => {
-  if (text.length > longestHost + 8) return undefined
-  const match = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text)
-  if (match === null) return undefined
-  const [, bracketed, plain, digits] = match
-  const host = bracketed ?? plain ?? ''
-  const address = Object.freeze({ host, port: Number(digits) })
-  if (bracketed !== undefined && !bracketed.includes(':')) return undefined
-  return isAddress(address) ? address : undefined
 }
 
 /**
@@ -81,12 +71,7 @@ export const distinct = <A extends Address>(addresses: readonly A[]): A[] => [
 
 /** Whether a node may listen on the address: host and port are within bounds. */
 export const isAddress = ({ host, port }: Address): boolean =>
-  host.length > 0 &&
-  host.length <= longestHost &&
-  hostPattern.test(host) &&
-  Number.isInteger(port) &&
-  port >= 0 &&
-  port <= 65_535
+  host.length <= longestHost && hostPattern.test(host) && Number.isInteger(port) && port >= 0 && port <= 65_535
 
 /** Whether another node can connect to the address: it is valid, and its port is not 0. */
 export const isDialable = (address: Address): boolean => isAddress(address) && address.port !== 0

@@ -27,33 +27,13 @@ const latestDateMs = 8.64e15
 export const wallTimeOf = (deadlineMs: number, { monotonicMs, wallMs }: Instant): number =>
   Math.min(latestDateMs, Math.round(wallMs + deadlineMs - monotonicMs))
 
-/** The shortest jump that counts as a suspension. Ordinary clock corrections are smaller. */
-const leastMs = 1000
-
 /**
- * Notices that the machine was suspended. Its monotonic clock stands still meanwhile, and its wall clock jumps forward.
- *
- * A wall clock that somebody sets forward looks the same.
+ * For how long the machine was suspended between two instants. Its monotonic clock stands still meanwhile, and its wall clock jumps
+ * forward. A wall clock that somebody sets forward looks the same. Jumps below a second are ordinary corrections.
  */
-export class SuspendedTime {
-  #offsetMs: number
-
-  constructor(now: Instant) {
-    this.#offsetMs = now.wallMs - now.monotonicMs
-  }
-
-  /** For how long the machine was suspended since the last `take`, in milliseconds. */
-  since({ wallMs, monotonicMs }: Instant): number {
-    const jumpMs = wallMs - monotonicMs - this.#offsetMs
-    return jumpMs < leastMs ? 0 : jumpMs
-  }
-
-  /** Like `since`, and resets the measurement. */
-  take(now: Instant): number {
-    const suspendedMs = this.since(now)
-    this.#offsetMs = now.wallMs - now.monotonicMs
-    return suspendedMs
-  }
+export const suspendedMsBetween = (before: Instant, now: Instant): number => {
+  const jumpMs = now.wallMs - now.monotonicMs - (before.wallMs - before.monotonicMs)
+  return jumpMs < 1000 ? 0 : jumpMs
 }
 
 const units = [

@@ -10,68 +10,53 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
  *
  * @param convert Gives the JSON for an instance of a class, or `undefined` to refuse it.
  */
-export const copyJson = (value: unknown, maxDepth: number, convert?: Rules['convert']): Json =>
-  copyPart(value, [], { maxDepth, convert })
-
-interface Rules {
-  readonly maxDepth: number
-  readonly convert: ((instance: object) => Json | undefined) | undefined
+export const copyJson = (value: unknown, maxDepth: number, convert?: (instance: object) => Json | undefined): Json => {
+  const path: (string | number)[] = []
+  const fail = (fault: string): never => {
+    const place = path.slice(0, 20).map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`))
+    throw new Error(`the value${place.join('')} ${fault}`)
+  }
+  const copyChild = (child: unknown, key: string | number): Json => {
+    if (typeof child === 'string') return child
+    path.push(key)
+    const copy = copyPart(child)
+    path.pop()
+    return copy
+  }
+  const copyPart = (part: unknown): Json => {
+    if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
+    if (part === 0) return 0 // JSON has no -0
+    if (typeof part === 'number') return Number.isFinite(part) ? part : fail(`is ${part}, which JSON has no form for`)
+    if (typeof part !== 'object') return fail(`is of type ${typeof part}, which JSON has no form for`)
+    if (path.length === maxDepth) return fail(`nests deeper than ${maxDepth} levels (or refers to itself)`)
+    if (!Array.isArray(part) && !isPlain(part)) {
+      const converted = convert?.(part)
+      return converted === undefined ? fail(notPlain) : converted
+    }
+    if ('toJSON' in part && typeof part.toJSON === 'function') return fail('has a toJSON method')
+    if (Array.isArray(part)) {
+      const items: Json[] = [] // `map` would skip holes, and `Array.from` is several times slower
+      for (let index = 0; index < part.length; index++) items.push(copyChild(part[index], index))
+      return items
+    }
+    const copy: Record<string, Json> = {}
+    for (const key of Object.keys(part)) {
+      const child: unknown = part[key as keyof object]
+      if (child === undefined) continue
+      const value = copyChild(child, key)
+      // an assignment to this key would set the prototype
+      if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
+      else copy[key] = value
+    }
+    return copy
+  }
+  return copyPart(value)
 }
 
 /** Instances of classes are the usual mistake, because `JSON.stringify` takes them without complaint. */
 const notPlain =
   'is not a plain object; values must be JSON, so convert a Date with toISOString(), a Map or a Set with [...value], ' +
   'and other instances with { ...value }'
-
-type Path = (string | number)[]
-
-const copyPart = (part: unknown, path: Path, rules: Rules): Json => {
-  const { maxDepth, convert } = rules
-  if (typeof part === 'string' || typeof part === 'boolean' || part === null) return part
-  if (typeof part === 'number') {
-    if (Number.isFinite(part)) return part === 0 ? 0 : part // JSON has no -0
-    throw faultAt(path, `is ${String(part)}, which JSON has no form for`)
-  }
-  if (typeof part !== 'object') throw faultAt(path, `is of type ${typeof part}, which JSON has no form for`)
-  if (path.length === maxDepth) throw faultAt(path, `nests deeper than ${maxDepth} levels (or refers to itself)`)
-  if (!Array.isArray(part) && !isPlain(part)) {
-    const converted = convert?.(part)
-    if (converted === undefined) throw faultAt(path, notPlain)
-    return converted
-  }
-  if ('toJSON' in part && typeof part.toJSON === 'function') throw faultAt(path, 'has a toJSON method')
-  if (Array.isArray(part)) {
-    const items: Json[] = [] // `map` would skip holes, and `Array.from` is several times slower
-    for (let index = 0; index < part.length; index++) items.push(copyChild(part[index], index, path, rules))
-    return items
-  }
-  const copy: Record<string, Json> = {}
-  for (const key of Object.keys(part)) {
-    const child: unknown = part[key as keyof object]
-    if (child === undefined) continue
-    const value = copyChild(child, key, path, rules)
-    // an assignment to this key would set the prototype
-    if (key === '__proto__') Object.defineProperty(copy, key, { value, enumerable: true })
-    else copy[key] = value
-  }
-  return copy
-}
-
-const copyChild = (child: unknown, key: string | number, path: Path, rules: Rules): Json => {
-  if (typeof child === 'string') return child
-  path.push(key)
-  const copy = copyPart(child, path, rules)
-  path.pop()
-  return copy
-}
-
-const faultAt = (path: Path, fault: string): Error =>
-  new Error(
-    `the value${path
-      .slice(0, 20)
-      .map((key) => (typeof key === 'number' ? `[${key}]` : `.${key}`))
-      .join('')} ${fault}`,
-  )
 
 /** Whether the object is no class instance. It may come from another realm, which has its own `Object.prototype`. */
 export const isPlain = (object: object): boolean => {
@@ -96,11 +81,7 @@ export const isWithinDepth = (value: unknown, maxDepth: number): boolean => {
   return true
 }
 
-/**
- * Whether two values are equal as JSON. The order of an object's keys does not matter.
- *
- * Only own keys count, so that `toString` and `constructor` are keys like any other.
- */
+/** Whether two values are equal as JSON, in any order of keys. Only own keys count, so `toString` is a key like any other. */
 export const jsonEqual = (a: Json, b: Json): boolean => {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false

@@ -2,7 +2,8 @@ import { type SchedulerAction, type SchedulerLike, Subscription } from 'rxjs'
 import type { Instant, NodeTime } from './clock.js'
 import { LazyDeletionHeap } from './heap.js'
 
-type Work<T> = (this: SchedulerAction<T>, state?: T) => void
+/** Converting between the two clocks may round a time up, and must not postpone a timer that is due. */
+const roundingMs = 1e-3
 
 interface Timer {
   readonly dueMs: number
@@ -68,28 +69,16 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
     }
   }
 
-  schedule<T>(work: Work<T>, delayMs = 0, state?: T): Subscription {
+  /** RxJS schedules an action again only while it runs, so each action has at most one timer. */
+  schedule<T>(work: (this: SchedulerAction<T>, state?: T) => void, delayMs = 0, state?: T): Subscription {
     let dueMs = this.awakeMs
-    const add = (action: Action<T>, state: T | undefined, delayMs: number): void => {
+    const schedule = (state?: T, delayMs = 0): Subscription => {
       // An interval counts from its last due time, so it does not drift if each tick is a little late.
       dueMs = (dueMs + delayMs > this.awakeMs ? dueMs : this.awakeMs) + Math.max(0, delayMs)
       this.#timers.push({ dueMs, order: this.#order++, action, run: () => work.call(action, state) })
+      return action
     }
-    return new Action(add).schedule(state, delayMs)
-  }
-}
-
-/** Converting between the two clocks may round a time up, and must not postpone a timer that is due. */
-const roundingMs = 1e-3
-
-/** Scheduled work. RxJS schedules it again only while it runs, so it has at most one timer. */
-class Action<T> extends Subscription implements SchedulerAction<T> {
-  constructor(private readonly addTimer: (action: Action<T>, state: T | undefined, delayMs: number) => void) {
-    super()
-  }
-
-  schedule(state?: T, delayMs = 0): Subscription {
-    this.addTimer(this, state, delayMs)
-    return this
+    const action: SchedulerAction<T> = Object.assign(new Subscription(), { schedule })
+    return schedule(state, delayMs)
   }
 }

@@ -1,6 +1,7 @@
 import {
   defer,
   exhaustMap,
+  expand,
   filter,
   finalize,
   ignoreElements,
@@ -12,7 +13,6 @@ import {
   takeWhile,
   tap,
   timer,
-  expand,
 } from 'rxjs'
 
 /** Keeps the values of one kind. */
@@ -21,18 +21,17 @@ export const ofKind = <T extends { readonly kind: string }, const K extends T['k
 ): OperatorFunction<T, T & { readonly kind: K }> =>
   filter((value): value is T & { readonly kind: K } => kinds.includes(value.kind as K))
 
+/** Calls a function for each value, and emits nothing. */
+export const perform =
+  <T>(action: (value: T) => unknown): OperatorFunction<T, never> =>
+  (source$) =>
+    source$.pipe(tap(action), ignoreElements())
+
 /** An operator that handles each value synchronously. The source shares the subscriber, so it stops as soon as that has enough. */
 const eachValue =
   <T, R>(handle: (value: T, subscriber: Subscriber<R>) => void): OperatorFunction<T, R> =>
   (source$) =>
-    new Observable((subscriber) =>
-      source$
-        .pipe(
-          tap((value) => handle(value, subscriber)),
-          ignoreElements(),
-        )
-        .subscribe(subscriber),
-    )
+    new Observable((subscriber) => source$.pipe(perform((value) => handle(value, subscriber))).subscribe(subscriber))
 
 /** Maps each value, and drops the results that are `undefined`. */
 export const filterMap = <T, R>(project: (value: T) => R | undefined): OperatorFunction<T, R> =>
@@ -62,7 +61,7 @@ export const exhaustMapBy =
     })
 
 /** When `paced` emits. */
-export interface Pace {
+interface Pace {
   /** The wait before the first emission. Even 0 waits until the current input has been handled. */
   readonly delayMs: number
   /** The wait after an emission. It lasts at least a millisecond, because work that has to wait would otherwise stop the time. */

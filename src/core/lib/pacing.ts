@@ -30,12 +30,9 @@ export class Backoff {
   }
 }
 
-/** How many keys are remembered. */
-const maxRemembered = 1024
-
-/** Allows one event per interval for each key. */
+/** Allows one event per interval for each key. It remembers the last 1,024 keys. */
 export class RateLimiter {
-  readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
+  readonly #lastMs = new BoundedMap<string, number>(1024)
 
   constructor(private readonly options: { readonly intervalMs: number }) {}
 

@@ -22,15 +22,9 @@ export function* shuffled(random: Random, size: number): Generator<number> {
   }
 }
 
-/**
- * Up to `count` different whole numbers below `size`, each subset equally likely.
- *
- * The numbers are picked without replacement: in a cluster of three nodes, a repeated number would often leave out the only
- * other candidate.
- */
+/** Up to `count` different whole numbers below `size`, each subset equally likely. */
 export const pickIndexes = (random: Random, size: number, count: number): number[] => {
   if (size === 0 || count <= 0) return []
-  if (count === 1) return [randomBelow(random, size)] // the most frequent case
   const picked: number[] = []
   for (const index of shuffled(random, size)) if (picked.push(index) >= count) break
   return picked

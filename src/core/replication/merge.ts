@@ -5,8 +5,9 @@ import type { State } from '../state/node-state.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { declareLeft, evictGone, introduce, recover, takeApplied } from '../state/peers/status-changes.js'
+import { outdatedRounds } from '../state/tuning.js'
 import { isFromFarFuture } from '../state/generation.js'
-import { graceMs } from '../state/peers/forgotten-peers.js'
+import { goneGossipMs, graceMs } from '../state/peers/forgotten-peers.js'
 import { Resync } from '../state/maps/resync.js'
 import { maxEntriesPerPeer } from '../state/own/own-peer.js'
 
@@ -190,8 +191,16 @@ const acceptsNewPeer = (state: State<'peers'>, peer: Sighting, sender: PeerName)
   return false
 }
 
-const noteOutdated = ({ peers }: State<'peers'>, peer: Sighting, sender: PeerName): void => {
-  if (peers.get(sender) !== undefined) peers.discovery.heardForgotten(peer, sender)
+/** The sender gossips a peer that this node has forgotten. It was suspended, or has a longer `failedGraceMs`. */
+const noteOutdated = (
+  { peers, settings, now }: State<'peers'>,
+  { status, ageMs }: Sighting,
+  sender: PeerName,
+): void => {
+  const replica = peers.get(sender)
+  const restMs = goneGossipMs(settings) - ageMs
+  const forMs = status === 'alive' || restMs <= 0 ? outdatedRounds * settings.roundIntervalMs : restMs
+  if (replica !== undefined) replica.outdatedUntilMs = Math.max(replica.outdatedUntilMs, now.monotonicMs + forMs)
 }
 
 /** Applies the entries of a delta to a replica, and returns the changes. A peer whose state exceeds the limits is reported and declined. */
@@ -201,7 +210,7 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
   const nowMs = now.monotonicMs
   const decline = (kind: 'state-full' | 'too-many-keys', message: string): void => {
     journal.report({ kind, message, peer: name, address: formatAddress(replica.address) })
-    peers.backPressure.decline(name, nowMs)
+    replica.decline()
   }
   const applied = makeRoom(state, replica, delta)
     ? peers.trackBytes(replica, () => replica.apply(delta, maxEntriesPerPeer(settings), nowMs))
@@ -218,7 +227,7 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
   if (applied.overKeyLimit) {
     const message = `${name} has more keys than maxKeysPerPeer = ${settings.maxKeysPerPeer} allows; the rest is not taken in: use fewer, or raise it on all nodes`
     decline('too-many-keys', message)
-  } else if (replica.maxVersion > maxVersion) peers.backPressure.accept(name)
+  } else if (replica.maxVersion > maxVersion) replica.backPressure = undefined
   if (applied.advanced) reportLargeEntry(state, delta)
   return applied.changes
 }

@@ -132,13 +132,13 @@ const doubtsAbout = (source: Source | undefined): number =>
 
 /** The replica that lacks the writes of an offer, if this node has the capacity for them. */
 const lacking = (
-  { peers, now }: State<'peers'>,
+  { peers }: State<'peers'>,
   name: PeerName,
   { generation, version }: Pick<Offer, 'generation' | 'version'>,
 ): Replica | undefined => {
   const replica = peers.get(name)
   if (replica?.generation !== generation || digestMaxVersion(replica) >= version) return undefined
-  return peers.backPressure.isDeclined(name, now.monotonicMs) ? undefined : replica
+  return replica.isDeclined ? undefined : replica
 }
 
 const sourceOf = ({ peers, settings }: State<'peers'>, sources: Sources, sender: Sender): Source => {

@@ -21,7 +21,7 @@ const reportLags = ({ peers, settings, now, journal }: State<'peers'>): void => 
     const lagMs = replica.lagMs(now.monotonicMs)
     if (lagMs < maxLagRounds * settings.roundIntervalMs) continue
     const { name, maxVersion, heardVersion } = replica
-    const cause = peers.backPressure.has(name)
+    const cause = replica.backPressure
       ? 'they exceed maxKeysPerPeer or maxStateBytes of this node; publish less, or raise the limit'
       : 'they arrive too slowly or not at all; check that the network carries large messages (a wrong MTU stops them), and that this process is not overloaded'
     const message =

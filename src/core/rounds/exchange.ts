@@ -135,7 +135,7 @@ export const isOpen = ({ kind }: Outcome): boolean => kind === 'late' || kind ==
 
 const digestMessage = (state: State<'own' | 'peers' | 'requests'>, { to, peer, digest }: Request): DigestMessage => {
   const { peers, requests, settings } = state
-  const asksForUnknownPeers = settings.isObserver || (!peers.isTaken && peers.discovery.asks(peer?.name))
+  const asksForUnknownPeers = settings.isObserver || peers.asksForUnknown(peer)
   return {
     type: 'digest',
     ...envelopeOf(state),

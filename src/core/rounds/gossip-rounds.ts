@@ -68,7 +68,7 @@ export const roundTimes = ({ settings, random }: State, scheduler: SchedulerLike
 
 /** An exchange with a seed, which starts the seed's backoff. The address may stand for several nodes, so it takes a new connection. */
 export const seedRequest = (state: State<'seeds' | 'joining' | 'peers'>, to: Address, digest: Digest): Request => {
-  state.seeds.asked(formatAddress(to), state.now.awakeMs, mayBootstrap(state) || hasLostSeeds(state))
+  state.seeds.at(formatAddress(to))?.asked(state.now.awakeMs, mayBootstrap(state) || hasLostSeeds(state))
   return { purpose: 'seed', to, digest, route: 'new' }
 }
 
@@ -90,7 +90,7 @@ const noDigest: Digest = { complete: false, rows: [] }
  * so partitions heal. The peers that failed long ago share fewer contacts, because most of them have crashed.
  */
 const selectContacts = (state: State<'peers' | 'seeds' | 'joining'>, view: ActiveView): Contact[] => {
-  const { peers, seeds, random, now } = state
+  const { peers, seeds, random } = state
   const { live, failed, longFailed } = peers
   const justFailed = failed.filter((replica) => peers.isGossiped(replica))
   const oneOf = (replicas: readonly Replica[], contactsPerRound: number): Replica[] =>
@@ -106,7 +106,7 @@ const selectContacts = (state: State<'peers' | 'seeds' | 'joining'>, view: Activ
     reason: status === 'alive' ? 'live' : 'failed',
   }))
   const seedChance = (hasLostSeeds(state) ? lostSeedContacts : 1) / Math.max(1, live.size + justFailed.length)
-  const seed = random() < seedChance ? seeds.pick(random, now.awakeMs) : undefined
+  const seed = random() < seedChance ? seeds.pick() : undefined
   if (seed !== undefined) contacts.push({ address: seed, peer: undefined, reason: 'seed' })
   const isAt = (one: Contact, other: Contact): boolean => isSameAddress(one.address, other.address)
   return contacts.filter((contact, i) => contacts.findIndex((other) => isAt(contact, other)) === i)

@@ -24,7 +24,7 @@ export const awaitedPeers = ({ joining, peers }: State<'joining' | 'peers'>): Pe
   [...joining.awaited].flatMap(([name, { generation, version }]) => {
     const replica = peers.get(name)
     const isLacking = replica?.generation === generation && replica.status === 'alive' && replica.maxVersion < version
-    return isLacking && !peers.backPressure.has(name) ? [name] : []
+    return isLacking && replica.backPressure === undefined ? [name] : []
   })
 
 /**

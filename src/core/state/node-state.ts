@@ -1,5 +1,5 @@
-import { type Address, isSameAddress, type SeedAddress } from '../lib/address.js'
-import { type MessageBudget, messageBudget } from './messages/sizes.js'
+import type { SeedAddress } from '../lib/address.js'
+import { messageBudget } from './messages/sizes.js'
 import type { Environment } from './environment.js'
 import { LossRate } from './evidence/probe-loss.js'
 import { RoundTripTimes } from './evidence/round-trip-times.js'
@@ -14,35 +14,62 @@ import { PeerTable } from './peers/peer-table.js'
 import { Seeds } from './peers/seeds.js'
 
 /** All that a node knows. It is data only: nothing in it waits, subscribes or sends. */
-export interface NodeState extends Environment {
-  /** This node's own map. */
-  readonly own: OwnPeer
-  /** The application's writes, published or waiting. */
-  readonly writes: WriteThrottle
-  /** The replicas of all peers. */
-  readonly peers: PeerTable
-  /** The entries of all maps that will expire. */
-  readonly deadlines: Deadlines
-  /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
-  readonly offers: Map<PeerName, Offer>
-  /** In a large cluster, the few peers to which this node pushes its own writes. */
-  readonly pushTargets: PeerSample
-  readonly seeds: Seeds
-  readonly joining: JoinProgress
-  readonly claim: NameClaim
-  readonly health: LocalHealth
-  /** The share of exchanges with live peers that fail. */
-  readonly lossRate: LossRate
-  readonly roundTrips: RoundTripTimes
-  readonly budget: MessageBudget
-  /** The number of the last exchange or pull. Both share their numbers, which tell whether an answer is older than a pause. */
-  readonly requests: { last: number }
-  /** The figures of `Stats` that only rise. */
-  readonly counters: Record<'answered' | 'timedOut' | 'unreachable' | 'roundTripSumMs' | 'pauseSumMs', number>
-}
+export type NodeState = Readonly<ReturnType<typeof initialState>>
 
 /** The environment, and the named parts of the state. A signature shows with it what the function reads and changes. */
 export type State<Parts extends keyof NodeState = never> = Environment & Pick<NodeState, Parts>
+
+/** The identity of a node, and its seeds. */
+export interface NodeIdentity extends Sender {
+  /** `undefined` for seeds from service discovery. The node then bootstraps no cluster before its first `seeds` input. */
+  readonly seeds: readonly SeedAddress[] | undefined
+}
+
+/** The state of a node that has just started. */
+export const initialState = (
+  { settings, sizes, random, now }: Omit<Environment, 'journal'>,
+  identity: NodeIdentity,
+) => {
+  const journal = new Journal(now)
+  const environment = { settings, sizes, random, now, journal }
+  const deadlines = new Deadlines()
+  const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
+  own.statusSinceMs = now.monotonicMs
+  const peers = new PeerTable(environment, own)
+  // No spread here: V8 would create a hidden class for each node, which slows down simulations.
+  return {
+    settings,
+    sizes,
+    random,
+    now,
+    journal,
+    /** This node's own map. */
+    own,
+    /** The application's writes, published or waiting. */
+    writes: new WriteThrottle(environment, own),
+    peers,
+    /** The entries of all maps that will expire. */
+    deadlines,
+    /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
+    offers: new Map<PeerName, Offer>(),
+    /** In a large cluster, the few peers to which this node pushes its own writes. */
+    pushTargets: new PeerSample(random, peers),
+    seeds: new Seeds(environment, peers, identity.seeds),
+    joining: new JoinProgress(!settings.isObserver),
+    claim: new NameClaim(),
+    health: new LocalHealth(),
+    lossRate: new LossRate(),
+    roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
+    budget: messageBudget(settings, sizes, own),
+    /**
+     * The number of the last exchange or pull, which tells whether an answer is older than a pause. It starts with the generation, so that
+     * a late reply to an earlier generation matches no exchange.
+     */
+    requests: { last: identity.generation % 2 ** 16 },
+    /** The figures of `Stats` that only rise. */
+    counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },
+  }
+}
 
 /** A version of a peer that another node has, and this node lacks. */
 export interface Offer {
@@ -56,93 +83,37 @@ export interface Offer {
   isStalled?: boolean
 }
 
-/** How far this node is with joining. */
-export interface JoinProgress {
-  hasJoined: boolean
-  /** Whether running members may still dial this node and prove that it is not the first. Only a sole seed joins meanwhile. */
-  awaitsMembers: boolean
+class JoinProgress {
+  hasJoined = false
   /** Whether any node has replied to an exchange. */
-  hasReply: boolean
+  hasReply = false
   /** The last node that replied, and had joined itself. */
   member: PeerName | undefined
   /** The version that each peer had when this node first heard of it. A steady writer is always a little ahead of its replicas. */
-  readonly awaited: Map<PeerName, Pick<Offer, 'generation' | 'version'>>
+  readonly awaited = new Map<PeerName, { readonly generation: Generation; readonly version: number }>()
+
+  /** @param awaitsMembers Whether running members may still dial this node and prove that it is not the first. */
+  constructor(public awaitsMembers: boolean) {}
 }
 
 /** This node's claim to its name. */
-export interface NameClaim {
+class NameClaim {
   /** Whether other nodes know this process. */
-  isEstablished: boolean
+  isEstablished = false
   /** An earlier process that may still have the name. Until that is settled, this node sends nobody its values. */
   holder: Sender | undefined
   /** When this node lately raised its generation, on the monotonic clock. */
-  raisesMs: readonly number[]
+  raisesMs: readonly number[] = []
   /** Whether another process keeps the name. This node then handles no further input. */
-  hasYielded: boolean
+  hasYielded = false
 }
 
 /** What the last long pause of this process has left behind. */
-export interface LocalHealth {
+class LocalHealth {
   /** A message that arrives before this awake time may have been queued during the pause. */
-  backlogUntilMs: number
+  backlogUntilMs = -Infinity
   /** The number of the last exchange or pull before the pause. */
-  lastRequest: number
+  lastRequest = 0
   /** Whether the peers may have declared this node failed, and it has not refreshed its view since. */
-  isViewStale: boolean
-}
-
-/** The identity of a node, and its seeds. */
-export interface NodeIdentity extends Sender {
-  /** `undefined` for seeds from service discovery. The node then bootstraps no cluster before its first `seeds` input. */
-  readonly seeds: readonly SeedAddress[] | undefined
-}
-
-/** The state of a node that has just started. */
-export const initialState = (
-  { settings, sizes, random, now }: Omit<Environment, 'journal'>,
-  identity: NodeIdentity,
-): NodeState => {
-  const journal = new Journal(now)
-  const environment = { settings, sizes, random, now, journal }
-  const deadlines = new Deadlines()
-  const own = new OwnPeer(identity.name, identity.address, identity.generation, deadlines, sizes, settings)
-  own.statusSinceMs = now.monotonicMs
-  const peers = new PeerTable(environment, own)
-  const isAliveAt = (peer: PeerName, address: Address): boolean => {
-    const replica = peers.get(peer)
-    return replica?.status === 'alive' && isSameAddress(replica.address, address)
-  }
-  const seeds = new Seeds(settings.probeTimeoutMs, settings.seedBackoffCapMs, isAliveAt)
-  if (identity.seeds === undefined) seeds.isDiscovered = true
-  else seeds.replace(identity.seeds, now.awakeMs)
-  // No spread here: V8 would create a hidden class for each node, which slows down simulations.
-  return {
-    settings,
-    sizes,
-    random,
-    now,
-    journal,
-    own,
-    writes: new WriteThrottle(environment, own),
-    peers,
-    deadlines,
-    offers: new Map(),
-    pushTargets: new PeerSample(random, peers),
-    seeds,
-    joining: {
-      hasJoined: false,
-      awaitsMembers: !settings.isObserver,
-      hasReply: false,
-      member: undefined,
-      awaited: new Map(),
-    },
-    claim: { isEstablished: false, holder: undefined, raisesMs: [], hasYielded: false },
-    health: { backlogUntilMs: -Infinity, lastRequest: 0, isViewStale: false },
-    lossRate: new LossRate(),
-    roundTrips: new RoundTripTimes(settings.probeTimeoutMs, settings.exchangeTimeoutMs),
-    budget: messageBudget(settings, sizes, own),
-    // A late reply to an earlier generation must not match an exchange of this one.
-    requests: { last: identity.generation % 2 ** 16 },
-    counters: { answered: 0, timedOut: 0, unreachable: 0, roundTripSumMs: 0, pauseSumMs: 0 },
-  }
+  isViewStale = false
 }

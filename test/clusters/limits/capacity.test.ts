@@ -55,7 +55,7 @@ describe('a delta that leaves a gap and would not fit', () => {
     const a = nearlyFull()
     a.tell(delta({ name: 'p', fromVersion: 5, entries: [set(6, 'k1', kilobytes(7)), set(7, 'k3', kilobytes(7))] }))
     expect(a.reported('state-full')).toEqual([])
-    expect(a.state.peers.backPressure.declinedPeers(0)).toEqual([])
+    expect(a.state.peers.get('p')!.backPressure).toBeUndefined()
   })
 })
 

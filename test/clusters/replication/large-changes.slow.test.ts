@@ -98,10 +98,10 @@ test('a node no longer counts a peer as too large after a resync that took sever
   const cluster = new RecordedCluster({ maxKeysPerPeer: 1000 })
   const a = cluster.add('a')
   a.tell(delta({ entries: keys.map((key, i) => set(i + 1, key)) }))
-  expect(a.state.peers.backPressure.has('p')).toBe(true)
+  expect(a.state.peers.get('p')!.backPressure !== undefined).toBe(true)
   a.tell(delta({ gcVersion: 5000, toVersion: 5000, entries: keys.slice(0, 900).map((key, i) => set(i + 1, key)) }))
   cluster.advanceBy(50)
-  expect([a.gossip.entries('p').size, a.state.peers.backPressure.has('p')]).toEqual([900, false])
+  expect([a.gossip.entries('p').size, a.state.peers.get('p')!.backPressure !== undefined]).toEqual([900, false])
 })
 
 describe('a node drops a backlog of tombstones a thousand at a time', () => {

@@ -16,7 +16,7 @@ const node = () => {
   const state = stateWith(clock, { failedGraceMs: graceMs, maxPeers: 3 })
   const p = meet(state, 'p', { generation: knownGeneration })
   /** Whether the node still asks p for unknown peers. */
-  const isOpenToP = (): boolean => state.peers.discovery.asks('p')
+  const isOpenToP = (): boolean => state.peers.asksForUnknown(p)
   return { clock, state, p, isOpenToP }
 }
 

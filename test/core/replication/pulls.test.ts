@@ -119,7 +119,7 @@ describe('a node pulls', () => {
   it('nothing of a peer for which it has no capacity', () =>
     inVirtualTime((time) => {
       const { state, pulls$ } = node(time, 'a|', offers)
-      state.peers.backPressure.decline('p', 0)
+      state.peers.get('p')!.decline()
       time.expectObservable(pulls$).toBe('-|')
     }))
 

@@ -29,7 +29,7 @@ const contacted = ({ live, failed = 0, longFailed = 0, left = 0, seeds = [], fan
   state.seeds.replace(seeds.map(addressOf), 0)
   // Some member answers at each seed, which ends the backoff.
   const exchange: Exchange = ({ to }) => {
-    state.seeds.answered(formatAddress(to), { name: 'member', address: addressOf('member') })
+    state.seeds.at(formatAddress(to))?.answered({ name: 'member', address: addressOf('member') })
     return EMPTY
   }
   gossipRounds({ prompts$: range(draws), initiators$: NEVER }, exchange, state, clock)

@@ -261,10 +261,6 @@ describe('the checker of indexes reports', () => {
   test('a peer in the wrong group', () => {
     expect(tampered(({ replica }) => (replica.status = 'failed'))).toMatch(/b stands among the alive/)
   })
-
-  test('a declined peer that is gone', () => {
-    expect(tampered(({ node }) => node.peers.backPressure.decline('c', 0))).toMatch(/c is held back and not held/)
-  })
 })
 
 describe('the checker of memory limits reports', () => {

@@ -13,6 +13,5 @@ const lists = ({ peers }: GossipNode): string | undefined => {
   for (const [status, group] of Object.entries({ alive: live, failed, left })) {
     for (const replica of group) if (replica.status !== status) return `${replica.name} stands among the ${status}`
   }
-  const unknown = peers.backPressure.declinedPeers(-Infinity).find((name) => peers.get(name) === undefined)
-  return unknown === undefined ? undefined : `${unknown} is held back and not held`
+  return undefined
 }

@@ -91,9 +91,9 @@ export const requestRow = (name: PeerName): DigestRow => ({
  * The peers whose writes other nodes are not to send, and an upper bound of the bytes of their names. This node has no capacity for
  * them, or is pulling them. If not all names fit, the choice is random.
  */
-export const declinedNames = ({ peers, offers, budget, sizes, random, now }: State<'peers' | 'offers' | 'budget'>) => {
+export const declinedNames = ({ peers, offers, budget, sizes, random }: State<'peers' | 'offers' | 'budget'>) => {
   const pulled = [...offers].flatMap(([name, { isStalled }]) => (isStalled === true ? [] : name))
-  const declined = [...new Set([...peers.backPressure.declinedPeers(now.monotonicMs), ...pulled])]
+  const declined = [...new Set([...peers.declined, ...pulled])]
   const names: PeerName[] = []
   let bytes = sizes.names
   for (const name of pickSome(random, declined, declined.length)) {

@@ -5,9 +5,7 @@ import type { PeerState } from '../maps/peer-state.js'
 import { Replica } from './replica.js'
 import type { Environment } from '../environment.js'
 import { maxRequested } from '../tuning.js'
-import { BackPressure } from './back-pressure.js'
 import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-peers.js'
-import { DiscoveryPolicy } from './discovery-policy.js'
 
 /** The peers with one status. */
 export class PeerGroup {
@@ -62,32 +60,26 @@ export class PeerTable {
   /** The peers whose resync is complete, and is being merged into the visible copy. */
   readonly merging = new Set<Replica>()
   readonly forgotten: ForgottenPeers
-  readonly backPressure: BackPressure
-  readonly discovery: DiscoveryPolicy
+  /** An upper bound of the encoded bytes of all peers. `trackBytes` keeps it up to date. */
+  bytes = 0
   /** When a peer was last added or changed its status, on the monotonic clock. */
   regroupedMs = -Infinity
   /** When a peer last refuted a suspicion, in awake time. */
   refutedMs = -Infinity
   readonly #replicas = new Map<PeerName, Replica>()
   readonly #requested = new Set<PeerName>()
-  #bytes = 0
+  /** Until this time, any node may still gossip a peer that this node forgot early to free capacity. */
+  #evictedUntilMs = -Infinity
 
   constructor(
     private readonly environment: Environment,
     private readonly own: PeerState,
   ) {
     this.forgotten = new ForgottenPeers(environment.settings)
-    this.backPressure = new BackPressure(environment.settings.roundIntervalMs)
-    this.discovery = new DiscoveryPolicy(environment)
   }
 
   get size(): number {
     return this.#replicas.size
-  }
-
-  /** An upper bound of the encoded bytes of all peers. */
-  get bytes(): number {
-    return this.#bytes
   }
 
   /** Whether there are `maxPeers` live peers. */
@@ -150,35 +142,39 @@ export class PeerTable {
 
   /** Removes a peer, and remembers its generation and heartbeat. */
   forget(replica: Replica): void {
-    this.discovery.evicted(replica.statusSinceMs)
-    this.forgotten.remember(replica, this.environment.now.monotonicMs)
+    const { settings, now } = this.environment
+    this.#evictedUntilMs = Math.max(this.#evictedUntilMs, replica.statusSinceMs + goneGossipMs(settings))
+    this.forgotten.remember(replica, now.monotonicMs)
     this.#remove(replica.name)
   }
 
   #remove(name: PeerName): void {
     const replica = this.get(name)
     if (replica === undefined) return
-    this.#bytes -= replica.bytes
+    this.bytes -= replica.bytes
     this.#replicas.delete(name)
     this.#groupOf(replica.status).delete(replica)
     this.merging.delete(replica)
     replica.entries.clear()
     replica.resync?.entries.clear()
-    this.backPressure.accept(name)
-    this.discovery.forget(name)
   }
 
   /** Runs a change of a replica, and updates `bytes`. */
   trackBytes<T>(replica: Replica, change: () => T): T {
     const before = replica.bytes
     const result = change()
-    this.#bytes += replica.bytes - before
+    this.bytes += replica.bytes - before
     return result
   }
 
   /** The live peers of which another node has writes that this node lacks. The last writes of a peer that is gone may be lost. */
   behind(): Replica[] {
     return this.live.filter(({ lag }) => lag !== undefined)
+  }
+
+  /** The names of the peers under back-pressure. */
+  get declined(): PeerName[] {
+    return [...this.all()].filter(({ isDeclined }) => isDeclined).map(({ name }) => name)
   }
 
   /** The failed peers that are no longer gossiped. */
@@ -189,6 +185,15 @@ export class PeerTable {
   /** The peers that digests and deltas contain: the live ones, and those that failed or left a short while ago. */
   get gossiped(): Replica[] {
     return [...this.all()].filter((replica) => this.isGossiped(replica))
+  }
+
+  /**
+   * Whether this node asks a peer, or else a seed, for the peers that its digest does not list. It does not while the other node still
+   * gossips peers that were forgotten here. That node would send them with their state in each exchange, and this one would ignore them.
+   */
+  asksForUnknown(peer: Replica | undefined): boolean {
+    const outdatedUntilMs = Math.max(this.#evictedUntilMs, peer?.outdatedUntilMs ?? -Infinity)
+    return !this.isTaken && this.environment.now.monotonicMs >= outdatedUntilMs
   }
 
   /** Notes a name from a digest, to request the state of the peer. */
@@ -203,7 +208,6 @@ export class PeerTable {
 
   /** Removes and returns the names to request. If there is no reply, another digest will contain them again. */
   takeRequested(): PeerName[] {
-    if (this.#requested.size === 0) return []
     const names = [...this.#requested]
     this.#requested.clear()
     return names

@@ -7,13 +7,13 @@ import { Lag } from './lag.js'
 import { type MergeStep, Resync } from '../maps/resync.js'
 import { HeartbeatIntervals } from '../evidence/heartbeat-intervals.js'
 import type { Address } from '../../lib/address.js'
-import type { Backoff } from '../../lib/pacing.js'
+import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import type { Generation } from '../generation.js'
 import type { Congestion } from './congestion.js'
 import type { PeerState } from '../maps/peer-state.js'
 import { VersionedMap } from '../maps/versioned-map.js'
-import { entriesPerTurn } from '../tuning.js'
+import { entriesPerTurn, maxDeclinedRounds } from '../tuning.js'
 
 /** What has changed in the visible copy. */
 export interface Shown {
@@ -89,6 +89,10 @@ export class Replica implements PeerState {
    */
   catchUp: { version: number } | undefined
   pushed: Pushed | undefined
+  /** Set while the state of the peer does not fit (`maxStateBytes`, `maxKeysPerPeer`): see `decline`. */
+  backPressure: Backoff | undefined
+  /** Until when the peer is expected to gossip peers that this node has forgotten, on the monotonic clock. */
+  outdatedUntilMs = -Infinity
   #merge: Iterator<MergeStep> | undefined
 
   constructor(
@@ -153,6 +157,20 @@ export class Replica implements PeerState {
   /** How long this node waits for writes of the peer. The time before the peer joined or recovered does not count. */
   lagMs(nowMs: number): number {
     return Math.min(this.lag?.durationMs(nowMs) ?? 0, nowMs - this.statusSinceMs)
+  }
+
+  /**
+   * Back-pressure: digests name a declined peer, so that other nodes do not send the same deltas again in each exchange. After a backoff
+   * the node tries whether the state fits now, as TCP probes a closed window (RFC 9293, section 3.8.6.1).
+   */
+  decline(): void {
+    const { settings, now } = this.environment
+    this.backPressure ??= new Backoff(settings.roundIntervalMs, maxDeclinedRounds * settings.roundIntervalMs)
+    if (!this.isDeclined) this.backPressure.failed(now.monotonicMs)
+  }
+
+  get isDeclined(): boolean {
+    return this.backPressure?.isActive(this.environment.now.monotonicMs) === true
   }
 
   /** Whether a delta continues the copy, or starts a resync. */

@@ -1,7 +1,9 @@
 import { type Address, distinct, formatAddress, isSameAddress, type SeedAddress } from '../../lib/address.js'
 import { Backoff } from '../../lib/pacing.js'
-import { pickOne, type Random } from '../../lib/random.js'
+import { pickOne } from '../../lib/random.js'
+import type { Environment } from '../environment.js'
 import type { PeerName, Sender } from '../messages/message.js'
+import type { PeerTable } from './peer-table.js'
 
 /**
  * The backoff limit of a seed that leads to this node itself. DNS often shows a node only its own address at first; it should find the
@@ -15,100 +17,115 @@ const hurriedBackoffMs = 1000
 /** After this much silence a seed is reported, and counts as unused. A shorter silence is normal when nodes start together. */
 export const silentSeedMs = 10_000
 
-/** A node repeats its refusal of a key only once a minute. */
-const refusalLastsMs = 90_000
+/** `closed`: the host refused the connection. `unreachable`: it failed in another way. `silent`: no other node replied. */
+export type Failure = 'closed' | 'unreachable' | 'silent'
 
-/** An address through which this node joins, and what the node found there. */
-export interface Seed {
+/** An address through which this node joins, and what the node found there. All times are awake times. */
+export class Seed {
   readonly address: Address
-  /** The DNS name that led to the address. */
-  readonly name: string | undefined
-  readonly isInRange: boolean
-  readonly isLocal: boolean
   /** The result of the last attempt. */
   result: 'member' | 'joining' | Failure | undefined
   /** The member that answered there last. */
   member: PeerName | undefined
+  askedMs = -Infinity
   /** When the first attempt began that has failed since a member answered; `Infinity` if none has. */
-  failingSinceMs: number
+  failingSinceMs = Infinity
   /** When the last attempt began that has failed. Only attempts count, so a pause of this node does not look like silence. */
-  failedMs: number
+  failedMs = -Infinity
   /** Whether the address has ever led to this node itself. */
-  isSelf: boolean
+  isSelf = false
   /** Set if the node there does not accept this one. */
-  refusal: Refusal | undefined
-}
+  refusal: { readonly isOtherCluster: boolean; readonly sinceMs: number; readonly lastMs: number } | undefined
+  #isReported = false
 
-/** `closed`: the host refused the connection. `unreachable`: it failed in another way. `silent`: no other node replied. */
-export type Failure = 'closed' | 'unreachable' | 'silent'
+  constructor(
+    /** The address as the latest list describes it. */
+    public entry: SeedAddress,
+    readonly backoff: Backoff,
+  ) {
+    this.address = Object.freeze({ host: entry.host, port: entry.port }) // the application sees it in `rounds$`
+  }
 
-interface Refusal {
-  readonly isOtherCluster: boolean
-  readonly sinceMs: number
-  readonly untilMs: number
-}
+  asked(nowMs: number, isHurried = false): void {
+    this.askedMs = nowMs
+    this.backoff.failed(nowMs, isHurried ? hurriedBackoffMs : this.isSelf ? selfBackoffMs : Infinity)
+  }
 
-interface SeedState extends Seed {
-  askedMs: number
-  readonly backoff: Backoff
-  /** The member that answered at this address and advertises it as its own. */
-  peer: PeerName | undefined
-  hasAnswered: boolean
-  failureReported: boolean
+  /** A member ends the backoff. A joining node has to be asked again. */
+  answered(sender: Pick<Sender, 'name' | 'address'>, isJoining = false): void {
+    this.result = isJoining ? 'joining' : 'member'
+    if (isSameAddress(sender.address, this.address)) this.refusal = undefined
+    // A process that crashes again and again while it joins must not restart the wait of this node.
+    if (isJoining) return
+    this.member = sender.name
+    this.failingSinceMs = Infinity
+    this.#isReported = false
+    this.backoff.succeeded()
+  }
+
+  failed(result: Failure): void {
+    if (this.askedMs === -Infinity) return // the exchange was with the peer at that address
+    this.result = result
+    this.failedMs = this.askedMs
+    this.failingSinceMs = Math.min(this.failingSinceMs, this.askedMs)
+    // The node that refused is gone, unless the refusal ended this very attempt, as that of a certificate does.
+    if (result !== 'silent' && this.refusal !== undefined && this.refusal.lastMs < this.askedMs)
+      this.refusal = undefined
+  }
+
+  /** Returns true once for each outage, when the silence is long enough to report. */
+  takeReport(): boolean {
+    const isDue = !this.#isReported && this.refusal === undefined && this.failedMs - this.failingSinceMs >= silentSeedMs
+    this.#isReported ||= isDue
+    return isDue
+  }
 }
 
 /**
  * The addresses through which this node finds the cluster. The node never stops trying them, so it rejoins after a
- * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit. All times are awake times.
+ * partition of any length. A seed that does not answer gets an exponential backoff, up to a limit.
  */
 export class Seeds {
-  /** Whether the node has got its first list. */
-  hasList = false
   /** Whether the list comes from service discovery. */
-  isDiscovered = false
+  readonly isDiscovered: boolean
+  /** The latest list; `undefined` before the first one. */
+  list: readonly SeedAddress[] | undefined
+  /** The seeds without this node itself. */
+  others: readonly Seed[] = []
   /** Since when this node is one of its seeds; `Infinity` if it is not. */
   ownSinceMs = Infinity
   /** When this node first reached a node, or itself at its advertised address; `Infinity` if it has not. */
   firstContactMs = Infinity
-  /** The seeds whose names have no address yet, as `host:port`. */
-  unresolved: readonly string[] = []
-  #seeds: readonly SeedState[] = []
-  #hasNames = false
-  /** The DNS names that stand for several machines. */
-  #groupNames = new Set<string | undefined>()
 
-  /** @param isAliveAt Whether a peer is alive and still has that address. */
   constructor(
-    private readonly firstBackoffMs: number,
-    private readonly maxBackoffMs: number,
-    private readonly isAliveAt: (peer: PeerName, address: Address) => boolean = () => false,
-  ) {}
-
-  /** The seeds without this node itself. */
-  get others(): readonly Seed[] {
-    return this.#seeds
-  }
-
-  /** Whether more addresses may appear, because DNS and service discovery show new nodes late. */
-  get mayGrow(): boolean {
-    return this.isDiscovered || this.#hasNames
-  }
-
-  /** Whether the address comes from a registry of running nodes, such as service discovery or a headless service. */
-  isListed({ name, isSelf }: Seed): boolean {
-    return !isSelf && (this.isDiscovered || this.#groupNames.has(name))
+    private readonly environment: Environment,
+    private readonly peers: PeerTable,
+    list: readonly SeedAddress[] | undefined,
+  ) {
+    this.isDiscovered = list === undefined
+    if (list !== undefined) this.replace(list, environment.now.awakeMs)
   }
 
   /** Replaces the list. A seed that stays keeps its backoff. */
-  replace(addresses: readonly SeedAddress[], nowMs: number): void {
-    this.hasList = true
-    this.#hasNames = addresses.some(({ name }) => name !== undefined)
-    this.#groupNames = new Set(addresses.filter(({ isOneOfSeveral }) => isOneOfSeveral).map(({ name }) => name))
-    this.unresolved = addresses.filter(({ isUnresolved }) => isUnresolved).map(formatAddress)
-    this.ownSinceMs = addresses.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
-    this.#seeds = distinct(addresses.filter(({ isOwn }) => isOwn !== true)).map(
-      (seed) => this.#find(formatAddress(seed)) ?? untried(seed, new Backoff(this.firstBackoffMs, this.maxBackoffMs)),
-    )
+  replace(list: readonly SeedAddress[], nowMs: number): void {
+    const { probeTimeoutMs, seedBackoffCapMs } = this.environment.settings
+    this.list = list
+    this.ownSinceMs = list.some(({ isOwn }) => isOwn) ? Math.min(this.ownSinceMs, nowMs) : Infinity
+    this.others = distinct(list.filter(({ isOwn }) => isOwn !== true)).map((entry) => {
+      const seed = this.at(formatAddress(entry)) ?? new Seed(entry, new Backoff(probeTimeoutMs, seedBackoffCapMs))
+      seed.entry = entry
+      return seed
+    })
+  }
+
+  /** The seed at `host:port`. */
+  at(address: string): Seed | undefined {
+    return this.others.find((seed) => formatAddress(seed.address) === address)
+  }
+
+  /** Whether the address comes from a registry of running nodes, such as service discovery or a headless service. */
+  isListed({ entry, isSelf }: Seed): boolean {
+    return !isSelf && (this.isDiscovered || entry.isOneOfSeveral === true)
   }
 
   /** When the first backoff of a seed ends; `Infinity` if no seed can lead to a new peer. */
@@ -117,114 +134,34 @@ export class Seeds {
   }
 
   /** Returns the due seed that was asked least recently. */
-  pick(random: Random, nowMs: number): Address | undefined {
-    const due = this.#leadingToNewPeers().filter(({ backoff }) => !backoff.isActive(nowMs))
+  pick(): Address | undefined {
+    const { random, now } = this.environment
+    const due = this.#leadingToNewPeers().filter(({ backoff }) => !backoff.isActive(now.awakeMs))
     const longestMs = Math.min(...due.map(({ askedMs }) => askedMs))
     const longest = due.filter(({ askedMs }) => askedMs === longestMs)
     return pickOne(random, longest)?.address
   }
 
-  /** A digest was sent to a seed. */
-  asked(address: string, nowMs: number, isHurried = false): void {
-    const seed = this.#find(address)
-    if (seed === undefined) return
-    seed.askedMs = nowMs
-    seed.backoff.failed(nowMs, isHurried ? hurriedBackoffMs : seed.isSelf ? selfBackoffMs : Infinity)
-  }
-
   /** Records that a connection of this node has worked. */
-  contacted(nowMs: number): void {
-    this.firstContactMs = Math.min(this.firstContactMs, nowMs)
-  }
-
-  /** Records that another node replied at a seed's address. A member ends the backoff. A joining node has to be asked again. */
-  answered(address: string, sender: Pick<Sender, 'name' | 'address'>, isJoining = false): void {
-    const seed = this.#find(address)
-    if (seed === undefined) return
-    seed.result = isJoining ? 'joining' : 'member'
-    seed.hasAnswered = true
-    if (seed.askedMs > -Infinity) this.contacted(seed.askedMs)
-    const isOneNode = isSameAddress(sender.address, seed.address)
-    if (isOneNode) seed.refusal = undefined
-    seed.peer = isOneNode && !isJoining ? sender.name : undefined
-    // A process that crashes again and again while it joins must not restart the wait of this node.
-    if (isJoining) return
-    seed.member = sender.name
-    seed.failingSinceMs = Infinity
-    seed.failureReported = false
-    seed.backoff.succeeded()
-  }
-
-  /**
-   * Records that a seed did not answer. Returns true once, when the silence is long enough to report. A node that has joined does not
-   * report a seed that never answered, because lists often name more addresses than there are nodes.
-   */
-  failed(address: string, result: Failure, hasJoined = false): boolean {
-    const seed = this.#find(address)
-    if (seed === undefined) return false
-    recordFailure(seed, result)
-    // The node that refused is gone, unless the refusal ended this very attempt, as that of a certificate does.
-    const refusedMs = (seed.refusal?.untilMs ?? Infinity) - refusalLastsMs
-    if (result !== 'silent' && refusedMs < seed.askedMs) seed.refusal = undefined
-    const isRecent = seed.failedMs - seed.failingSinceMs < silentSeedMs
-    if (seed.failureReported || seed.refusal !== undefined || isRecent) return false
-    seed.failureReported = true
-    return seed.hasAnswered || !hasJoined
+  contacted(atMs: number): void {
+    this.firstContactMs = Math.min(this.firstContactMs, atMs)
   }
 
   /** Records that the node at a seed's address refuses this one, or the other way round. */
-  refused(address: string, isOtherCluster: boolean, nowMs: number): void {
-    const seed = this.#find(address)
+  refused(address: string, isOtherCluster: boolean): void {
+    const seed = this.at(address)
     if (seed === undefined) return
-    recordFailure(seed, 'silent')
-    this.contacted(nowMs)
-    seed.refusal = { isOtherCluster, sinceMs: seed.refusal?.sinceMs ?? nowMs, untilMs: nowMs + refusalLastsMs }
-  }
-
-  /** Records that a seed led to this node itself. Returns true the first time, for a report. */
-  recordSelf(address: string): boolean {
-    const seed = this.#find(address)
-    if (seed === undefined) return false
-    const isFirst = !seed.isSelf
-    recordFailure(seed, 'silent')
-    seed.isSelf = true
-    return isFirst
+    const { awakeMs } = this.environment.now
+    seed.failed('silent')
+    seed.refusal = { isOtherCluster, sinceMs: seed.refusal?.sinceMs ?? awakeMs, lastMs: awakeMs }
+    this.contacted(awakeMs)
   }
 
   /** The address of a known live member leads to no new peer. */
-  #leadingToNewPeers(): SeedState[] {
-    return this.#seeds.filter(({ peer, address }) => peer === undefined || !this.isAliveAt(peer, address))
+  #leadingToNewPeers(): Seed[] {
+    return this.others.filter(({ member, result, address }) => {
+      const peer = member === undefined || result === 'joining' ? undefined : this.peers.get(member)
+      return peer?.status !== 'alive' || !isSameAddress(peer.address, address)
+    })
   }
-
-  #find(address: string): SeedState | undefined {
-    return this.#seeds.find((seed) => formatAddress(seed.address) === address)
-  }
-}
-
-const untried = (
-  { host, port, name, isInRange = false, isLocal = false }: SeedAddress,
-  backoff: Backoff,
-): SeedState => ({
-  address: Object.freeze({ host, port }), // the application sees it in `rounds$`
-  name,
-  isInRange,
-  isLocal,
-  result: undefined,
-  member: undefined,
-  failedMs: -Infinity,
-  refusal: undefined,
-  askedMs: -Infinity,
-  backoff,
-  peer: undefined,
-  hasAnswered: false,
-  isSelf: false,
-  failingSinceMs: Infinity,
-  failureReported: false,
-})
-
-const recordFailure = (seed: SeedState, result: Failure): void => {
-  if (seed.askedMs === -Infinity) return // the exchange was with the peer at that address
-  seed.result = result
-  seed.failedMs = seed.askedMs
-  seed.failingSinceMs = Math.min(seed.failingSinceMs, seed.askedMs)
 }

@@ -48,7 +48,7 @@ export const mergeResync = (state: State<'peers' | 'deadlines'>, replica: Replic
   if (replica.resync?.isDone === true) peers.merging.add(replica)
   if (replica.resync !== undefined) return false
   peers.merging.delete(replica)
-  peers.backPressure.accept(replica.name)
+  replica.backPressure = undefined
   return true
 }
 

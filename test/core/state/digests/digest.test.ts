@@ -109,7 +109,7 @@ describe('the names of declined peers', () => {
     some.reduce((bytes, name) => bytes + jsonSizes.name(name), jsonSizes.names)
   const declinedWithin = (declinedBytes: number) => {
     const { state } = withPeers(0)
-    for (const name of names) state.peers.backPressure.decline(name, 0)
+    for (const name of names) meet(state, name).decline()
     return () => declinedNames({ ...state, budget: { ...state.budget, declinedBytes } })
   }
 
