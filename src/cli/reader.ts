@@ -4,9 +4,9 @@ import type { GossipInstance } from '../api/gossip.js'
 import { NodeFigures, figuresService } from '../api/node-figures.js'
 import type { AnyValues, Gossip, Json, Peer } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
-import { entriesOf, valueAt } from '../shared-map/entry.js'
+import { entriesOf, valueAt } from '../shared-map/store.js'
 import { idKey, spaceOf } from '../shared-map/holders.js'
-import { readerService } from '../shared-map/readers.js'
+import { readerService } from '../shared-map/replica.js'
 import type { Source } from './cluster.js'
 
 /** How many holders of a shared map are tried. */

@@ -1,12 +1,14 @@
-// What follows a claim. The node asks every live holder of the records, and each answers with the best claim that it knows. So of two
-// rivals at least one learns of the other, and all nodes order claims alike. This needs no bound on latency. It is no consensus, though:
-// each side of a partition confirms its own claim.
 import {
+  catchError,
   concat,
   defer,
   EMPTY,
+  endWith,
   filter,
+  from,
+  fromEvent,
   ignoreElements,
+  isObservable,
   map,
   merge,
   NEVER,
@@ -14,15 +16,22 @@ import {
   of,
   switchMap,
   take,
+  takeUntil,
   tap,
   timer,
 } from 'rxjs'
 import { formatDuration } from '../core/lib/clock.js'
 import { messageOf, stackOf } from '../lib/show.js'
+import { isThenable } from '../lib/arguments.js'
+import { inEmptyContext } from '../lib/async-context.js'
 import { clockToleranceMs } from './cluster-clock.js'
 import type { Job } from './job.js'
 import type { RunRecord } from './records.js'
-import { type Outcome, outcome$ } from './work.js'
+import type { JobEvent, JobLock, JobRun, JobWork } from './types.js'
+
+// What follows a claim. The node asks every live holder of the records, and each answers with the best claim that it knows. So of two
+// rivals at least one learns of the other, and all nodes order claims alike. This needs no bound on latency. It is no consensus, though:
+// each side of a partition confirms its own claim.
 
 /** A run that starts later than this is reported. */
 const lateAfterMs = 5000
@@ -47,7 +56,7 @@ export const attempt$ = (job: Job, claim: RunRecord, controller: AbortController
 
 /** Emits once, when the end of the work is recorded. */
 const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observable<unknown> => {
-  const { gossip, node, records, clock, emit } = job.context
+  const { gossip, space, records, clock, emit } = job.context
   const { lock, timeoutMs } = job.options
   const { atMs, attempt, nextMs = Infinity } = claim
   const id = job.idOf(atMs)
@@ -62,7 +71,7 @@ const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observab
     filter(() => lock === undefined && !records.isOwn(job.key)),
     tap(() => controller.abort()),
   )
-  const reminders$ = timer(Math.min(Math.max(0, nextMs - clock.nowMs()) + 60_000, dayMs), dayMs, node.scheduler).pipe(
+  const reminders$ = timer(Math.min(Math.max(0, nextMs - clock.nowMs()) + 60_000, dayMs), dayMs, space.scheduler).pipe(
     tap(() => job.report('job-late', `"${id}" still runs, and later runs wait for it: give the job a "timeoutMs"`)),
     tap(() => job.write({ ...claim, state: 'started' })), // so that the record does not expire
   )
@@ -70,7 +79,7 @@ const run$ = (job: Job, claim: RunRecord, controller: AbortController): Observab
     kind: 'failed',
     error: new Error(`the work took longer than "timeoutMs", ${timeoutMs} ms`),
   }
-  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, node.scheduler).pipe(map(() => timeout))
+  const timedOut$ = timeoutMs === undefined ? NEVER : timer(timeoutMs, space.scheduler).pipe(map(() => timeout))
   const stopped$ = concat(gossip.status$.pipe(ignoreElements()), of<Outcome>({ kind: 'aborted' }))
   const work$ = defer(() => {
     emit({ ...facts, kind: 'started' })
@@ -99,4 +108,65 @@ const recordEnd = (job: Job, claim: RunRecord, { kind, error }: Outcome, signal:
   const { atMs, attempt, interruptions } = claim
   job.report('job-failed', `the lock of "${job.idOf(atMs)}" failed in attempt ${attempt}: ${stackOf(error)}`)
   job.write({ ...claim, state: 'released', interruptions: interruptions + 1, error: 'the lock failed' })
+}
+
+/** How an attempt has ended. */
+type Outcome = Pick<JobEvent, 'kind' | 'error'>
+
+/** Does the work of one attempt, under the lock if there is one. Emits the outcome, and never errors. */
+const outcome$ = (run: JobRun, work: JobWork, lock: JobLock | undefined): Observable<Outcome> => {
+  const work$ = defer(() => {
+    run.signal.throwIfAborted() // the node may have stopped while the lock waited
+    return endOf$(
+      inEmptyContext(() => work(run)),
+      run.signal,
+    )
+  })
+  const thrown = (error: unknown): Outcome => ({ kind: run.signal.aborted ? 'aborted' : 'failed', error })
+  if (lock === undefined) {
+    return work$.pipe(
+      endWith<Outcome>({ kind: 'completed' }),
+      catchError((error: unknown) => of(thrown(error))),
+    )
+  }
+  return defer(async (): Promise<Outcome> => {
+    const call: { working?: Promise<void> } = {}
+    const lockedWork = (): Promise<void> => {
+      call.working ??= work$.forEach(() => undefined)
+      call.working.catch(() => undefined) // the lock may not await it
+      return call.working
+    }
+    try {
+      await inEmptyContext(() => lock(run, lockedWork))
+      await call.working
+      return { kind: call.working === undefined ? 'locked' : 'completed' }
+    } catch (error) {
+      if (call.working === undefined) return { kind: 'aborted', error }
+      await Promise.allSettled([call.working])
+      return thrown(error)
+    }
+  })
+}
+
+/** Completes or errors as the result of the work does. An abort unsubscribes from an Observable. A promise has to end by itself. */
+const endOf$ = (result: unknown, signal: AbortSignal): Observable<never> => {
+  if (isObservable(result)) {
+    const aborted$ = fromEvent(signal, 'abort').pipe(tap(() => signal.throwIfAborted()))
+    return result.pipe(ignoreElements(), takeUntil(aborted$))
+  }
+  return (isThenable(result) ? from(result) : of(result)).pipe(tap(refuseLazy), ignoreElements())
+}
+
+/** A result that does nothing until somebody starts it would otherwise count as completed work. */
+const refuseLazy = (result: unknown): void => {
+  const object = Object(result) as { readonly [Symbol.toStringTag]?: string; readonly constructor?: { name: string } }
+  const type = object[Symbol.toStringTag] ?? object.constructor?.name ?? ''
+  const isEffect = Symbol.for('effect/Effect') in object || '~effect/Effect' in object
+  const isLazy =
+    typeof result === 'function' || isObservable(result) || isEffect || /^(Observable|(Async)?Generator)$/.test(type)
+  if (!isLazy) return
+  throw new TypeError(
+    'the work has returned something that nobody starts, such as a function, a generator, an Effect, or an Observable that is not ' +
+      'of RxJS or is inside a promise: start it in the work, and return a promise of its end',
+  )
 }

@@ -38,21 +38,17 @@ export const claims$ = (job: Job): Observable<RunRecord> =>
 
 /** Completes when it is time to look again. */
 const step$ = (job: Job): Observable<RunRecord> => {
-  const { node, replica, records, clock } = job.context
-  if (!replica.isCurrent) return replica.isCurrent$.pipe(filter(Boolean), take(1), ignoreElements())
+  const { space, replica, records, clock } = job.context
+  if (!replica.isCurrent()) return replica.isCurrent$.pipe(filter(Boolean), take(1), ignoreElements())
   const record = records.get(job.key)
   if (record === undefined && job.timetable !== undefined) return begin$(job)
   // The answers to a confirmation bring the present time of each peer.
   if (clock.isInFuture(record?.atMs ?? 0)) return replica.confirm$(job.key).pipe(switchMap(() => begin$(job, record)))
   const dueMs = dueMsOf(job, record)
   const waitMs = dueMs - clock.nowMs()
-  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), node.scheduler).pipe(ignoreElements())
+  if (waitMs > 0) return timer(Math.min(waitMs, maxSleepMs(job)), space.scheduler).pipe(ignoreElements())
   // The process may have been paused while it waited.
-  const thenAwake$ = <T>(wait$: Observable<T>) =>
-    wait$.pipe(
-      take(1),
-      filter(() => replica.isCurrent),
-    )
+  const thenAwake$ = <T>(wait$: Observable<T>) => wait$.pipe(take(1), filter(replica.isCurrent))
   return record?.state === 'claimed' || record?.state === 'started'
     ? thenAwake$(loss$(job, record)).pipe(switchMap((loss) => release$(job, record, loss)))
     : thenAwake$(turn$(job, record, dueMs)).pipe(switchMap(() => claim$(job, record, dueMs)))
@@ -84,10 +80,10 @@ type Loss = 'left' | 'ended' | 'silent'
 
 /** Emits when the runner has lost its run. A failed node whose port has accepted all connections may only be blocked by the job. */
 const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
-  const { gossip, node, replica } = job.context
+  const { gossip, space, replica } = job.context
   const patienceMs = job.options.timeoutMs ?? firstPatienceMs * 2 ** Math.min(record.interruptions, 10)
   const message = `${record.node} is silent, but its process may exist: "${job.idOf(record.atMs)}" may block it, so this node waits for up to ${patienceMs / 1000} s`
-  const absence$ = combineLatest([gossip.peers$, node.isCurrent$(record.node)]).pipe(
+  const absence$ = combineLatest([gossip.peers$, space.isCurrent$(record.node)]).pipe(
     map(([peers, isCurrent]): Loss | undefined => {
       const { status, lastFailure } = peers.get(record.node) ?? {}
       if (status === 'left') return 'left'
@@ -97,14 +93,15 @@ const loss$ = (job: Job, record: RunRecord): Observable<Loss> => {
       return record.node === gossip.name || refused + unreachableFrom.length > 0 ? 'ended' : 'silent'
     }),
   )
-  return replica.holders$.pipe(
-    switchMap((holders) => (job.hasRole && holders.get(record.node)?.id !== record.processId ? absence$ : [undefined])),
-    debounceTime(0, node.scheduler), // the streams may disagree within a step of the node
+  const isHolder = (): boolean => replica.holders.live.get(record.node)?.id === record.processId
+  return replica.holders.changed$.pipe(
+    switchMap(() => (job.hasRole && !isHolder() ? absence$ : [undefined])),
+    debounceTime(0, space.scheduler), // the streams may disagree within a step of the node
     distinctUntilChanged(),
     switchMap((loss) => {
       if (loss !== 'silent') return loss === undefined ? EMPTY : of(loss)
       job.report('job-late', message)
-      return timer(patienceMs, node.scheduler).pipe(map(() => loss))
+      return timer(patienceMs, space.scheduler).pipe(map(() => loss))
     }),
   )
 }
@@ -119,13 +116,15 @@ const release$ = (job: Job, record: RunRecord, loss: Loss): Observable<never> =>
 
 /** Emits when this node may run the job, and the nodes before it have had their chance. */
 const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observable<unknown> => {
-  const { gossip, node, replica, clock } = job.context
+  const { gossip, space, replica, clock } = job.context
   const { role } = job.options
   const delayMs = (): number => {
     const lateMs = clock.nowMs() - dueMs
     const isOwn = record?.processId === replica.id && record.round > 0
     const hasLockFailed = record?.state === 'released' && record.error !== undefined
-    const line = gossip.owners(job.key, { role }).filter((name) => name === gossip.name || replica.holders.has(name))
+    const line = gossip
+      .owners(job.key, { role })
+      .filter((name) => name === gossip.name || replica.holders.live.has(name))
     const isLast = clock.isOwnWrong || (isOwn && hasLockFailed) || !line.includes(gossip.name)
     const waitMs = Math.round(turnMs * Math.log2(1 + (isLast ? line.length : line.indexOf(gossip.name))))
     // A node that catches up does not wait before each run.
@@ -133,11 +132,11 @@ const turn$ = (job: Job, record: RunRecord | undefined, dueMs: number): Observab
   }
   const needs = `is ready${role === undefined ? '' : `, has the role "${role}"`} and has registered it`
   const advice = job.timetable === undefined ? '; if the start waits for the job, set "whileStarting"' : ''
-  const waiting$ = timer(10_000, node.scheduler).pipe(
+  const waiting$ = timer(10_000, space.scheduler).pipe(
     tap(() => job.report('job-late', `"${job.idOf(dueMs)}" waits for a node that ${needs}${advice}`)),
     ignoreElements(),
   )
-  return gossip.status$.pipe(switchMap(() => (job.mayRunHere ? timer(delayMs(), node.scheduler) : waiting$)))
+  return gossip.status$.pipe(switchMap(() => (job.mayRunHere ? timer(delayMs(), space.scheduler) : waiting$)))
 }
 
 /** The claim that follows a record. Empty if this node ends the run as failed instead. */

@@ -1,5 +1,4 @@
 import { formatDuration } from '../core/lib/clock.js'
-import type { Namespace } from '../index.js'
 import type { Replica } from '../shared-map/replica.js'
 
 /** A clock that differs from that of the cluster by more than this is wrong. */
@@ -15,17 +14,14 @@ export class ClusterClock {
   /** The latest reading minus the monotonic clock. */
   #offsetMs: number | undefined
 
-  constructor(
-    private readonly node: Pick<Namespace, 'clock' | 'report'>,
-    private readonly replica: Pick<Replica, 'clockOffsetsMs' | 'isCurrent'>,
-  ) {}
+  constructor(private readonly replica: Replica) {}
 
   /** In Unix ms. */
   nowMs(): number {
-    const { monotonicMs, wallMs } = this.node.clock()
+    const { monotonicMs, wallMs } = this.replica.space.clock()
     const expectedMs = this.#offsetMs === undefined ? undefined : Math.round(monotonicMs + this.#offsetMs)
     // After a pause, the times of the peers are as old as the answers that have waited.
-    if (!this.replica.isCurrent) return expectedMs ?? Math.floor(wallMs)
+    if (!this.replica.isCurrent()) return expectedMs ?? Math.floor(wallMs)
     const { lowMs, highMs } = this.#medians(monotonicMs, wallMs)
     // An even number of clocks has two medians. The time that was valid before then decides, and a new node follows its peers.
     const agreedMs = Math.min(Math.max(expectedMs ?? (lowMs === wallMs ? highMs : lowMs), lowMs), highMs)
@@ -36,20 +32,20 @@ export class ClusterClock {
     this.#offsetMs = nowMs - monotonicMs
     if (this.isOwnWrong && !wasWrong) {
       const message = `the clock of this node is ${formatDuration(errorMs)} ${wallMs > agreedMs ? 'ahead of' : 'behind'} the cluster, so it prefers to leave jobs to its peers: check its NTP`
-      this.node.report({ kind: 'job-clock', message })
+      this.replica.space.report({ kind: 'job-clock', message })
     }
     return nowMs
   }
 
   /** Whether this time is more than a minute ahead of most clocks. */
   isInFuture(unixMs: number): boolean {
-    const { monotonicMs, wallMs } = this.node.clock()
+    const { monotonicMs, wallMs } = this.replica.space.clock()
     return unixMs > this.#medians(monotonicMs, wallMs).highMs + 60_000
   }
 
   #medians(monotonicMs: number, wallMs: number): { readonly lowMs: number; readonly highMs: number } {
-    const ofPeers = Array.from(this.replica.clockOffsetsMs.values(), (offsetMs) => monotonicMs + offsetMs)
-    const times = [wallMs, ...ofPeers].sort((a, b) => a - b)
+    const offsetsMs = [...this.replica.holders.live.values()].flatMap(({ clockOffsetMs }) => clockOffsetMs ?? [])
+    const times = [wallMs, ...offsetsMs.map((offsetMs) => monotonicMs + offsetMs)].sort((a, b) => a - b)
     return { lowMs: times[(times.length - 1) >> 1] ?? wallMs, highMs: times[times.length >> 1] ?? wallMs }
   }
 }

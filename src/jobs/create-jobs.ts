@@ -1,4 +1,5 @@
 import {
+  BehaviorSubject,
   catchError,
   concat,
   EMPTY,
@@ -6,14 +7,23 @@ import {
   firstValueFrom,
   merge,
   retry,
-  startWith,
   Subject,
   switchMap,
   take,
   timer,
 } from 'rxjs'
 import { ConfigError, type Gossip, GossipError, LifecycleError } from '../index.js'
-import { aFlag, aFunction, aText, checkNode, checkOptions, checkValue, maxTimerMs, numberIn } from '../lib/arguments.js'
+import {
+  aFlag,
+  aFunction,
+  aText,
+  checkNode,
+  checkOptions,
+  checkValue,
+  maxTimerMs,
+  numberIn,
+  where,
+} from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
@@ -21,7 +31,7 @@ import { Replica } from '../shared-map/replica.js'
 import { attempt$ } from './attempt.js'
 import { claims$, reportGap, retryDelayMs } from './claims.js'
 import { ClusterClock } from './cluster-clock.js'
-import { Job, type JobContext } from './job.js'
+import { Job } from './job.js'
 import { byProgress, hasEnded, Records, recordsName, type RunRecord } from './records.js'
 import { Timetable } from './timetable.js'
 import type { JobEvent, Jobs, JobsOptions, JobWork, OnceOptions } from './types.js'
@@ -45,36 +55,22 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   checkNode('createJobs', gossip)
   checkOptions('createJobs', options, { file: aText })
   const replica = new Replica(gossip, recordsName, { file: options.file, order: byProgress })
-  const node = gossip.namespace('jobs')
-  const clock = new ClusterClock(node, replica)
-  const records = new Records(replica, clock, node)
+  const { space } = replica
+  const clock = new ClusterClock(replica)
+  const records = new Records(replica, clock)
   const events = new Subject<JobEvent>()
   const emit = (event: JobEvent): void => inEmptyContext(() => events.next(event))
-  const context: JobContext = {
-    gossip,
-    node,
-    replica,
-    records,
-    clock,
-    emit,
-    nextTurn$: nextTurn$(jobsPerTurn, node.scheduler),
-  }
+  const context = { gossip, space, replica, records, clock, emit, nextTurn$: nextTurn$(jobsPerTurn, space.scheduler) }
   const jobs = new Map<string, Job>()
   const pendingOnce = new Map<string, Promise<void>>()
   /** By key. An attempt outlasts the removal of its job, and the next job of that name waits for it. */
   const attempts = new Map<string, AbortController>()
-  const attemptEnds = new Subject<void>()
-  const idle$ = attemptEnds.pipe(
-    startWith(0),
-    filter(() => attempts.size === 0),
-    take(1),
-  )
+  const isIdle = new BehaviorSubject(true)
+  const idle$ = isIdle.pipe(filter(Boolean), take(1))
   let closed: Promise<void> | undefined
 
   const register = (name: string, work: JobWork, options: OnceOptions, timetable?: Timetable): Job => {
-    if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > maxNameBytes) {
-      throw new ConfigError(`the name of a job must be a string of 1 to ${maxNameBytes} bytes, not ${show(name)}`)
-    }
+    checkValue('the name of a job', name, aName)
     checkValue('the work of a job', work, aFunction)
     if (closed !== undefined) throw closedError()
     const job = new Job(context, name, work, options, timetable)
@@ -94,11 +90,12 @@ export const createJobs = (gossip: Gossip, options: JobsOptions = {}): Jobs => {
   const begin = (job: Job, claim: RunRecord): void => {
     const controller = new AbortController()
     attempts.set(job.key, controller)
+    isIdle.next(false)
     records.touch(job.key) // ends the search for a claim
     const complete = (): void => {
       attempts.delete(job.key)
       records.touch(job.key)
-      attemptEnds.next()
+      isIdle.next(attempts.size === 0)
     }
     const guarded$ = attempt$(job, claim, controller).pipe(catchError((cause: unknown) => pauseAfter$(job, cause)))
     guarded$.subscribe({ complete })
@@ -152,7 +149,7 @@ const endOf = (job: Job): Promise<void> =>
   new Promise((resolve, reject) => {
     const { replica, records } = job.context
     const check = (): void => {
-      const record = replica.isCurrent ? records.get(job.key) : undefined
+      const record = replica.isCurrent() ? records.get(job.key) : undefined
       if (record === undefined || !hasEnded(record)) return
       const message = `the job ${show(job.name)} failed on ${record.node}: ${record.error}`
       if (record.state === 'completed') resolve()
@@ -168,9 +165,9 @@ const closedError = (): Error => new LifecycleError('the jobs of this node are c
 /** A node at its limits refuses writes. No caller could catch that error, and it must not end the process. */
 const pauseAfter$ = (job: Job, cause: unknown) => {
   job.report('job-failed', `this node cannot coordinate the job "${job.name}", and tries again: ${messageOf(cause)}`)
-  return timer(retryDelayMs, job.context.node.scheduler)
+  return timer(retryDelayMs, job.context.space.scheduler)
 }
 
 const jobsPerTurn = 50
-const maxNameBytes = 200
+const aName = where('a string of 1 to 200 bytes', (name) => aText.is(name) && Buffer.byteLength(String(name)) <= 200)
 const jobRules = { role: aText, lock: aFunction, maxAttempts: numberIn(1), timeoutMs: numberIn(1, maxTimerMs) }

@@ -9,7 +9,7 @@ import type { JobEvent, JobWork, OnceOptions } from './types.js'
 /** What all jobs of a node share. */
 export interface JobContext {
   readonly gossip: Pick<Gossip, 'name' | 'status' | 'status$' | 'peers$' | 'members' | 'owners'>
-  readonly node: Namespace
+  readonly space: Namespace
   readonly replica: Replica
   readonly records: Records
   readonly clock: ClusterClock
@@ -39,12 +39,12 @@ export class Job extends Subscription {
   ) {
     super()
     this.key = `${timetable === undefined ? 'once' : 'schedule'}:${name}`
-    this.#registeredMs = context.node.clock().monotonicMs
+    this.#registeredMs = context.space.clock().monotonicMs
   }
 
   /** In Unix ms. */
   get registeredAt(): number {
-    return this.context.clock.nowMs() - Math.round(this.context.node.clock().monotonicMs - this.#registeredMs)
+    return this.context.clock.nowMs() - Math.round(this.context.space.clock().monotonicMs - this.#registeredMs)
   }
 
   get hasRole(): boolean {
@@ -73,7 +73,7 @@ export class Job extends Subscription {
   }
 
   report(kind: Diagnostic['kind'], message: string): void {
-    this.context.node.report({ kind, message, key: this.name })
+    this.context.space.report({ kind, message, key: this.name })
   }
 }
 

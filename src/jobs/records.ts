@@ -1,10 +1,11 @@
 import * as t from 'io-ts'
 import { isDeepStrictEqual } from 'node:util'
-import { concatMap, defer, filter, map, merge, type Observable } from 'rxjs'
+import { concatMap, defer, filter, map, merge, type Observable, of } from 'rxjs'
+import { copyJson } from '../core/lib/json.js'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import type { Namespace } from '../index.js'
 import { slices$ } from '../lib/slices.js'
-import type { Entry, Replica } from '../shared-map/replica.js'
+import type { Replica } from '../shared-map/replica.js'
+import { type Entry, maxDepth } from '../shared-map/store.js'
 import type { ClusterClock } from './cluster-clock.js'
 import type { JobStatus } from './types.js'
 
@@ -84,18 +85,17 @@ export class Records {
   constructor(
     private readonly replica: Replica,
     private readonly clock: ClusterClock,
-    private readonly node: Pick<Namespace, 'report'>,
   ) {
     replica.changes$.subscribe(({ entry, previous }) => {
       this.#checkSuccession(entry, previous)
       this.touch(entry.key)
     })
     const changed$ = replica.changes$.pipe(
-      map(({ entry, previous }) => [this.#statusOf(replica.get(entry.key)), this.#statusOf(previous)]),
+      map(({ entry, previous }) => [this.#statusOf(replica.store.get(entry.key)), this.#statusOf(previous)]),
       map(([status, previous]) => (isDeepStrictEqual(status, previous) ? undefined : status)),
     )
     // A change may overtake the slice with its job. That slice then repeats the new status.
-    const current$ = defer(() => slices$(replica.entries(), replica.space.scheduler)).pipe(
+    const current$ = defer(() => slices$(replica.store.entries(), replica.space.scheduler)).pipe(
       concatMap((entries) => entries.map(this.#statusOf)),
     )
     this.statuses$ = merge(current$, changed$).pipe(filter(Boolean))
@@ -111,12 +111,12 @@ export class Records {
   }
 
   get(key: string): RunRecord | undefined {
-    return this.#unlessExpired(this.replica.get(key))
+    return this.#unlessExpired(this.replica.store.get(key))
   }
 
   /** Also a record that has expired. */
   last(key: string): RunRecord | undefined {
-    return recordOf(this.replica.get(key))
+    return recordOf(this.replica.store.get(key))
   }
 
   /** Whether the latest claim is of this process. */
@@ -129,7 +129,7 @@ export class Records {
     const nowMs = this.clock.nowMs()
     const abandonedAt = Math.max(nowMs, value.nextMs ?? 0) + abandonedAfterMs
     const expiresAt = keepMs !== undefined && hasEnded(value) ? nowMs + keepMs : abandonedAt
-    this.replica.write(key, expiresAt === Infinity ? { value } : { value, expiresAt })
+    this.replica.write(key, copyJson(value, maxDepth), expiresAt)
   }
 
   /** Notices a record from the other side of a partition, whose writer did not know of the run that it replaces. */
@@ -148,7 +148,7 @@ export class Records {
     // A run before the oldest predecessor may be known or not.
     if (lineageOf(next).some(([id, atMs], i) => (id === runner || i === maxPredecessors - 1) && atMs >= runMs)) return
     const message = `${next.node} and ${last.node} have run the job "${nameOf(key)}" without knowing of each other, so runs were probably repeated while the cluster was split; a "lock" prevents that`
-    this.node.report({ kind: 'job-repeated', key: nameOf(key), message })
+    this.replica.space.report({ kind: 'job-repeated', key: nameOf(key), message })
   }
 
   #unlessExpired(entry: Entry | undefined): RunRecord | undefined {

@@ -13,22 +13,15 @@ import {
 } from 'rxjs'
 import { isCodec, type TypeOf } from '../api/schema.js'
 import { expiresInMs } from '../api/own-values.js'
-import {
-  type AnyValues,
-  type Gossip,
-  GossipError,
-  type InputsOf,
-  LifecycleError,
-  type Schema,
-  ValueError,
-  type ValuesOf,
-} from '../index.js'
+import { copyJson } from '../core/lib/json.js'
+import type { AnyValues, Gossip, InputsOf, Json, Schema, ValuesOf } from '../index.js'
 import { aText, checkNode, checkOptions, checkValue, numberIn, textLike, where } from '../lib/arguments.js'
-import { messageOf, show } from '../lib/show.js'
-import type { Holder } from './holders.js'
+import { GossipError, LifecycleError, ValueError } from '../lib/errors.js'
+import { messageOf, reasonOf, show } from '../lib/show.js'
 import { Replica } from './replica.js'
+import { maxDepth } from './store.js'
 import type { ReplicatedOptions, SharedMap, SharedMapOptions } from './types.js'
-import { Values } from './values.js'
+import { codecsOf, isSchemaByKey, valuesOf } from './values.js'
 
 /** `replicated` could not confirm the writes. They are not undone, and may still spread. */
 export class ReplicationError extends GossipError {
@@ -78,92 +71,80 @@ export function createSharedMap(gossip: Gossip, name: string, options: SharedMap
   checkValue('the name of a shared map', name, aName)
   checkOptions('createSharedMap', options, optionRules)
   const replica = new Replica(gossip, name, options)
-  const values = new Values(name, replica, options.schema)
-  const { space, ownWrites, file } = replica
+  const codecOf = codecsOf(name, options.schema)
 
-  /** Rejects when the map closes. */
-  const first = <T>(source$: Observable<T>): Promise<T> => {
-    const closed = (): Error => gossip.status.reason ?? new LifecycleError(`the shared map "${name}" has closed`)
-    // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
-    return firstValueFrom(source$.pipe(takeUntil(replica.closed$), throwIfEmpty(closed)))
+  const encode = (key: string, value: unknown): Json => {
+    const codec = codecOf(key)
+    try {
+      const json = codec.encode(value)
+      if (json === undefined) throw new Error('the value is undefined; call delete to remove a key')
+      return copyJson(json, maxDepth)
+    } catch (cause) {
+      throw new ValueError(`cannot set ${show(key)} in the shared map "${name}": ${reasonOf(cause)}`, { cause })
+    }
   }
 
-  const replicated = async ({ peers, timeoutMs = 10_000 }: ReplicatedOptions = {}): Promise<number> => {
-    if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !(timeoutMs > 0 && timeoutMs < 2 ** 31)) {
-      throw new ValueError(
-        `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
-      )
-    }
-    const fail = (reason: string, cause?: unknown): never => {
-      throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
-    }
-    const { count } = ownWrites
-    const tally = () => {
-      const holders = [...replica.holders.values()]
-      const silent = holders.filter((holder) => !ownWrites.isConfirmedBy(holder, count)).map((holder) => holder.name)
-      const stays = (holder: Holder): boolean => gossip.peers.get(holder.name)?.isDraining !== true
-      return {
-        silent,
-        confirmed: holders.filter((holder) => ownWrites.isConfirmedBy(holder, count) && stays(holder)).length,
-      }
-    }
-    const confirmed$ = merge(replica.progress$, replica.isCurrent$).pipe(
-      map(tally),
-      filter(({ silent, confirmed }) =>
-        peers === undefined ? silent.length === 0 && replica.isCurrent : confirmed >= peers,
-      ),
-    )
-    const saved$ = defer(async () => file?.save()).pipe(
-      catchError((cause: unknown) => fail(`cannot save ${options.file}: ${messageOf(cause)}`, cause)),
-    )
-    const timedOut = (): never => {
-      const { silent, confirmed } = tally()
-      const reasons = [
-        `${confirmed} of ${peers ?? confirmed + silent.length} peers hold them after ${timeoutMs} ms`,
-        silent.length > 0 && `no confirmation from ${silent.slice(0, 3).join(', ')}`,
-        !replica.isCurrent && 'the map is not ready',
-        file?.isSaved === false && 'the file is not saved',
-      ]
-      return fail(reasons.filter(Boolean).join('; '))
-    }
-    const safe$ = combineLatest([confirmed$, saved$]).pipe(
-      timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
-    )
-    const [{ confirmed }] = await first(safe$)
-    return confirmed
-  }
-
-  return {
-    ready: async () => {
-      await first(replica.isCurrent$.pipe(filter(Boolean)))
-    },
-    get isReady() {
-      return values.isReady
-    },
+  return Object.assign(valuesOf(replica, codecOf), {
+    ready: async () => void (await firstOf(replica, replica.isCurrent$.pipe(filter(Boolean)))),
     set: (key, value, expiry) => {
-      const { wallMs } = space.clock()
-      const codec = values.codecOf(key)
-      const encoded = replica.orRefuse(key, () => {
-        const json = codec.encode(value)
-        if (json === undefined) throw new Error('the value is undefined; call delete to remove a key')
-        return json
-      })
-      replica.write(key, { value: encoded, expiresAt: wallMs + expiresInMs(key, expiry, wallMs) })
+      const { wallMs } = replica.space.clock()
+      replica.write(key, encode(key, value), wallMs + expiresInMs(key, expiry, wallMs))
     },
     delete: (key) => {
-      values.codecOf(key)
-      replica.write(key, {})
+      codecOf(key)
+      replica.write(key)
     },
-    replicated,
-    get: (key) => values.get(key),
-    entries: () => new Map(values.entries()),
-    keys: () => values.keys(),
-    value$: (key) => values.value$(key),
-    entries$: values.entries$,
-    changes$: values.changes$,
+    replicated: async (options = {}) => firstOf(replica, replicated$(replica, options)),
     close: () => replica.close(),
     [Symbol.asyncDispose]: () => replica.close(),
+  } satisfies Partial<SharedMap>)
+}
+
+/** Rejects when the map closes. */
+const firstOf = <T>({ gossip, name, closed$ }: Replica, source$: Observable<T>): Promise<T> => {
+  const closed = (): Error => gossip.status.reason ?? new LifecycleError(`the shared map "${name}" has closed`)
+  // eslint-disable-next-line rxjs-x/no-ignored-default-value -- `throwIfEmpty` handles the empty stream
+  return firstValueFrom(source$.pipe(takeUntil(closed$), throwIfEmpty(closed)))
+}
+
+/** Emits the number of peers that hold the writes so far, once these are safe. */
+const replicated$ = (replica: Replica, { peers, timeoutMs = 10_000 }: ReplicatedOptions): Observable<number> => {
+  if (!Number.isInteger(peers ?? 0) || (peers ?? 0) < 0 || !(timeoutMs > 0 && timeoutMs < 2 ** 31)) {
+    throw new ValueError(
+      `"peers" must be an integer from 0 on and "timeoutMs" positive, not ${show({ peers, timeoutMs })}`,
+    )
   }
+  const { gossip, name, space, holders, ownWrites, file, isCurrent } = replica
+  const fail = (reason: string, cause?: unknown): never => {
+    throw new ReplicationError(`the writes to the shared map "${name}" are not safe yet: ${reason}`, { cause })
+  }
+  const { count } = ownWrites
+  const tally = () => {
+    const silent = new Set(ownWrites.lacking(count).map((holder) => holder.name))
+    const counts = (peer: string): boolean => !silent.has(peer) && gossip.peers.get(peer)?.isDraining !== true
+    return { silent: [...silent], confirmed: [...holders.live.keys()].filter(counts).length }
+  }
+  const confirmed$ = merge(ownWrites.progress$, replica.isCurrent$).pipe(
+    map(tally),
+    filter(({ silent, confirmed }) => (peers === undefined ? silent.length === 0 && isCurrent() : confirmed >= peers)),
+  )
+  const saved$ = defer(async () => file?.save()).pipe(
+    catchError((cause: unknown) => fail(`cannot save ${file?.path}: ${messageOf(cause)}`, cause)),
+  )
+  const timedOut = (): never => {
+    const { silent, confirmed } = tally()
+    const reasons = [
+      `${confirmed} of ${peers ?? confirmed + silent.length} peers hold them after ${timeoutMs} ms`,
+      silent.length > 0 && `no confirmation from ${silent.slice(0, 3).join(', ')}`,
+      !isCurrent() && 'the map is not ready',
+      file?.isSaved === false && 'the file is not saved',
+    ]
+    return fail(reasons.filter(Boolean).join('; '))
+  }
+  return combineLatest([confirmed$, saved$]).pipe(
+    map(([{ confirmed }]) => confirmed),
+    timeout({ first: timeoutMs, scheduler: space.scheduler, with: timedOut }),
+  )
 }
 
 const aName = textLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
@@ -171,8 +152,7 @@ const aName = textLike('1 to 64 characters without "/"', /^[^/]{1,64}$/)
 const optionRules = {
   schema: where(
     'a validator, like z.number(), or an object with a validator for each key',
-    (schema) =>
-      isCodec(schema) || (typeof schema === 'object' && schema !== null && Object.values(schema).every(isCodec)),
+    (schema) => isCodec(schema) || isSchemaByKey(schema),
   ),
   file: aText,
   maxMapBytes: numberIn(1),

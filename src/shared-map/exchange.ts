@@ -1,6 +1,7 @@
 import * as t from 'io-ts'
 import {
   BehaviorSubject,
+  bufferCount,
   concat,
   defer,
   delayWhen,
@@ -9,25 +10,26 @@ import {
   expand,
   finalize,
   first,
+  from,
   ignoreElements,
   map,
-  merge,
   mergeMap,
-  type MonoTypeOperatorFunction,
   type Observable,
   tap,
 } from 'rxjs'
-import type { Gossip, Namespace, PeerName } from '../index.js'
+import type { PeerName } from '../index.js'
+import { show } from '../lib/show.js'
 import { nextTurn$ } from '../lib/slices.js'
 import { createMessages, type RequestOptions, type TopicsOf, type TypedMessages } from '../messages/index.js'
-import { entriesCodec, type Entry, takeSlice } from './entry.js'
-import type { Holder, Holders } from './holders.js'
-import { bucketCount, bucketOf, buckets, type Store } from './store.js'
+import { bucketCount, bucketOf, buckets, entriesCodec, type Entry, type Store, takeSlice, valueAt } from './store.js'
+import type { Holder, Holders, MapContext } from './holders.js'
 
 /** So a full copy has 8 pulls in flight. */
 const bucketsPerPull = 128
 /** Gossip cannot report the failure of a newcomer that it has never shown. */
 const probeTimeoutMs = 2000
+/** A stamp that is further ahead of the wall clock is reported. */
+const maxAheadMs = 60_000
 
 const hashes = t.refinement(
   t.unknown,
@@ -59,78 +61,75 @@ const schema = {
   fetch: { request: t.number, response: t.number },
 }
 type Topics = TopicsOf<typeof schema>
+type Wish = Topics['pull']['request']['wanted'][number]
 
 /** The requests between the holders of a map, and their handlers. Each request may safely arrive twice. */
 export class Exchange {
   /** Whether the store is a full copy, or the map began here. Only a full copy brings the dead entries that are in no hash. */
   hasCopy = false
-  /** The wall clock of a holder at its last response, minus the monotonic clock of this node. */
-  readonly clockOffsetsMs = new WeakMap<Holder, number>()
   readonly messages: TypedMessages<Topics>
   /** Other pulls wait for a large one, so that the bulk of the entries comes only once. */
   readonly #hasLargePull = new BehaviorSubject(false)
   /** The pulls in flight arrive together, and so do their responses. Each is the work of one turn. */
   readonly #nextTurn$: Observable<unknown>
+  readonly #writersAhead = new Set<number>()
 
-  /** @param merge Merges entries into the store. Returns those of the store that win over them. */
   constructor(
-    gossip: Gossip,
-    name: string,
-    private readonly space: Namespace,
-    private readonly store: Store,
+    private readonly context: MapContext,
     private readonly holders: Holders,
-    private readonly merge: (entries: readonly Entry[], peer: PeerName) => Entry[],
   ) {
+    const { gossip, name, space, id: ownId, store } = context
     const messages = (this.messages = createMessages(gossip, { namespace: `map:${name}`, schema }))
     this.#nextTurn$ = nextTurn$(1, space.scheduler)
     messages.answer('pull', (request) => this.#nextTurn$.pipe(map(() => this.#signed(pageFor(store, request)))))
     messages.answer('confirm', (entries, { peer }) =>
-      this.#signed({ entries: takeSlice(merge(entries, peer).values()) }),
+      this.#signed({ entries: takeSlice(this.#merge(entries, peer).values()) }),
     )
     messages.answer('push', (entries, { peer }) => {
-      merge(entries, peer)
-      return holders.ownId
+      this.#merge(entries, peer)
+      return ownId
     })
-    messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => holders.ownId)))
+    messages.answer('fetch', (id, { peer }) => this.compare$({ name: peer, id }).pipe(map(() => ownId)))
   }
 
   /** Call this when the store has the file, and the node knows the members. Until then, newcomers wait. */
   answerComparisons(): void {
-    const { store, holders } = this
+    const { store } = this.context
     this.messages.answer('compare', ({ root, id }, { peer }) => {
       const hashes = root === store.root ? {} : { hashes: Buffer.from(store.hashes) }
       if (id === undefined) return this.#signed(hashes)
       const known = this.hasCopy
-        ? { holders: holders.newcomers, forgottenMs: store.forgottenMs }
-        : { holders: [...holders.live.values()] }
+        ? { holders: this.holders.newcomers, forgottenMs: store.forgottenMs }
+        : { holders: [...this.holders.live.values()].map(({ name, id }) => ({ name, id })) }
       this.#welcome({ name: peer, id }, true)
       return this.#signed({ ...hashes, ...known })
     })
   }
 
-  /** Emits when the holder has these entries or better ones. Without entries, the holder fetches all that it lacks. */
-  push$(holder: Holder, entries?: readonly Entry[]): Observable<unknown> {
-    const { messages, holders } = this
-    const id$ = entries
-      ? messages.request(holder.name, 'push', entries)
-      : messages.request(holder.name, 'fetch', holders.ownId)
-    return id$.pipe(tap((id) => checkId(holder, id)))
+  /** Emits when the holder has these entries or better ones. */
+  push$(holder: Holder, entries: readonly Entry[]): Observable<unknown> {
+    return this.messages.request(holder.name, 'push', entries).pipe(tap((id) => checkId(holder, id)))
+  }
+
+  /** Emits when the holder has fetched all that it lacks. */
+  fetch$(holder: Holder): Observable<unknown> {
+    return this.messages.request(holder.name, 'fetch', this.context.id).pipe(tap((id) => checkId(holder, id)))
   }
 
   /** Like `push$`, but this node then also has the better entries, and the time of the holder. */
   confirm$(holder: Holder, entries: readonly Entry[], options: RequestOptions = {}): Observable<unknown> {
-    return this.messages.request(holder.name, 'confirm', entries, options).pipe(this.#from(holder))
+    const response$ = this.messages.request(holder.name, 'confirm', entries, options)
+    return response$.pipe(tap((response) => this.#take(holder, response)))
   }
 
   /** Emits when this node has all that the holder had at its response. After an introduction, `true` means a holder with a full copy. */
   compare$(holder: Holder, introduces = false): Observable<boolean> {
-    const { messages, store, holders } = this
-    const request = { root: store.root, ...(introduces && { id: holders.ownId }) }
+    const { store, id } = this.context
     const turn$ = this.#hasLargePull.pipe(first(() => !this.#hasLargePull.value, false))
-    return messages.request(holder.name, 'compare', request).pipe(
-      this.#from(holder),
+    return this.messages.request(holder.name, 'compare', { root: store.root, ...(introduces && { id }) }).pipe(
       mergeMap((response) => {
-        if (introduces) holders.publish()
+        this.#take(holder, response)
+        if (introduces) this.holders.publish()
         for (const other of response.holders ?? []) this.#welcome(other, false)
         const pull$ = defer(() => this.#pullMissing$(holder, response))
         return concat(turn$, pull$).pipe(ignoreElements(), endWith(response.forgottenMs !== undefined))
@@ -144,50 +143,66 @@ export class Exchange {
   }
 
   #pullMissing$(holder: Holder, { hashes, forgottenMs }: Topics['compare']['response']): Observable<unknown> {
-    const { store } = this
+    const { store } = this.context
     if (forgottenMs === undefined || this.hasCopy) {
       const differing = hashes && buckets.filter((bucket) => hashes.readInt32LE(4 * bucket) !== store.hash(bucket))
-      return this.#pull$(holder, differing ?? [], (bucket) => store.hash(bucket))
+      return this.#pull$(holder, differing ?? [], (bucket) => [bucket, store.hash(bucket)])
     }
     store.forgottenMs = Math.max(store.forgottenMs, forgottenMs)
-    return this.#pull$(holder, buckets, () => null).pipe(tap({ complete: () => (this.hasCopy = true) }))
+    return this.#pull$(holder, buckets, (bucket) => [bucket, null]).pipe(tap({ complete: () => (this.hasCopy = true) }))
   }
 
-  /** @param hashOf Spares a bucket that differed only by a write that has arrived meanwhile. */
-  #pull$(holder: Holder, all: readonly number[], hashOf: (bucket: number) => number | null): Observable<unknown> {
+  /** @param wish Its current hash spares a bucket that differed only by a write that has arrived meanwhile. */
+  #pull$(holder: Holder, all: readonly number[], wish: (bucket: number) => Wish): Observable<unknown> {
     const page$ = (part: readonly number[], from: string) =>
-      this.messages
-        .request(holder.name, 'pull', {
-          wanted: part.map((bucket): [number, number | null] => [bucket, hashOf(bucket)]),
-          from,
-        })
-        .pipe(
-          delayWhen(() => this.#nextTurn$),
-          this.#from(holder),
-        )
+      this.messages.request(holder.name, 'pull', { wanted: part.map(wish), from }).pipe(
+        delayWhen(() => this.#nextTurn$),
+        tap((response) => this.#take(holder, response)),
+      )
     const pages$ = (part: readonly number[]) =>
       page$(part, '').pipe(
         expand(({ next }) => (next === undefined ? EMPTY : page$(part.slice(part.indexOf(bucketOf(next))), next))),
       )
-    const starts = [...all.keys()].filter((index) => index % bucketsPerPull === 0)
-    const pulls$ = merge(...starts.map((start) => pages$(all.slice(start, start + bucketsPerPull))))
-    if (starts.length <= 1) return pulls$
+    const pulls$ = from(all).pipe(bufferCount(bucketsPerPull), mergeMap(pages$))
+    if (all.length <= bucketsPerPull) return pulls$
     this.#hasLargePull.next(true)
     return pulls$.pipe(finalize(() => this.#hasLargePull.next(false)))
   }
 
   #signed<R>(content: R): R & t.TypeOf<typeof signature> {
-    return { id: this.holders.ownId, wallMs: Math.floor(this.space.clock().wallMs), ...content }
+    return { id: this.context.id, wallMs: Math.floor(this.context.space.clock().wallMs), ...content }
   }
 
-  /** Takes the entries of a response. */
-  #from<R extends t.TypeOf<typeof signature> & { readonly entries?: readonly Entry[] | undefined }>(
-    holder: Holder,
-  ): MonoTypeOperatorFunction<R> {
-    return tap(({ id, wallMs, entries = [] }) => {
-      checkId(holder, id)
-      this.clockOffsetsMs.set(holder, wallMs - this.space.clock().monotonicMs)
-      this.merge(entries, holder.name)
+  /** Takes the time and the entries of a response. */
+  #take(holder: Holder, { id, wallMs, entries = [] }: Topics['confirm']['response']): void {
+    checkId(holder, id)
+    holder.clockOffsetMs = wallMs - this.context.space.clock().monotonicMs
+    this.#merge(entries, holder.name)
+  }
+
+  /** Returns the entries of the store that win over these. */
+  #merge(entries: readonly Entry[], peer: PeerName): Entry[] {
+    const { store, space, name } = this.context
+    const { wallMs } = space.clock()
+    const isOld = (entry: Entry) => entry.stamp / 1000 <= store.forgottenMs && valueAt(entry, wallMs) !== undefined
+    const returning = entries.filter((entry) => this.hasCopy && isOld(entry) && store.get(entry.key) === undefined)
+    if (returning[0] !== undefined) {
+      const [{ key }, count] = [returning[0], returning.length]
+      const message = `${peer} brings ${count} old entries into the shared map "${name}", such as ${show(key)}; they may be deleted ones, because this node has forgotten deletions from that time`
+      space.report({ kind: 'map-outdated', message, peer, key, count })
+    }
+    const aheadMs = ({ stamp }: Entry): number => stamp / 1000 - wallMs
+    const ahead = entries.find((entry) => aheadMs(entry) > maxAheadMs && !this.#writersAhead.has(entry.writerId))
+    if (ahead !== undefined) {
+      this.#writersAhead.add(ahead.writerId)
+      const message =
+        `${peer} brings ${show(ahead.key)} into the shared map "${name}" with a time ${Math.round(aheadMs(ahead) / 1000)} s in the future: ` +
+        'such a write wins over later ones whose writers have not seen it; synchronize the clocks of all machines'
+      space.report({ kind: 'clock-ahead', message, peer, key: ahead.key })
+    }
+    return entries.flatMap((entry) => {
+      const current = store.put(entry)
+      return current.stamp === entry.stamp && current.writerId === entry.writerId ? [] : current
     })
   }
 }

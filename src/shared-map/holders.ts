@@ -1,31 +1,45 @@
 import {
+  BehaviorSubject,
   catchError,
   concat,
   defer,
   EMPTY,
   endWith,
+  filter,
   ignoreElements,
   interval,
   map,
   merge,
-  mergeMap,
   type Observable,
   retry,
-  Subject,
   switchMap,
   takeUntil,
   takeWhile,
   tap,
   timer,
 } from 'rxjs'
-import { KeyedSubject } from '../core/lib/keyed-subject.js'
+import { exhaustMapBy, mapToMany } from '../core/lib/operators.js'
 import type { Gossip, Namespace, PeerName } from '../index.js'
 import { mixed } from '../lib/hash.js'
+import type { Store } from './store.js'
+
+/** What all parts of one map share on a node. */
+export interface MapContext {
+  readonly gossip: Gossip
+  readonly name: string
+  readonly space: Namespace
+  /** The id of this process as a holder. */
+  readonly id: number
+  readonly store: Store
+  readonly closed$: Observable<unknown>
+}
 
 /** A process that has the map. The id is random, and tells the processes of one name apart. */
 export interface Holder {
   readonly name: PeerName
   readonly id: number
+  /** Its wall clock at its last response, minus the monotonic clock of this node. */
+  clockOffsetMs?: number
 }
 
 export const spaceOf = (gossip: Gossip, name: string): Namespace => gossip.namespace(`shared-map:${name}`)
@@ -40,20 +54,14 @@ const retryDelayMs = (count: number): number => Math.min(50 * 2 ** count, 1000)
 export class Holders {
   /** A holder that fails and recovers becomes a new object. */
   readonly live = new Map<PeerName, Holder>()
-  /** Emits `live` now, and after each change. */
-  readonly live$: Observable<ReadonlyMap<PeerName, Holder>>
-  readonly #changes = new Subject<ReadonlyMap<PeerName, Holder>>()
-  readonly #arrivals = new Subject<Holder>()
-  readonly #departures = new KeyedSubject<void>()
+  /** Emits now, and after each change of `live`. */
+  readonly changed$: Observable<void>
+  readonly #changed = new BehaviorSubject<void>(undefined)
   readonly #newcomers = new Map<PeerName, { readonly id: number; readonly hasAsked: boolean }>()
 
-  constructor(
-    readonly ownId: number,
-    private readonly gossip: Gossip,
-    private readonly space: Namespace,
-    private readonly closed$: Observable<unknown>,
-  ) {
-    this.live$ = merge(this.#changes, [this.live]).pipe(takeUntil(closed$))
+  constructor(private readonly context: MapContext) {
+    const { gossip, space, closed$ } = context
+    this.changed$ = this.#changed.pipe(takeUntil(closed$))
     for (const peer of gossip.peers.keys()) this.#update(peer)
     const events$ = merge(space.membership$, space.updates$).pipe(takeUntil(closed$))
     events$.subscribe(({ kind, peer }) => {
@@ -69,11 +77,7 @@ export class Holders {
 
   /** Not before a holder has answered, or a process in a crash loop that never connects would make all others wait. */
   publish(): void {
-    this.space.set(idKey, this.ownId)
-  }
-
-  withdraw(): void {
-    this.space.delete(idKey)
+    this.context.space.set(idKey, this.context.id)
   }
 
   /**
@@ -82,11 +86,8 @@ export class Holders {
    */
   partner(turn: number): Holder | undefined {
     const rankOf = (id: number): number => (turn % 2 === 0 ? id : mixed(id))
-    const distance = ({ id }: Holder): number => (rankOf(id) - rankOf(this.ownId)) >>> 0
-    return [...this.live.values()].reduce<Holder | undefined>(
-      (a, b) => (a && distance(a) < distance(b) ? a : b),
-      undefined,
-    )
+    const distance = ({ id }: Holder): number => (rankOf(id) - rankOf(this.context.id)) >>> 0
+    return [...this.live.values()].sort((a, b) => distance(a) - distance(b))[0]
   }
 
   /**
@@ -94,25 +95,29 @@ export class Holders {
    * @param probe$ Asks the newcomer. It counts until gossip shows its id, or this fails.
    */
   welcome({ name, id }: Holder, hasAsked: boolean, probe$: Observable<unknown>): void {
-    if (id === this.ownId || (!hasAsked && this.live.has(name))) return
+    if (id === this.context.id || (!hasAsked && this.live.has(name))) return
     const newcomer = { id, hasAsked }
     this.#newcomers.set(name, newcomer)
     this.#update(name)
     const isLatest = (): boolean => this.#newcomers.get(name) === newcomer
-    const probes$ = interval(newcomerMs, this.space.scheduler).pipe(
+    const probes$ = interval(newcomerMs, this.context.space.scheduler).pipe(
       map(() => isLatest() && this.#listedId(name) !== id),
       takeWhile(Boolean),
       switchMap(() => probe$),
       catchError(() => EMPTY),
     )
-    const end$ = probes$.pipe(ignoreElements(), endWith(0), takeUntil(this.closed$))
+    const end$ = probes$.pipe(ignoreElements(), endWith(0), takeUntil(this.context.closed$))
     end$.subscribe(() => isLatest() && this.#newcomers.delete(name) && this.#update(name))
   }
 
   /** Runs work for each present and future holder. */
   each$<T>(work$: (holder: Holder) => Observable<T>): Observable<T> {
-    return defer(() => merge(this.#arrivals, this.live.values())).pipe(
-      mergeMap((holder) => this.#persist$(holder, work$)),
+    return this.changed$.pipe(
+      mapToMany(() => [...this.live.values()]),
+      exhaustMapBy(
+        (holder) => holder,
+        (holder) => this.#persist$(holder, work$),
+      ),
     )
   }
 
@@ -135,23 +140,20 @@ export class Holders {
   /** Repeats work until it succeeds or the holder has gone. Only gossip decides that, and never a failed request. */
   #persist$<T>(holder: Holder, work$: (holder: Holder) => Observable<T>): Observable<T> {
     return defer(() => work$(holder)).pipe(
-      retry({ delay: (_, count) => timer(retryDelayMs(count), this.space.scheduler), resetOnSuccess: true }),
-      takeUntil(this.live.get(holder.name) === holder ? this.#departures.of$(holder.name) : [0]),
+      retry({ delay: (_, count) => timer(retryDelayMs(count), this.context.space.scheduler), resetOnSuccess: true }),
+      takeUntil(this.#changed.pipe(filter(() => this.live.get(holder.name) !== holder))),
     )
   }
 
   #listedId(name: PeerName): unknown {
-    return this.gossip.peers.get(name)?.status === 'alive' ? this.space.value(name, idKey) : undefined
+    return this.context.gossip.peers.get(name)?.status === 'alive' ? this.context.space.value(name, idKey) : undefined
   }
 
   #update(name: PeerName): void {
     const id = this.#newcomers.get(name)?.id ?? this.#listedId(name)
     if (id === this.live.get(name)?.id) return
-    const holder = typeof id === 'number' ? { name, id } : undefined
-    if (holder === undefined) this.live.delete(name)
-    else this.live.set(name, holder)
-    this.#departures.next(name)
-    if (holder !== undefined) this.#arrivals.next(holder)
-    this.#changes.next(this.live)
+    if (typeof id === 'number') this.live.set(name, { name, id })
+    else this.live.delete(name)
+    this.#changed.next()
   }
 }

@@ -1,19 +1,19 @@
 import {
   auditTime,
-  defer,
+  EMPTY,
   exhaustMap,
+  expand,
+  merge,
   type Observable,
-  repeat,
-  type SchedulerLike,
   share,
   startWith,
   Subject,
-  takeWhile,
+  takeUntil,
   tap,
 } from 'rxjs'
-import { type Entry, takeSlice } from './entry.js'
-import type { Holder } from './holders.js'
-import type { Store } from './store.js'
+import { takeSlice } from './store.js'
+import type { Exchange } from './exchange.js'
+import type { Holder, Holders, MapContext } from './holders.js'
 
 /** The log keeps the keys of at least this many writes. */
 const logLength = 10_000
@@ -25,33 +25,38 @@ const logLength = 10_000
 export class OwnWrites {
   /** The number of the last write. */
   count = 0
+  /** Whether no holder has confirmed the last write. */
+  isUnconfirmed = false
+  /** Emits now, and whenever a holder has confirmed writes, has come or has gone. */
+  readonly progress$: Observable<unknown>
   #log: string[] = []
-  #unconfirmedUpTo = 0
+  /** Unlike `count`, this ignores `addAll`. */
+  #lastWrite = 0
   readonly #confirmed = new WeakMap<Holder, number>()
   readonly #added = new Subject<void>()
-  readonly #due$: Observable<void>
 
-  /** @param send$ Sends entries to a holder. Without entries, it asks the holder to fetch all that it lacks. */
   constructor(
-    private readonly store: Store,
-    private readonly send$: (holder: Holder, entries?: readonly Entry[]) => Observable<unknown>,
-    scheduler: SchedulerLike,
+    private readonly context: MapContext,
+    private readonly holders: Holders,
+    private readonly exchange: Exchange,
   ) {
-    this.#due$ = this.#added.pipe(auditTime(0, scheduler), share())
+    const due$ = this.#added.pipe(auditTime(0, context.space.scheduler), share(), startWith(0))
+    const confirmations$ = holders
+      .each$((holder) => due$.pipe(exhaustMap(() => this.#step$(holder).pipe(expand(() => this.#step$(holder))))))
+      .pipe(takeUntil(context.closed$), share())
+    confirmations$.subscribe()
+    this.progress$ = merge(confirmations$, holders.changed$)
   }
 
-  /** Whether no holder has confirmed the last write. */
-  get isUnconfirmed(): boolean {
-    return this.#unconfirmedUpTo > 0
-  }
-
-  isConfirmedBy(holder: Holder, count: number): boolean {
-    return (this.#confirmed.get(holder) ?? 0) >= count
+  /** The live holders that have not confirmed the write with this number. */
+  lacking(count: number): Holder[] {
+    return [...this.holders.live.values()].filter((holder) => (this.#confirmed.get(holder) ?? 0) < count)
   }
 
   add(key: string): void {
     if (this.#log.push(key) > 2 * logLength) this.#log.splice(0, logLength)
-    this.#unconfirmedUpTo = ++this.count
+    this.#lastWrite = ++this.count
+    this.isUnconfirmed = true
     this.#added.next()
   }
 
@@ -62,32 +67,24 @@ export class OwnWrites {
     return ++this.count
   }
 
-  /** Keeps a holder up to date. Emits after each of its confirmations. */
-  deliver$(holder: Holder): Observable<unknown> {
-    const isBehind = (): boolean => !this.isConfirmedBy(holder, this.count)
-    const steps$ = defer(() => (isBehind() ? this.#step$(holder) : [0])).pipe(repeat(), takeWhile(isBehind, true))
-    if (!isBehind()) this.#confirmed.set(holder, this.count)
-    return this.#due$.pipe(
-      startWith(0),
-      exhaustMap(() => steps$),
-    )
-  }
-
+  /** Emits when the holder has confirmed its next writes. Empty if it has all. */
   #step$(holder: Holder): Observable<unknown> {
-    const { count } = this
+    const { count, exchange, context } = this
+    if (count === 0) this.#confirmed.set(holder, 0)
     // A new holder copies the entries anyway, so it does not get the log, too.
     const missing = count - (this.#confirmed.get(holder) ?? -Infinity)
-    if (missing > this.#log.length) return this.send$(holder).pipe(tap(() => this.#confirm(holder, count)))
+    if (missing === 0) return EMPTY
+    if (missing > this.#log.length) return exchange.fetch$(holder).pipe(tap(() => this.#confirm(holder, count)))
     const keys = this.#log.slice(-missing)
-    const entries = [...new Set(keys)].flatMap((key) => this.store.get(key) ?? [])
+    const entries = [...new Set(keys)].flatMap((key) => context.store.get(key) ?? [])
     const slice = takeSlice(entries.values())
     const next = entries[slice.length]
     const sent = next === undefined ? count : count - missing + keys.indexOf(next.key)
-    return this.send$(holder, slice).pipe(tap(() => this.#confirm(holder, sent)))
+    return exchange.push$(holder, slice).pipe(tap(() => this.#confirm(holder, sent)))
   }
 
   #confirm(holder: Holder, count: number): void {
     this.#confirmed.set(holder, count)
-    if (count >= this.#unconfirmedUpTo) this.#unconfirmedUpTo = 0
+    if (count >= this.#lastWrite) this.isUnconfirmed = false
   }
 }

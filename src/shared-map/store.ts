@@ -1,7 +1,79 @@
-import { distinctUntilChanged, ignoreElements, interval, map, type Observable, switchMap, take, tap } from 'rxjs'
-import type { Namespace } from '../index.js'
+import { distinctUntilChanged, ignoreElements, interval, map, type Observable, Subject, switchMap, tap } from 'rxjs'
+import * as t from 'io-ts'
+import type { Json, Namespace } from '../index.js'
 import { fnv, mixed } from '../lib/hash.js'
-import { bytesOf, type Entry } from './entry.js'
+import { slices$ } from '../lib/slices.js'
+import { defaults } from '../api/options/config.js'
+import { deepFreeze, isWithinDepth } from '../core/lib/json.js'
+
+/** The latest write of a key. */
+export interface Entry {
+  readonly key: string
+  /** Unix time in microseconds, and higher than the stamp of the entry that the writer replaced: a hybrid logical clock per key. */
+  readonly stamp: number
+  readonly writerId: number
+  /** A deletion has none. */
+  readonly value?: Json
+  /** From this Unix ms on, the entry is dead. A deletion is dead from its stamp on. */
+  readonly expiresAt?: number
+}
+
+export const { maxDepth } = defaults.limits
+
+/** The work of one turn of the event loop, and the size of one message. */
+export const sliceBytes = 128 * 1024
+
+/** An entry as it travels and as a file holds it. Names would be a third of a small entry. */
+type Row = readonly [key: string, stamp: number, writerId: number, value?: Json | undefined, expiresAt?: number]
+
+const isCount = (json: unknown): boolean => Number.isSafeInteger(json) && (json as number) >= 0
+
+const isRow = (json: unknown): json is Row => {
+  if (!Array.isArray(json)) return false
+  const [key, stamp, writerId, value, expiresAt = 0] = json as unknown[]
+  return typeof key === 'string' && [stamp, writerId, expiresAt].every(isCount) && isWithinDepth(value, maxDepth)
+}
+
+export const entryOf = (...[key, stamp, writerId, value, expiresAt = Infinity]: Row): Entry => {
+  if (value === undefined) return { key, stamp, writerId, expiresAt: Math.floor(stamp / 1000) }
+  return expiresAt === Infinity ? { key, stamp, writerId, value } : { key, stamp, writerId, value, expiresAt }
+}
+
+const rowOf = ({ key, stamp, writerId, value, expiresAt }: Entry): Row => {
+  if (value === undefined) return [key, stamp, writerId]
+  return expiresAt === undefined ? [key, stamp, writerId, value] : [key, stamp, writerId, value, expiresAt]
+}
+
+/** `undefined` unless the JSON is a list of rows. */
+export const entriesOf = (json: unknown): Entry[] | undefined =>
+  Array.isArray(json) && json.every(isRow) ? json.map((row) => entryOf(...row)) : undefined
+
+export const entriesCodec = new t.Type<readonly Entry[], readonly Row[]>(
+  'a list of entries',
+  (entries): entries is Entry[] => Array.isArray(entries),
+  (json, context) => {
+    const entries = entriesOf(json)
+    return entries === undefined ? t.failure(json, context) : t.success(entries)
+  },
+  (entries) => entries.map(rowOf),
+)
+
+export const textOf = (entries: readonly Entry[]): string => JSON.stringify(entries.map(rowOf))
+
+/** `undefined` if the entry is a deletion or has expired. */
+export const valueAt = (entry: Entry | undefined, wallMs: number): Json | undefined =>
+  (entry?.expiresAt ?? Infinity) > wallMs ? entry?.value : undefined
+
+export const bytesOf = (entry: Entry | undefined): number =>
+  entry ? Buffer.byteLength(JSON.stringify(rowOf(entry))) : 0
+
+/** Takes entries until they fill a slice. The others stay in the iterator. */
+export const takeSlice = (entries: Iterator<Entry, unknown>): Entry[] => {
+  const slice: Entry[] = []
+  for (let bytes = 0, next; bytes < sliceBytes && (next = entries.next()).done !== true; bytes += bytesOf(next.value))
+    slice.push(next.value)
+  return slice
+}
 
 export const bucketCount = 1024
 export const buckets: readonly number[] = Array.from({ length: bucketCount }, (_, bucket) => bucket)
@@ -23,6 +95,15 @@ const isOld = ({ expiresAt = Infinity }: Entry, horizonMs: number): boolean => e
 const hashOf = (entry: Entry | undefined, horizonMs: number): number =>
   entry === undefined || isOld(entry, horizonMs) ? 0 : mixed(fnv(`${entry.stamp} ${entry.writerId} ${entry.key}`))
 
+/** Positive if `a` wins. It must be the same on all nodes. For 0, the last write wins. */
+export type Order = (a: Entry, b: Entry) => number
+
+interface Change {
+  readonly entry: Entry
+  readonly previous: Entry | undefined
+  readonly isFromFile: boolean
+}
+
 /** The entries in buckets, with a hash for each bucket. Two holders compare these hashes to find the entries in which they differ. */
 export class Store {
   /** Four bytes for each bucket: the sum of the hashes of its entries. */
@@ -34,8 +115,13 @@ export class Store {
   forgottenMs = 0
   readonly #buckets = new Array<Map<string, Entry> | undefined>(bucketCount)
   readonly #horizonsMs: number[]
+  readonly #changes = new Subject<Change>()
+  readonly changes$ = this.#changes.asObservable()
 
-  constructor(wallMs: number) {
+  constructor(
+    wallMs: number,
+    private readonly order?: Order,
+  ) {
     this.#horizonsMs = new Array<number>(bucketCount).fill(horizonAt(wallMs))
   }
 
@@ -55,25 +141,29 @@ export class Store {
     return this.hashes.readInt32LE(4 * bucket)
   }
 
-  put(entry: Entry): void {
+  wins(entry: Entry, current: Entry): boolean {
+    return (this.order?.(entry, current) || entry.stamp - current.stamp || entry.writerId - current.writerId) > 0
+  }
+
+  /** Takes an entry if it wins. Returns the entry that its key has then. */
+  put(entry: Entry, isFromFile = false): Entry {
     const bucket = bucketOf(entry.key)
     const entries = (this.#buckets[bucket] ??= new Map<string, Entry>())
-    const [replaced, horizonMs = 0] = [entries.get(entry.key), this.#horizonsMs[bucket]]
+    const [previous, horizonMs = 0] = [entries.get(entry.key), this.#horizonsMs[bucket]]
+    if (previous !== undefined && !this.wins(entry, previous)) return previous
+    deepFreeze(entry.value ?? null)
     entries.set(entry.key, entry)
-    this.bytes += bytesOf(entry) - bytesOf(replaced)
-    this.#addHash(bucket, hashOf(entry, horizonMs) - hashOf(replaced, horizonMs))
+    this.bytes += bytesOf(entry) - bytesOf(previous)
+    this.#addHash(bucket, hashOf(entry, horizonMs) - hashOf(previous, horizonMs))
+    this.#changes.next({ entry, previous, isFromFile })
+    return entries.get(entry.key) ?? entry
   }
 
   /** Follows the wall clock with the horizon, also backwards. A node forgets entries behind it without asking, as they are in no hash. */
   ageing$({ clock, scheduler }: Pick<Namespace, 'clock' | 'scheduler'>): Observable<never> {
     const sweep$ = (horizonMs: number): Observable<unknown> =>
-      interval(0, scheduler).pipe(
-        take(bucketCount / bucketsPerTurn),
-        tap((turn) =>
-          buckets
-            .slice(turn * bucketsPerTurn, (turn + 1) * bucketsPerTurn)
-            .forEach((bucket) => this.#age(bucket, horizonMs)),
-        ),
+      slices$(buckets, scheduler, bucketsPerTurn).pipe(
+        tap((part) => part.forEach((bucket) => this.#age(bucket, horizonMs))),
       )
     return interval(1000, scheduler).pipe(
       map(() => horizonAt(clock().wallMs)),

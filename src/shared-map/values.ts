@@ -27,9 +27,9 @@ import { inOrder } from '../lib/in-order.js'
 import { messageOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
 import { SortedMap } from '../lib/sorted-map.js'
-import { type Entry, valueAt } from './entry.js'
+import type { Entry } from './store.js'
 import type { Replica } from './replica.js'
-import type { SharedMapChange, SharedMapOptions } from './types.js'
+import type { SharedMap, SharedMapChange, SharedMapOptions } from './types.js'
 
 /** Timers use the monotonic clock. So the next expiry is checked this often, in case the wall clock has jumped. */
 const maxExpiryDelayMs = 10_000
@@ -41,180 +41,145 @@ const comparable = (entries: SortedMap<Json>): SortedMap<Json> =>
 /** Sorts entries by their expiry. */
 const slotOf = ({ expiresAt, key }: Entry): string => String(expiresAt).padStart(16, '0') + key
 
-/** The application's view of the entries: the values that pass validation and have not expired, and their changes. */
-export class Values {
-  isReady = false
-  readonly #codecs: ValueCodec | Map<string, ValueCodec>
-  /** The values that differ from their JSON. `undefined` hides an entry. */
-  readonly #decoded = new WeakMap<Entry, Json | undefined>()
-  /** The entries whose expiry is still to be announced. */
-  #expiring = SortedMap.empty<Entry>()
-  readonly #firstExpiries = new Subject<void>()
-  readonly #changes = new Subject<SharedMapChange>()
-  readonly #byKey = new KeyedSubject<Json | undefined>()
-  readonly #ready$: Observable<unknown>
-
-  readonly changes$ = this.#changes.pipe(inOrder(), share())
-  readonly entries$: Observable<ReadonlyMap<string, Json>>
-
-  constructor(
-    private readonly name: string,
-    private readonly replica: Replica,
-    schema: SharedMapOptions['schema'],
-  ) {
-    if (schema === undefined) this.#codecs = anyValue
-    else if (isValidator(schema)) this.#codecs = valueCodecOf(schema)
-    else this.#codecs = new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
-    this.changes$.subscribe({
-      next: ({ key, value }) => this.#byKey.next(key, value),
-      complete: () => this.#byKey.complete(),
-    })
-    replica.changes$.subscribe({
-      next: ({ entry, previous }) => this.#update(entry, previous),
-      complete: () => this.#changes.complete(),
-    })
-    this.#ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
-    this.#ready$.subscribe(() => (this.isReady = true))
-    this.#firstExpiries
-      .pipe(
-        switchMap(() => this.#nextExpiry$()),
-        takeUntil(replica.closed$),
-      )
-      .subscribe(() => this.#expire())
-    this.entries$ = this.#ready$.pipe(
-      switchMap(() => this.#snapshots$()),
-      map(comparable),
-      inOrder(),
-      shareReplay({ bufferSize: 1, refCount: true }),
-    )
-  }
-
-  /** Throws an `UnknownKeyError` unless the key may be used. */
-  codecOf(key: string): ValueCodec {
+/** Gives the codec of a key. That throws an `UnknownKeyError` unless the key may be used. */
+export const codecsOf = (name: string, schema: SharedMapOptions['schema']): ((key: string) => ValueCodec) => {
+  const codecs = isSchemaByKey(schema)
+    ? new Map(Object.entries(schema).map(([key, entry]) => [key, valueCodecOf(entry)]))
+    : schema && valueCodecOf(schema)
+  return (key) => {
     if (typeof key !== 'string') throw new UnknownKeyError(`a key must be a string, not ${show(key)}`)
-    if (!(this.#codecs instanceof Map)) return this.#codecs
-    const codec = this.#codecs.get(key)
+    if (!(codecs instanceof Map)) return codecs ?? anyValue
+    const codec = codecs.get(key)
     if (codec !== undefined) return codec
-    const known = [...this.#codecs.keys()].map(show).join(', ')
-    throw new UnknownKeyError(
-      `the key ${show(key)} is not in the schema of the shared map "${this.name}" (it has ${known})`,
-    )
+    const known = [...codecs.keys()].map(show).join(', ')
+    throw new UnknownKeyError(`the key ${show(key)} is not in the schema of the shared map "${name}" (it has ${known})`)
+  }
+}
+
+export const isSchemaByKey = (schema: unknown): schema is Schema =>
+  typeof schema === 'object' && schema !== null && !isCodec(schema) && Object.values(schema).every(isCodec)
+
+type Values = Omit<SharedMap, 'ready' | 'set' | 'delete' | 'replicated' | 'close' | typeof Symbol.asyncDispose>
+
+/** The application's view of the entries: the values that pass validation and have not expired, and their changes. */
+export const valuesOf = (replica: Replica, codecOf: (key: string) => ValueCodec): Values => {
+  const { name, space, store } = replica
+  /** The values that differ from their JSON. `undefined` hides an entry. */
+  const decoded = new WeakMap<Entry, Json | undefined>()
+  /** The entries whose expiry is still to be announced. */
+  let expiring = SortedMap.empty<Entry>()
+  let isReady = false
+  const firstExpiries = new Subject<void>()
+  const changes = new Subject<SharedMapChange>()
+  const changes$ = changes.pipe(inOrder(), share())
+  const byKey = new KeyedSubject<Json | undefined>()
+  const ready$ = replica.isCurrent$.pipe(filter(Boolean), take(1), shareReplay({ bufferSize: 1, refCount: false }))
+
+  const emit = (change: SharedMapChange): void => (isReady ? inEmptyContext(() => changes.next(change)) : undefined)
+  const valueOf = (entry: Entry): Json | undefined => (decoded.has(entry) ? decoded.get(entry) : entry.value)
+  const isExpired = ({ expiresAt }: Entry): boolean => expiresAt !== undefined && expiresAt <= space.clock().wallMs
+  const orDefault = (key: string, value: Json | undefined): Json | undefined =>
+    value === undefined ? (codecOf(key).fallback?.() as Json | undefined) : value
+
+  const get = (key: string): Json | undefined => {
+    codecOf(key)
+    const entry = store.get(key)
+    return orDefault(key, entry === undefined || isExpired(entry) ? undefined : valueOf(entry))
   }
 
-  get(key: string): Json | undefined {
-    return this.#orDefault(key, this.#liveValueOf(this.replica.get(key)))
-  }
-
-  /** Reads on demand. Defaults are not among the entries. */
-  *entries(): Generator<[string, Json]> {
-    for (const entry of this.replica.entries()) {
-      const value = this.#liveValueOf(entry)
-      if (value !== undefined) yield [entry.key, value]
+  function* entries(): Generator<[string, Json]> {
+    for (const entry of store.entries()) {
+      const value = valueOf(entry)
+      if (value !== undefined && !isExpired(entry)) yield [entry.key, value]
     }
   }
 
-  *keys(): Generator<string> {
-    for (const [key] of this.entries()) yield key
-  }
-
-  value$(key: string): Observable<Json | undefined> {
-    this.codecOf(key)
-    return this.#ready$.pipe(
-      switchMap(() => merge(this.#byKey.of$(key), of(this.get(key)))),
-      map((value) => this.#orDefault(key, value)),
-      inOrder(),
-      distinctUntilChanged(),
-    )
-  }
-
-  /** Builds the first map in slices, and applies the changes of that time to it, too. */
-  #snapshots$(): Observable<SortedMap<Json>> {
-    let isWhole = false
-    const current$ = slices$(this.entries(), this.replica.space.scheduler).pipe(
-      tap({ complete: () => (isWhole = true) }),
-      endWith([]),
-    )
-    return merge(this.changes$.pipe(map(({ key, value }) => [[key, value] as const])), current$).pipe(
-      scan((all, entries) => {
-        for (const [key, value] of entries) all = value === undefined ? all.without(key) : all.with(key, value)
-        return all
-      }, SortedMap.empty<Json>()),
-      filter(() => isWhole),
-    )
-  }
-
-  #orDefault(key: string, value: Json | undefined): Json | undefined {
-    const codec = this.codecOf(key)
-    return value === undefined ? (codec.fallback?.() as Json | undefined) : value
-  }
-
-  #liveValueOf(entry: Entry | undefined): Json | undefined {
-    const isExpired = entry?.expiresAt !== undefined && entry.expiresAt <= this.replica.space.clock().wallMs
-    return isExpired ? undefined : this.#valueOf(entry)
-  }
-
-  #valueOf(entry: Entry | undefined): Json | undefined {
-    return entry !== undefined && this.#decoded.has(entry) ? this.#decoded.get(entry) : entry?.value
-  }
-
-  #update(entry: Entry, replaced: Entry | undefined): void {
-    const { key, value: json } = entry
-    const wasShown =
-      replaced !== undefined && (replaced.expiresAt === undefined || this.#expiring.has(slotOf(replaced)))
-    const previous = wasShown ? this.#valueOf(replaced) : undefined
-    const isSame = previous !== undefined && json !== undefined && jsonEqual(replaced?.value ?? null, json)
-    const value = isSame ? previous : json === undefined ? undefined : this.#decode(key, json)
-    if (value !== json) this.#decoded.set(entry, value)
-    if (replaced?.expiresAt !== undefined) this.#expiring = this.#expiring.without(slotOf(replaced))
-    const isExpired = valueAt(entry, this.replica.space.clock().wallMs) !== json
-    if (value === undefined || isExpired) {
-      if (previous !== undefined)
-        this.#emit({ kind: isExpired ? 'expired' : 'deleted', key, value: undefined, previous })
-      return
-    }
-    if (entry.expiresAt !== undefined) {
-      this.#expiring = this.#expiring.with(slotOf(entry), entry)
-      if (this.#expiring.values().next().value === entry) this.#firstExpiries.next()
-    }
-    if (!isSame) this.#emit({ kind: 'set', key, value, previous })
-  }
-
-  #emit(change: SharedMapChange): void {
-    if (this.isReady) inEmptyContext(() => this.#changes.next(change))
-  }
-
-  #decode(key: string, json: Json): Json | undefined {
+  const decode = ({ key, value: json }: Entry): Json | undefined => {
     try {
-      return this.codecOf(key).decode(json) as Json
+      return json === undefined ? undefined : (codecOf(key).decode(json) as Json)
     } catch (cause) {
-      const message = `this node hides ${show(key)} of the shared map "${this.name}", and keeps it for other nodes: ${messageOf(cause)}`
-      this.replica.space.report({
-        kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused',
-        message,
-        key,
-      })
+      const message = `this node hides ${show(key)} of the shared map "${name}", and keeps it for other nodes: ${messageOf(cause)}`
+      space.report({ kind: cause instanceof UnknownKeyError ? 'unknown-key' : 'value-refused', message, key })
       return undefined
     }
   }
 
-  #nextExpiry$(): Observable<unknown> {
-    const { scheduler, clock } = this.replica.space
-    const [first] = this.#expiring.values()
-    return first === undefined
-      ? EMPTY
-      : timer(Math.min((first.expiresAt ?? 0) - clock().wallMs, maxExpiryDelayMs), scheduler)
+  const update = (entry: Entry, replaced: Entry | undefined): void => {
+    const { key, value: json } = entry
+    const wasShown = replaced !== undefined && (replaced.expiresAt === undefined || expiring.has(slotOf(replaced)))
+    const previous = wasShown ? valueOf(replaced) : undefined
+    const isSame = previous !== undefined && json !== undefined && jsonEqual(replaced?.value ?? null, json)
+    const value = isSame ? previous : decode(entry)
+    if (value !== json) decoded.set(entry, value)
+    if (replaced?.expiresAt !== undefined) expiring = expiring.without(slotOf(replaced))
+    const hasExpired = json !== undefined && isExpired(entry)
+    if (value === undefined || hasExpired) {
+      if (previous !== undefined) emit({ kind: hasExpired ? 'expired' : 'deleted', key, value: undefined, previous })
+      return
+    }
+    if (entry.expiresAt !== undefined) {
+      expiring = expiring.with(slotOf(entry), entry)
+      if (expiring.values().next().value === entry) firstExpiries.next()
+    }
+    if (!isSame) emit({ kind: 'set', key, value, previous })
   }
 
-  #expire(): void {
-    const { wallMs } = this.replica.space.clock()
+  const nextExpiry$ = (): Observable<unknown> => {
+    const [{ expiresAt } = {}] = expiring.values()
+    if (expiresAt === undefined) return EMPTY
+    return timer(Math.min(expiresAt - space.clock().wallMs, maxExpiryDelayMs), space.scheduler)
+  }
+
+  const expire = (): void => {
     for (let count = 0; count < entriesPerTurn; count++) {
-      const [first] = this.#expiring.values()
-      if (first === undefined || valueAt(first, wallMs) !== undefined) break
-      this.#expiring = this.#expiring.without(slotOf(first))
-      this.#emit({ kind: 'expired', key: first.key, value: undefined, previous: this.#valueOf(first) })
+      const [first] = expiring.values()
+      if (first === undefined || !isExpired(first)) break
+      expiring = expiring.without(slotOf(first))
+      emit({ kind: 'expired', key: first.key, value: undefined, previous: valueOf(first) })
     }
-    this.#firstExpiries.next()
+    firstExpiries.next()
+  }
+
+  /** Builds the first map in slices, and applies the changes of that time to it, too. */
+  const snapshots$ = (): Observable<SortedMap<Json>> => {
+    let isWhole = false
+    const current$ = slices$(entries(), space.scheduler).pipe(tap({ complete: () => (isWhole = true) }), endWith([]))
+    return merge(changes$.pipe(map(({ key, value }) => [[key, value] as const])), current$).pipe(
+      scan((all, part) => {
+        for (const [key, value] of part) all = value === undefined ? all.without(key) : all.with(key, value)
+        return all
+      }, SortedMap.empty<Json>()),
+      filter(() => isWhole),
+      map(comparable),
+    )
+  }
+
+  changes$.subscribe({ next: ({ key, value }) => byKey.next(key, value), complete: () => byKey.complete() })
+  replica.changes$.subscribe({
+    next: ({ entry, previous }) => update(entry, previous),
+    complete: () => changes.complete(),
+  })
+  ready$.subscribe(() => (isReady = true))
+  firstExpiries.pipe(switchMap(nextExpiry$), takeUntil(replica.closed$)).subscribe(expire)
+  return {
+    get isReady() {
+      return isReady
+    },
+    get,
+    entries: () => new Map(entries()),
+    *keys() {
+      for (const [key] of entries()) yield key
+    },
+    value$: (key) => {
+      codecOf(key)
+      return ready$.pipe(
+        switchMap(() => merge(byKey.of$(key), of(get(key)))),
+        map((value) => orDefault(key, value)),
+        inOrder(),
+        distinctUntilChanged(),
+      )
+    },
+    entries$: ready$.pipe(switchMap(snapshots$), inOrder(), shareReplay({ bufferSize: 1, refCount: true })),
+    changes$,
   }
 }
-
-const isValidator = (schema: Schema | Schema[string]): schema is Schema[string] => isCodec(schema)

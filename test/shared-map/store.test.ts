@@ -1,6 +1,5 @@
 import fc from 'fast-check'
-import type { Entry } from '../../src/shared-map/entry.js'
-import { Store } from '../../src/shared-map/store.js'
+import { type Entry, Store } from '../../src/shared-map/store.js'
 import { SimulatedCluster } from '../../src/testing/index.js'
 
 const hourMs = 3_600_000
@@ -44,7 +43,7 @@ describe('the store of a shared map', () => {
 
   it('keeps all deaths for an hour, then about 10,000 deletions and as many expiries, and each live entry', () => {
     const { store, moveTo } = ageingStore(0)
-    const put = (key: string, content: Partial<Entry>): void => store.put({ key, stamp: 1, writerId: 1, ...content })
+    const put = (key: string, content: Partial<Entry>) => store.put({ key, stamp: 1, writerId: 1, ...content })
     put('live', { value: 1 })
     put('large', { value: 'x'.repeat(5000), expiresAt: 1 })
     for (let i = 1; i <= 100; i++) put(`deleted ${i}`, { expiresAt: i })
