@@ -4,8 +4,7 @@ import { jsonEqual } from '../core/lib/json.js'
 import type { Json, Namespace, PeerName } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import { slices$ } from '../lib/slices.js'
-import type { Listed } from './entry.js'
-import type { Topics } from './topics.js'
+import type { Listed, Topics } from './topics.js'
 
 /** The time from one membership event of a live member to the next. */
 interface Session<M> {
@@ -19,8 +18,8 @@ interface Session<M> {
 
 /** An entry, and the latest session that has found it. */
 interface Held<M> extends Listed<M> {
-  /** The metadata before the schema decodes it. Left out if that changes nothing. */
-  readonly json?: Json
+  /** The metadata before the schema decodes it. */
+  readonly json: Json
   member: Session<M>
 }
 
@@ -87,10 +86,9 @@ export class Members<M> {
     if (before === undefined && !session.isCurrent) return
     if (before !== undefined && session.isCurrent) before.member = session
     if (json !== undefined) {
-      if (before !== undefined && jsonEqual('json' in before ? before.json : (before.meta as Json), json)) return
+      if (before !== undefined && jsonEqual(before.json, json)) return
       try {
-        const [meta, member] = [this.codec.decode(json) as M, before?.member ?? session]
-        const entry = meta === json ? { key, meta, member } : { key, meta, member, json }
+        const entry = { key, meta: this.codec.decode(json) as M, member: before?.member ?? session, json }
         this.topics.put(entry)
         return void session.entries.set(key, entry)
       } catch (cause) {

@@ -6,8 +6,45 @@ import { inOrder } from '../lib/in-order.js'
 import { SortedMap } from '../lib/sorted-map.js'
 import { List, type PresenceList } from '../lib/presence-list.js'
 import { slices$ } from '../lib/slices.js'
-import { entryOf, type Listed, parseKey, refOf } from './entry.js'
-import type { PresenceChange } from './types.js'
+import type { PeerName } from '../index.js'
+import type { PresenceChange, PresenceEntry } from './types.js'
+
+/** An entry as a node keeps it. Each node has all entries of the cluster, so it stores nothing that follows from the key. */
+export interface Listed<M> {
+  readonly key: string
+  readonly meta: M
+  readonly member: { readonly peer: PeerName }
+}
+
+const serialLength = 9
+
+/**
+ * The key of an entry in the namespace. Its value is the metadata.
+ *
+ * Topic and id may contain any character, so the length of the topic separates them. The serial number has a fixed width, so that
+ * the entries of one node sort by age, and so that the limit for topic and id is constant.
+ *
+ * @example keyOf(71, 'room:1', 'ada') // '00000001z6:room:1ada'
+ */
+export const keyOf = (serial: number, topic: string, id: string): string =>
+  `${serial.toString(36).padStart(serialLength, '0')}${topic.length}:${topic}${id}`
+
+/** Throws if the key is malformed. */
+const parseKey = (key: string): { readonly topic: string; readonly id: string } => {
+  const colon = key.indexOf(':')
+  const topicEnd = colon + 1 + Number(key.slice(serialLength, colon))
+  if (!/^[\da-z]{9}(?:0|[1-9]\d*):/.test(key) || topicEnd > key.length) throw new Error('its key is malformed')
+  return { topic: key.slice(colon + 1, topicEnd), id: key.slice(topicEnd) }
+}
+
+/** The serial number alone would be ambiguous: a restarted peer uses it again while the old entries are in their grace. */
+const refOf = ({ member, key }: Listed<unknown>): string => `${member.peer}/${key}`
+
+/** An entry as the application sees it. */
+const entryOf = <M>(listed: Listed<M>): PresenceEntry<M> => {
+  const { topic, id } = parseKey(listed.key)
+  return { topic, id, ref: refOf(listed), peer: listed.member.peer, meta: listed.meta }
+}
 
 /** The entries of one id, by ref. Most ids have one entry, which needs no map. */
 type OfId<M> = Listed<M> | SortedMap<Listed<M>>
