@@ -1,5 +1,6 @@
 import {
   AsyncSubject,
+  bindCallback,
   catchError,
   Observable,
   of,
@@ -66,14 +67,9 @@ export class Bundles {
     if ((bundle.length += length) >= maxLength) this.#send(key, bundle)
   }
 
-  /** Sends a step for each subscriber, and emits the response. */
+  /** Sends a step at the first subscription, and emits the response. */
   ask$<K extends keyof Steps>(to: Process, topic: K, step: Steps[K][0]): Observable<Steps[K][1] | null> {
-    return new Observable((subscriber) =>
-      this.ask(to, topic, step, (response) => {
-        subscriber.next(response)
-        subscriber.complete()
-      }),
-    )
+    return bindCallback((respond: Respond<K>) => this.ask(to, topic, step, respond))()
   }
 
   /** Answers the steps that are meant for this process, and not for an earlier one with its name. */

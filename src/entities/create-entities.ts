@@ -77,7 +77,7 @@ export function createEntities(gossip: Gossip, type: string, options: AnyOptions
   const closed = new AsyncSubject<void>()
   const subscriptions = new Subscription()
   const start = (): void => {
-    subscriptions.add(placement.start())
+    subscriptions.add(placement.follow$().subscribe())
     subscriptions.add(holder.changed$.pipe(auditTime(1000, scheduler)).subscribe(() => publishCounts(holder.counts)))
     subscriptions.add(holder.place$().subscribe())
   }

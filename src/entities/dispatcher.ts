@@ -1,24 +1,20 @@
 import {
-  defer,
   distinctUntilChanged,
   EMPTY,
-  exhaustMap,
   map,
   type Observable,
   race,
-  repeat,
   retry,
   skip,
   Subject,
   type Subscription,
   switchMap,
-  takeWhile,
-  tap,
   timer,
 } from 'rxjs'
+import { paced } from '../core/lib/operators.js'
 import { reasonOf, show } from '../lib/show.js'
 import type { EntitiesContext } from './context.js'
-import { EntityError } from './entity-error.js'
+import { EntityError } from './types.js'
 import { nameOf, type Result, shardCount, shardOf, textOf } from './protocol.js'
 
 interface Command {
@@ -60,15 +56,12 @@ export class Dispatcher {
   constructor(private readonly context: EntitiesContext) {
     const { scheduler, timeoutMs } = context
     // All commands have the same timeout, so one timer for the oldest is enough.
-    const nextDeadlineMs = (): number =>
-      Math.min(...this.#lanes.map(({ commands }) => commands.values().next().value?.deadlineMs ?? Infinity))
-    const deadlines$ = defer(() => timer(Math.max(0, nextDeadlineMs() - scheduler.now()), scheduler)).pipe(
-      tap(() => this.#expire(scheduler.now(), `no confirmation came within ${timeoutMs} ms`)),
-      repeat(),
-      map(() => this.isIdle),
-      takeWhile((isIdle) => !isIdle),
-    )
-    this.#timeouts = this.#dispatched.pipe(exhaustMap(() => deadlines$)).subscribe()
+    const waitMsOf = ({ commands: [oldest] }: Lane): number =>
+      oldest ? oldest.deadlineMs - scheduler.now() : timeoutMs
+    const pauseMs = (): number => Math.min(...this.#lanes.map(waitMsOf))
+    this.#timeouts = this.#dispatched
+      .pipe(paced({ delayMs: timeoutMs, pauseMs, hasWork: () => !this.isIdle }, scheduler))
+      .subscribe(() => this.#expire(scheduler.now(), `no confirmation came within ${timeoutMs} ms`))
   }
 
   get isIdle(): boolean {

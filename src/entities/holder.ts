@@ -62,7 +62,7 @@ export class Holder {
     // A failed process may only be cut off, and return in time.
     const isWorthWaiting = (): boolean => this.hasEntities && (save !== undefined || placement.missing.length > 0)
     const saveAll$ = (): Observable<unknown> =>
-      merge(...this.#shards.map(({ owner }) => owner?.store.evictAll$() ?? EMPTY))
+      merge(...this.#shards.map(({ owner }) => owner?.store.evict$() ?? EMPTY))
     return defer(() => (save !== undefined && isLast() ? saveAll$() : EMPTY)).pipe(
       ignoreElements(),
       endWith(undefined),

@@ -5,5 +5,5 @@
  * @module
  */
 export { createEntities } from './create-entities.js'
-export { EntityError } from './entity-error.js'
+export { EntityError } from './types.js'
 export type * from './types.js'

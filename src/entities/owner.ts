@@ -1,36 +1,32 @@
 import {
-  AsyncSubject,
+  bindCallback,
   defer,
   EMPTY,
-  first,
   ignoreElements,
   merge,
   type Observable,
   of,
-  repeat,
+  reduce,
   startWith,
+  Subscription,
   switchMap,
-  timer,
 } from 'rxjs'
 import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import type { Json } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
 import type { Respond } from './bundles.js'
 import type { EntitiesContext } from './context.js'
-import type { Copy } from './copy.js'
+import { type Copy, refusalFor, Store } from './store.js'
 import { type Batch, type Process, type Refusal, type Row, textOf } from './protocol.js'
-import { refusalFor, Store } from './store.js'
 import type { CommandContext } from './types.js'
 
 /** The owner leaves the rest of a batch to the next one when it has produced this much text. */
 const maxOutputLength = 1024 * 1024
-const loadCheckMs = 20
 
-/** Serves one shard for one epoch. It confirms nothing before the backup has it, not even a read, and resigns if the backup fails. */
-export class Owner {
+/** Serves one shard until it is unsubscribed. It confirms nothing before the backup has it, not even a read, and resigns if the backup fails. */
+export class Owner extends Subscription {
   readonly store: Store
   readonly #confirmed = new KeyedSubject<string>()
-  #isStopped = false
 
   constructor(
     private readonly shard: number,
@@ -39,17 +35,9 @@ export class Owner {
     private readonly context: EntitiesContext,
     private readonly resign: () => void,
   ) {
-    this.store = new Store(
-      copy,
-      context,
-      (rows) => this.#commit$(rows),
-      (id) => this.#confirmed.isObserved(id),
-    )
-  }
-
-  stop(): void {
-    this.#isStopped = true
-    this.store.stop()
+    super()
+    this.store = new Store(copy, context, this.#commit, (id) => this.#confirmed.isObserved(id))
+    this.add(this.store)
   }
 
   /** Applies a batch unless it is a repetition. Responds with its results, or with `null` if the caller should ask again. */
@@ -70,13 +58,10 @@ export class Owner {
     const changes$ = this.#confirmed.of$(id)
     const read$ = defer(() => {
       const text = copy.entities.get(id)?.text ?? context.initialText
-      return this.#commit$([]).pipe(switchMap((isConfirmed) => (isConfirmed ? changes$.pipe(startWith(text)) : EMPTY)))
+      const confirmed$ = bindCallback(this.#commit)([])
+      return confirmed$.pipe(switchMap((isConfirmed) => (isConfirmed ? changes$.pipe(startWith(text)) : EMPTY)))
     })
-    const states$ = defer(() => of(store.obstacleOf(id))).pipe(
-      repeat({ delay: () => timer(loadCheckMs, context.scheduler) }),
-      first((obstacle) => obstacle !== null),
-      switchMap((refusal) => (refusal ? of(refusal) : read$)),
-    )
+    const states$ = store.loaded$(id).pipe(switchMap((refusal) => (refusal ? of(refusal) : read$)))
     // The first subscription keeps the entity in memory while the backup confirms the read.
     return merge(changes$.pipe(ignoreElements()), states$)
   }
@@ -103,8 +88,8 @@ export class Owner {
   }
 
   /** Applies a change at once, and sends it to the backup. Responds whether the backup has it. Confirmations keep their order. */
-  #commit(rows: readonly Row[], respond: Respond<'append'>): void {
-    if (this.#isStopped) return respond(null)
+  readonly #commit = (rows: readonly Row[], respond: Respond<'append'>): void => {
+    if (this.closed) return respond(null)
     const { shard, copy, backup, context } = this
     copy.put(rows, context.scheduler.now())
     const change = { shard, epoch: copy.epoch, version: ++copy.version, rows }
@@ -112,22 +97,12 @@ export class Owner {
       if (isAppended)
         for (const [table, id, , text] of rows)
           if (table === 'entities' && text !== null) this.#confirmed.next(id, text)
-      if (!isAppended && !this.#isStopped) this.resign()
+      if (!isAppended && !this.closed) this.resign()
       respond(isAppended)
     }
     if (backup === undefined) return appended(true)
     const length = rows.reduce((sum, [, key, , text]) => sum + key.length + (text?.length ?? 0), 0)
     context.bundles.ask(backup, 'append', change, appended, length)
-  }
-
-  /** The same as a stream. It applies the change also without a subscriber. */
-  #commit$(rows: readonly Row[]): Observable<true | null> {
-    const confirmed = new AsyncSubject<true | null>()
-    this.#commit(rows, (isConfirmed) => {
-      confirmed.next(isConfirmed)
-      confirmed.complete()
-    })
-    return confirmed
   }
 }
 

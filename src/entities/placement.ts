@@ -2,11 +2,13 @@ import {
   BehaviorSubject,
   combineLatest,
   distinctUntilChanged,
+  endWith,
   filter,
+  ignoreElements,
   map,
   merge,
   type Observable,
-  type Subscription,
+  startWith,
   take,
   tap,
 } from 'rxjs'
@@ -77,17 +79,16 @@ export class Placement {
     )
   }
 
-  /** Follows the members and their markers. */
-  start(): Subscription {
+  /** Publishes this process, and follows the members and their markers. */
+  follow$(): Observable<unknown> {
     const { gossip, keys } = this
     this.self = `${this.#marker.id} ${gossip.name}`
     this.publish()
-    const unheard = new BehaviorSubject([...gossip.peers.keys()])
-    const exchanges$ = merge(...unheard.value.map((peer) => this.#hearFrom$(peer))).pipe(
-      tap({ complete: () => unheard.next([]) }),
-    )
-    const changes$ = combineLatest([unheard, gossip.members$, keys.values$(this.#key)])
-    return merge(exchanges$, changes$.pipe(tap(([peers]) => this.#update(peers)))).subscribe()
+    const peers = [...gossip.peers.keys()]
+    const heard$ = merge(...peers.map((peer) => this.#hearFrom$(peer)))
+    const unheard$ = heard$.pipe(ignoreElements(), startWith(peers), endWith([]))
+    const changes$ = combineLatest([unheard$, gossip.members$, keys.values$(this.#key)])
+    return changes$.pipe(tap(([unheard]) => this.#update(unheard)))
   }
 
   /** After this, at least one of two processes that start together knows the other. An exchange alone gives up in a partition. */

@@ -3,7 +3,7 @@ import { copyJson } from '../core/lib/json.js'
 import type { PeerName } from '../index.js'
 import { fnv, mixed } from '../lib/hash.js'
 import type { RemoteError } from '../messages/index.js'
-import type { EntityError } from './entity-error.js'
+import type { EntityError } from './types.js'
 
 /** Entities move in groups, because one takeover for each would take too long. */
 export const shardCount = 64

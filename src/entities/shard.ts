@@ -16,7 +16,7 @@ import {
 } from 'rxjs'
 import type { PeerName } from '../index.js'
 import type { EntitiesContext } from './context.js'
-import { Copy } from './copy.js'
+import { Copy } from './store.js'
 import { Owner } from './owner.js'
 import { type Config, type Head, holdersIn, nameOf, type Step, type Steps, type Topics, type Vote } from './protocol.js'
 
@@ -127,7 +127,7 @@ export class Shard {
   resign(): void {
     const { owner } = this
     this.owner = undefined
-    owner?.stop()
+    owner?.unsubscribe()
     this.#changed.next()
   }
 

@@ -1,11 +1,14 @@
 import {
+  bindCallback,
   catchError,
   defer,
   EMPTY,
   exhaustMap,
+  first,
   from,
   interval,
   map,
+  merge,
   mergeMap,
   type Observable,
   observeOn,
@@ -18,12 +21,57 @@ import {
   timer,
   toArray,
 } from 'rxjs'
+import { KeyedSubject } from '../core/lib/keyed-subject.js'
 import { inEmptyContext } from '../lib/async-context.js'
 import { messageOf, reasonOf, show } from '../lib/show.js'
 import { remoteErrorOf } from '../messages/calls/request-error.js'
+import type { Respond } from './bundles.js'
 import type { EntitiesContext } from './context.js'
-import type { Copy, Held } from './copy.js'
-import { type Refusal, type Row, textOf } from './protocol.js'
+import { type Refusal, type Row, type Table, textOf, type Topics } from './protocol.js'
+
+/** A row in memory. */
+interface Held {
+  readonly version: number
+  readonly text: string
+  /** When it was last written, by the scheduler of this node. */
+  readonly usedMs: number
+}
+
+/** A turn of the event loop may handle a page of each shard, so pages are small. */
+const [maxPageRows, maxPageLength] = [200, 128 * 1024]
+
+/** One of the two copies of a shard. The entities are in the order of use, so the idle ones come first. */
+export class Copy {
+  readonly entities = new Map<string, Held>()
+  readonly callers = new Map<string, Held>()
+  branch = ''
+  epoch = 0
+  version = 0
+
+  /** The higher version of a row stays, so this also merges two branches. */
+  put(rows: readonly Row[], nowMs: number): void {
+    for (const [table, key, version, text, idleMs = 0] of rows) {
+      if (text !== null && version < (this[table].get(key)?.version ?? 0)) continue
+      // Deleting the only row of a table makes V8 allocate a new one. A shard has few callers, so they need no order.
+      if (text === null || table === 'entities') this[table].delete(key)
+      if (text !== null) this[table].set(key, { version, text, usedMs: nowMs - idleMs })
+    }
+  }
+
+  *pages(nowMs: number): Generator<Topics['page']['response'], undefined> {
+    let [rows, length] = [[] as Row[], 0]
+    for (const table of ['callers', 'entities'] satisfies Table[]) {
+      for (const [key, { version, text, usedMs }] of this[table]) {
+        rows.push([table, key, version, text, Math.floor(nowMs - usedMs)])
+        length += key.length + text.length
+        if (rows.length < maxPageRows && length < maxPageLength) continue
+        yield { rows, isLast: false }
+        ;[rows, length] = [[], 0]
+      }
+    }
+    yield { rows, isLast: true }
+  }
+}
 
 type Entry = readonly [key: string, held: Held]
 
@@ -35,49 +83,50 @@ const failureMemoryMs = 1000
 const [concurrentSaves, evictionsPerTurn] = [2, 200]
 
 /** Moves the entities of one shard between memory and the application's database, for as long as one owner serves. */
-export class Store {
+export class Store extends Subscription {
   /** `null` while a load runs, and then its failure. */
   readonly #loads = new Map<string, Refusal | null>()
-  readonly #subscriptions = new Subscription()
+  readonly #loadEnds = new KeyedSubject<void>()
 
   constructor(
     private readonly copy: Copy,
     private readonly context: EntitiesContext,
-    private readonly commit$: (rows: readonly Row[]) => Observable<true | null>,
+    private readonly commit: (rows: readonly Row[], respond: Respond<'append'>) => void,
     isWatched: (id: string) => boolean,
   ) {
+    super()
     const { idleMs, scheduler } = context
     const sweeps$ = interval(Math.min(idleMs, 60_000) / 2, scheduler)
-    const isIdle = ([, { usedMs }]: Entry): boolean => usedMs <= scheduler.now() - idleMs
-    this.#subscriptions.add(sweeps$.pipe(exhaustMap(() => this.#evict$(isIdle, isWatched))).subscribe())
-  }
-
-  stop(): void {
-    this.#subscriptions.unsubscribe()
+    this.add(sweeps$.pipe(exhaustMap(() => this.evict$(idleMs, isWatched))).subscribe())
   }
 
   /** Why an entity cannot take commands: `null` while it is being loaded. Begins the load of an absent entity. */
   obstacleOf(id: string): Refusal | null | undefined {
     if (this.context.load === undefined || this.copy.entities.has(id)) return undefined
-    if (!this.#loads.has(id)) this.#subscriptions.add(this.#load$(id).subscribe(() => this.#loads.delete(id)))
+    if (!this.#loads.has(id)) this.add(this.#load$(id).subscribe(() => this.#loads.delete(id)))
     return this.#loads.get(id) ?? null
   }
 
-  /** Saves and removes all entities, also those with a subscriber. */
-  evictAll$(): Observable<unknown> {
-    return this.#evict$(
-      () => true,
-      () => false,
+  /** Emits when the entity is in memory, or why its load has failed. */
+  loaded$(id: string): Observable<Refusal | undefined> {
+    return merge(this.#loadEnds.of$(id), [0]).pipe(
+      map(() => this.obstacleOf(id)),
+      first((obstacle) => obstacle !== null),
     )
   }
 
-  /** Saves and removes entities, a part in each turn. It also removes the results of callers that have long been silent. */
-  #evict$(isIdle: (entry: Entry) => boolean, mustStay: (id: string) => boolean): Observable<unknown> {
-    const { copy, commit$, context } = this
-    const isSilent = ([, { usedMs }]: Entry): boolean => usedMs <= context.scheduler.now() - callerMemoryMs
+  /** Saves and removes entities, by default all, a part in each turn. It also removes the results of long silent callers. */
+  evict$(idleMs = -Infinity, mustStay: (id: string) => boolean = () => false): Observable<unknown> {
+    const { copy, context } = this
+    const commit$ = bindCallback(this.commit)
     const part$ = defer(() => {
-      const idle = oldest(copy.entities, isIdle, mustStay)
-      const silent = [...copy.callers].filter(isSilent)
+      const nowMs = context.scheduler.now()
+      const idle: Entry[] = []
+      for (const [id, held] of copy.entities) {
+        if (held.usedMs > nowMs - idleMs || idle.length === evictionsPerTurn) break
+        if (!mustStay(id)) idle.push([id, held])
+      }
+      const silent = [...copy.callers].filter(([, { usedMs }]) => usedMs <= nowMs - callerMemoryMs)
       if (idle.length + silent.length === 0) return of(0)
       // Only a confirmed state may be saved.
       return commit$(silent.map(([caller]) => ['callers', caller, 0, null])).pipe(
@@ -105,13 +154,14 @@ export class Store {
       map((saved) => {
         if (saved !== undefined && !Number.isSafeInteger((Object(saved) as Partial<typeof saved>).version))
           throw new Error(`load must return { state, version } or undefined, not ${show(saved)}`)
-        void this.commit$([
-          ['entities', id, saved?.version ?? 0, saved === undefined ? initialText : textOf(saved.state)],
-        ])
+        const text = saved === undefined ? initialText : textOf(saved.state)
+        this.commit([['entities', id, saved?.version ?? 0, text]], () => undefined)
+        this.#loadEnds.next(id)
       }),
       catchError((cause: unknown) => {
         report('entities-store', `load failed for ${show(id)}: ${messageOf(cause)}`)
         this.#loads.set(id, refusalFor('LOAD_FAILED', cause))
+        this.#loadEnds.next(id)
         return timer(failureMemoryMs, scheduler)
       }),
     )
@@ -137,19 +187,6 @@ export class Store {
     const { timeoutMs, scheduler } = this.context
     return defer(async () => inEmptyContext(call)).pipe(timeout({ first: timeoutMs, scheduler }))
   }
-}
-
-const oldest = (
-  table: Map<string, Held>,
-  isOld: (entry: Entry) => boolean,
-  mustStay: (key: string) => boolean,
-): Entry[] => {
-  const entries: Entry[] = []
-  for (const entry of table) {
-    if (!isOld(entry) || entries.length === evictionsPerTurn) break
-    if (!mustStay(entry[0])) entries.push(entry)
-  }
-  return entries
 }
 
 /** Describes what a function of the application has thrown. */

@@ -1,5 +1,7 @@
 import type { Observable } from 'rxjs'
-import type { Schema } from '../index.js'
+import { GossipError, type Schema } from '../index.js'
+import { show } from '../lib/show.js'
+import type { RemoteError } from '../messages/index.js'
 
 /** What a command does. Without `state`, the entity stays as it is. Both are JSON of at most 1 MiB. */
 export interface Outcome<S, R> {
@@ -75,4 +77,27 @@ export interface Entities<S, C, R = void> extends AsyncDisposable {
   ready(): Promise<void>
   /** Hands this node's entities over as `gossip.leave()` does, for at most `timeoutMs`, and closes. Idempotent. */
   close(): Promise<void>
+}
+
+/** Why a command has no reply. With each code but `OUTCOME_UNKNOWN`, the command has changed nothing. */
+export class EntityError extends GossipError {
+  declare readonly cause?: RemoteError
+
+  constructor(
+    /**
+     * - `INVALID_COMMAND`: the command fails validation, is not JSON, or is too large.
+     * - `REDUCER_FAILED`: the reducer has thrown `cause`.
+     * - `INVALID_OUTCOME`: the new state or the reply is not JSON, or is too large.
+     * - `LOAD_FAILED`: `load` has thrown `cause`, or has not answered in time.
+     * - `OUTCOME_UNKNOWN`: no confirmation has arrived in time. The command may have been applied, or may still be.
+     * - `CLOSED`: the entities of this node were closed before the call.
+     */
+    readonly code:
+      'INVALID_COMMAND' | 'REDUCER_FAILED' | 'INVALID_OUTCOME' | 'LOAD_FAILED' | 'OUTCOME_UNKNOWN' | 'CLOSED',
+    readonly id: string,
+    cause: RemoteError | string,
+  ) {
+    const isText = typeof cause === 'string'
+    super(`the command for ${show(id)} failed: ${isText ? cause : cause.message}`, isText ? undefined : { cause })
+  }
 }
