@@ -1,7 +1,8 @@
-import type { SchedulerLike } from 'rxjs'
-import type { Gossip, Namespace } from '../index.js'
+import type { BehaviorSubject, SchedulerLike } from 'rxjs'
+import type { Gossip, Namespace, PeerName } from '../index.js'
 import type { Channels } from '../network/channels/channel.js'
 import type { Directory } from './delivery/directory.js'
+import type { Content } from './delivery/envelope.js'
 import type { Losses } from './delivery/losses.js'
 import type { Topics } from './topics.js'
 
@@ -14,10 +15,27 @@ export interface Settings {
   readonly maxUnconfirmedBytes: number
 }
 
+/** What the inbox and the outbox report about a peer. */
+export interface DeliveryEvents {
+  received(peer: PeerName, content: Content): void
+  /** A connection has ended, could not be opened, or takes seconds to open. The queue stays. */
+  disconnected(peer: PeerName): void
+  /** The peer has failed, or one side has emptied its queue for the other. The peer may come back. */
+  interrupted(peer: PeerName, detail: string): void
+  /** The endpoint is gone, and its queue with it. */
+  ended(peer: PeerName, detail: string): void
+}
+
 /** What all parts of one node's messages share. */
-export interface MessagesContext extends Settings, Pick<Channels, 'connect'>, Pick<Namespace, 'report'> {
+export interface MessagesContext extends Settings, Pick<Channels, 'connect'> {
   readonly gossip: Gossip
+  readonly keys: Namespace
+  readonly scheduler: SchedulerLike
   readonly directory: Directory
   readonly losses: Losses
-  readonly scheduler: SchedulerLike
+  readonly events: DeliveryEvents
+  /** Messages and calls wait until the node has joined, because it knows no peers before. */
+  readonly phase: BehaviorSubject<'waiting' | 'open' | 'closed'>
+  /** How many requests run, in both directions. Streams do not count, because they may never end. */
+  readonly runningRequests: BehaviorSubject<number>
 }

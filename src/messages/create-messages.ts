@@ -1,23 +1,14 @@
-import { defer, filter, type Observable, Subscription, take, tap } from 'rxjs'
-import { openChannels } from '../api/channels.js'
+import { defer, type Observable, tap } from 'rxjs'
 import type { GossipInstance } from '../api/gossip.js'
 import { unreserved } from '../api/namespace.js'
-import type { AnyValues } from '../api/types.js'
-import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
-import { type Gossip, LifecycleError, type RequestResult, ValueError } from '../index.js'
+import { type AnyValues, type Gossip, type RequestResult, ValueError } from '../index.js'
 import { anything, checkNode, checkOptions, textLike, wholeNumberIn } from '../lib/arguments.js'
 import { inEmptyContext } from '../lib/async-context.js'
-import { exactScheduler, processScheduler } from '../lib/schedulers.js'
-import { messageOf, show } from '../lib/show.js'
-import type { ChannelOptions, Channels } from '../network/channels/channel.js'
+import { show } from '../lib/show.js'
 import type { Handler } from './calls/answers.js'
 import type { RequestError } from './calls/request-error.js'
 import { anyNode, type Requests } from './calls/requests.js'
-import type { MessagesContext, Settings } from './context.js'
-import { Directory } from './delivery/directory.js'
-import { maxEnvelopeBytes, maxFrameBytes } from './delivery/envelope.js'
-import { connectToSelf } from './delivery/loopback.js'
-import { Losses } from './delivery/losses.js'
+import { maxEnvelopeBytes } from './delivery/envelope.js'
 import { MessageNode } from './node.js'
 import { allPeers } from './sending.js'
 import { type MessageSchema, Topics, type TopicsOf, type TypedMessages } from './topics.js'
@@ -41,8 +32,8 @@ export interface MessagesOptions {
   readonly maxUnconfirmedBytes?: number | undefined
 }
 
-/** The services of each gossip node that are open. */
-const inUse = new WeakMap<Gossip, Set<string>>()
+const MiB = 1024 * 1024
+const minBytes = 4096
 
 /**
  * Messages, requests and remote Observables between the nodes of a cluster. They begin to work when the gossip node has joined.
@@ -65,80 +56,36 @@ export function createMessages<T extends object = never>(
 ): [T] extends [never] ? Messages : TypedMessages<T>
 export function createMessages(gossip: Gossip, options: MessagesOptions = {}): object {
   checkNode('createMessages', gossip)
-  const settings = readOptions(options)
+  checkOptions('createMessages', options, {
+    namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
+    schema: anything,
+    maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
+    maxUnconfirmedBytes: wholeNumberIn(minBytes),
+  })
+  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
+  const service = namespace === undefined ? 'messages' : `messages:${namespace}`
   const instance = gossip as unknown as GossipInstance<AnyValues>
-  const services = inUse.get(gossip) ?? new Set()
-  if (services.has(settings.service)) {
-    const what = options.namespace === undefined ? 'messages' : show(options.namespace)
-    throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
-  }
-  inUse.set(gossip, services)
-  return open(instance, settings, services)
-}
-
-const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: Set<string>): Messages => {
-  const keys = gossip.namespace(settings.service)
-  // The timeouts of an application are exact. In a simulation, they follow the node.
-  const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
-  const report: MessagesContext['report'] = (diagnostic) => keys.report(diagnostic)
-  const accept: ChannelOptions['accept'] = (channel) => node.inbox.accept(channel)
-  let channels: Channels | undefined
-  const connect: Channels['connect'] = (peer, at, events) =>
-    peer === gossip.name || channels === undefined
-      ? connectToSelf(peer, events, accept, scheduler)
-      : channels.connect(peer, at, events)
-  const directory = new Directory(gossip, settings.service, keys, scheduler)
-  const losses = new Losses(report, scheduler)
-  const node = new MessageNode({ ...settings, gossip, directory, losses, report, connect, scheduler })
-  services.add(settings.service)
-
-  const fail = (cause: unknown): void => {
-    report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
-    node.close(cause as Error)
-  }
-  const listen = (): void => {
-    try {
-      channels = openChannels(gossip, { service: settings.service, maxFrameBytes, accept })
-      channels.listening.catch(fail)
-      directory.start()
-    } catch (cause) {
-      fail(cause)
-    }
-  }
-  const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
-  const steps = new Subscription()
-  steps.add(started$.pipe(take(1)).subscribe(listen))
-  const joined$ = gossip.status$.pipe(
-    filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && channels !== undefined),
-    take(1),
-  )
-  // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
-  steps.add(joined$.subscribe(() => node.joined((5 / 6) * goneGossipMs(gossip.config.settings))))
-  steps.add(gossip.status$.subscribe({ complete: () => node.close(gossip.status.reason) }))
-  steps.add(() => services.delete(settings.service))
-  // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
-  steps.add(() => channels?.close())
-  node.closed$.subscribe({ complete: () => steps.unsubscribe() })
+  const node = new MessageNode(instance, { service, topics: new Topics(schema), maxPayloadBytes, maxUnconfirmedBytes })
+  const { context, sending, receiving, requests, answers } = node
   const close = (): Promise<void> => {
     inEmptyContext(() => node.close())
-    return node.closed$.forEach(() => undefined)
+    return node.closed.forEach(() => undefined)
   }
 
   // Other entry points expect their requests to fail during a deploy, and repeat them.
-  const isOfApplication = settings.service === 'messages' || settings.service === 'messages:nestjs'
+  const isOfApplication = namespace === undefined || namespace === 'nestjs'
   const call$: Requests['call$'] = (kind, target, topic, value, options) => {
     const replies$ = requests.call$<never>(kind, target, own(topic), value, options)
-    return isOfApplication ? counted$(replies$, gossip.trafficCounter.requests) : replies$
+    return isOfApplication ? counted$(replies$, instance.trafficCounter.requests) : replies$
   }
 
   // The casts: only the caller knows what it expects to receive.
-  const { sending, requests, answers } = node
   return {
-    peers$: directory.peers$,
-    lost$: losses.lost$,
-    gaps$: losses.gaps$,
-    ready: () => node.ready$.forEach(() => undefined),
-    of$: (topic) => node.of$(own(topic)) as Observable<never>,
+    peers$: context.directory.peers$,
+    lost$: context.losses.lost$,
+    gaps$: context.losses.gaps$,
+    ready: () => node.ready.forEach(() => undefined),
+    of$: (topic) => receiving.of$(own(topic)) as Observable<never>,
     send: (peer, topic, value, options) => sending.send(peer, own(topic), value, checked(options)),
     sendPaced: async (peer, topic, value, options) => sending.sendPaced(peer, own(topic), value, checked(options)),
     broadcast: (topic, value, options) => sending.send(allPeers, own(topic), value, checked(options, 'includeSelf')),
@@ -152,7 +99,7 @@ const open = (gossip: GossipInstance<AnyValues>, settings: Settings, services: S
     answerStream: (topic, handler) => answers.add('stream', own(topic), handler as Handler),
     close,
     [Symbol.asyncDispose]: close,
-  }
+  } satisfies Messages
 }
 
 /** Returns a topic of the application, and throws for a reserved one. */
@@ -175,20 +122,4 @@ const checked = <O extends object>(options: O | undefined, other?: keyof O & str
   throw new ValueError(
     `this method takes the options { headers${other === undefined ? '' : `, ${other}`} }, not ${show(options)}`,
   )
-}
-
-const MiB = 1024 * 1024
-const minBytes = 4096
-
-/** Fills in the defaults. Throws a `ConfigError` that names the option. */
-const readOptions = (options: MessagesOptions): Settings => {
-  checkOptions('createMessages', options, {
-    namespace: textLike('1 to 100 characters without "/"', /^[^/]{1,100}$/),
-    schema: anything,
-    maxPayloadBytes: wholeNumberIn(minBytes, maxEnvelopeBytes),
-    maxUnconfirmedBytes: wholeNumberIn(minBytes),
-  })
-  const { namespace, schema, maxPayloadBytes = 8 * MiB, maxUnconfirmedBytes = 64 * MiB } = options
-  const service = namespace === undefined ? 'messages' : `messages:${namespace}`
-  return { service, topics: new Topics(schema), maxPayloadBytes, maxUnconfirmedBytes }
 }

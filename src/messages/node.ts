@@ -1,38 +1,22 @@
-import {
-  catchError,
-  concat,
-  defer,
-  EMPTY,
-  expand,
-  filter,
-  from,
-  map,
-  merge,
-  mergeAll,
-  mergeMap,
-  Observable,
-  race,
-  startWith,
-  Subject,
-  Subscription,
-  take,
-  takeUntil,
-  timer,
-} from 'rxjs'
-import { KeyedSubject } from '../core/lib/keyed-subject.js'
-import { LifecycleError, type PeerName } from '../index.js'
-import { reasonOf } from '../lib/show.js'
+import { BehaviorSubject, defer, filter, mergeMap, race, Subject, Subscription, take, timer } from 'rxjs'
+import { openChannels } from '../api/channels.js'
+import type { GossipInstance } from '../api/gossip.js'
+import { goneGossipMs } from '../core/state/peers/forgotten-peers.js'
+import { type AnyValues, LifecycleError, type PeerName } from '../index.js'
+import { exactScheduler, processScheduler } from '../lib/schedulers.js'
+import { messageOf } from '../lib/show.js'
+import type { Channel, Channels } from '../network/channels/channel.js'
 import { Answers } from './calls/answers.js'
 import { Requests } from './calls/requests.js'
-import type { MessagesContext } from './context.js'
+import type { DeliveryEvents, MessagesContext, Settings } from './context.js'
 import { absenceGaps$ } from './delivery/absences.js'
-import type { Content, Message } from './delivery/envelope.js'
+import { Directory } from './delivery/directory.js'
+import { type Content, maxFrameBytes } from './delivery/envelope.js'
 import { Inbox } from './delivery/inbox.js'
+import { Losses } from './delivery/losses.js'
 import { Outbox } from './delivery/outbox.js'
+import { Receiving } from './receiving.js'
 import { Sending } from './sending.js'
-import { Startup } from './startup.js'
-import { drainTopic } from './topics.js'
-import type { ReceivedMessage } from './types.js'
 
 /** How long `close` waits for the peers to confirm the last messages. */
 const closeTimeoutMs = 500
@@ -43,151 +27,94 @@ const closeTimeoutMs = 500
 const silentPeerMs = 5000
 
 /** Connects the two layers: the outbox and the inbox deliver envelopes, and messages, requests and streams travel in them. */
-export class MessageNode {
-  readonly inbox: Inbox
+export class MessageNode implements DeliveryEvents {
+  readonly context: MessagesContext
   readonly sending: Sending
+  readonly receiving: Receiving
   readonly requests: Requests
   readonly answers: Answers
-  readonly #outbox: Outbox
-  readonly #startup: Startup
-  readonly #subscribed = new KeyedSubject<ReceivedMessage<unknown>>()
-  readonly #ready = new Subject<never>()
-  readonly #closed = new Subject<never>()
-  readonly #subscriptions = new Subscription()
-
   /** Completes when the node is ready, or errors if it closes before. */
-  readonly ready$ = this.#ready.asObservable()
+  readonly ready = new Subject<never>()
   /** Completes when the node has released everything. */
-  readonly closed$ = this.#closed.asObservable()
+  readonly closed = new Subject<never>()
+  readonly #inbox: Inbox
+  readonly #outbox: Outbox
+  readonly #subscriptions = new Subscription()
+  #channels: Channels | undefined
 
-  constructor(private readonly context: MessagesContext) {
-    const interrupted = (peer: PeerName, detail: string): void => {
-      this.#outbox.send(peer, ['reset', this.answers.lastIdOf(peer)])
-      this.requests.failAll(peer, detail)
-      this.answers.cancelAll(peer)
-    }
-    this.inbox = new Inbox(context, { interrupted, received: (peer, content) => this.#take(peer, content) })
-    this.#outbox = new Outbox(context, {
-      interrupted,
-      disconnected: (peer) => {
-        this.requests.reroute(peer)
-        context.gossip.suspect(peer)
-      },
-      ended: (peer, detail) => {
-        this.requests.failAll(peer, detail)
-        this.answers.forget(peer)
-      },
+  constructor(
+    private readonly gossip: GossipInstance<AnyValues>,
+    settings: Settings,
+  ) {
+    const keys = gossip.namespace(settings.service)
+    // The timeouts of an application are exact. In a simulation, they follow the node.
+    const scheduler = keys.scheduler === processScheduler ? exactScheduler : keys.scheduler
+    const context: MessagesContext = (this.context = {
+      ...settings,
+      gossip,
+      keys,
+      scheduler,
+      directory: new Directory(gossip, settings.service, keys, scheduler),
+      losses: new Losses(keys, scheduler),
+      events: this,
+      phase: new BehaviorSubject<'waiting' | 'open' | 'closed'>('waiting'),
+      runningRequests: new BehaviorSubject(0),
+      connect: (peer, at, events) =>
+        peer === gossip.name || this.#channels === undefined
+          ? this.#inbox.connectLocally(events)
+          : this.#channels.connect(peer, at, events),
     })
-    this.#startup = new Startup(context)
+    this.#inbox = new Inbox(context)
+    this.#outbox = new Outbox(context)
     this.sending = new Sending(context, this.#outbox)
-    this.requests = new Requests(context, this.#outbox, () => this.sending.whenOpen$())
-    this.answers = new Answers(context, this.#outbox, this.#startup)
-    this.answers.add('request', drainTopic, (_, { peer }) =>
-      context.gossip.peers$.pipe(
-        filter((peers) => peers.get(peer)?.isReady !== true),
-        map(() => [...context.directory.livePeers]),
-      ),
-    )
-    const lastRequests$ = defer(() => this.#lastRequests$())
+    this.receiving = new Receiving(context)
+    this.requests = new Requests(context, this.#outbox)
+    this.answers = new Answers(context, this.#outbox)
+
+    const lastRequests$ = defer(() => this.requests.whenDrained$(this.answers.hasOffered ? silentPeerMs : undefined))
     const confirmed$ = defer(() => this.#outbox.whenConfirmed$())
-    this.#subscriptions.add(context.gossip.delayLeave('requests', lastRequests$))
-    this.#subscriptions.add(context.gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
-  }
-
-  /** The node has joined. It is ready when each live peer that broadcasts has told it how many broadcasts came before. */
-  joined(longAbsenceMs: number): void {
-    if (this.#subscriptions.closed) return
-    const { directory, losses, scheduler } = this.context
-    const isGreetedBy = (peer: PeerName): boolean => {
-      const listing = directory.sightings.get(peer)?.listing
-      return listing === undefined || listing.broadcasts === 0 || this.inbox.broadcastsOf(peer, listing.endpointId) > 0
-    }
-    const greeted$ = merge(directory.peers$, this.inbox.skipped$).pipe(
-      filter(() => [...directory.livePeers].every(isGreetedBy)),
+    const started$ = gossip.members$.pipe(filter(({ size }) => size > 0))
+    const joined$ = gossip.status$.pipe(
+      filter(({ kind }) => kind !== 'idle' && kind !== 'joining' && kind !== 'stopped' && this.#channels !== undefined),
     )
-    const gaps$ = race(greeted$, timer(silentPeerMs, scheduler)).pipe(
-      take(1),
-      mergeMap(() => {
-        this.inbox.isReady = true
-        this.#ready.complete()
-        return absenceGaps$(this.context, this.inbox, longAbsenceMs)
-      }),
-    )
-    this.#subscriptions.add(gaps$.subscribe((gap) => losses.missed(gap)))
-    this.sending.open()
-  }
-
-  of$(topic: string): Observable<ReceivedMessage<unknown>> {
-    this.context.topics.codecsOf(topic)
-    return new Observable((subscriber) => {
-      this.#subscribed.of$(topic).subscribe(subscriber)
-      for (const { peer, message } of this.#startup.keptAbout(topic)) {
-        const received = this.#decode(peer, message)
-        if (received !== undefined) subscriber.next(received)
-      }
-    })
+    const publish = (): void => context.directory.publish(this.#outbox.broadcasts)
+    const steps = this.#subscriptions
+    steps.add(gossip.delayLeave('requests', lastRequests$))
+    steps.add(gossip.delayLeave('unconfirmed messages', confirmed$, { isHandover: true }))
+    steps.add(gossip.status$.subscribe({ next: publish, complete: () => this.close(gossip.status.reason) }))
+    steps.add(started$.pipe(take(1)).subscribe(() => this.#listen()))
+    steps.add(joined$.pipe(take(1)).subscribe(() => this.#join()))
   }
 
   /** Delivers what is queued, and then releases everything. */
   close(reason: Error = new LifecycleError('the messages were closed before they were ready')): void {
     if (this.#subscriptions.closed) return
     this.#subscriptions.unsubscribe()
-    const { scheduler, directory, losses } = this.context
-    this.#ready.error(reason)
-    this.requests.close()
-    this.sending.close()
+    const { scheduler, directory, losses, phase } = this.context
+    this.ready.error(reason)
+    phase.next('closed')
     this.answers.close()
-    this.inbox.confirmAll()
+    this.#inbox.confirmAll()
     race(this.#outbox.whenConfirmed$(), timer(closeTimeoutMs, scheduler)).subscribe(() => {
       this.#outbox.close()
-      this.inbox.close()
-      directory.publish(this.#outbox.broadcasts, true)
-      directory.close()
+      this.#inbox.close()
+      // In the same turn, because a new connection would get confirmations for messages that no subscriber receives.
+      this.#channels?.close()
+      directory.close(this.#outbox.broadcasts)
       losses.close()
-      this.#subscribed.complete()
-      this.#closed.complete()
+      this.receiving.close()
+      this.closed.complete()
     })
   }
 
-  /**
-   * Completes when no request runs in either direction, and no further one is on its way. A peer replies about `drainTopic` once it knows
-   * that this node drains, and so after the last request that it has routed here. The reply names its own peers, because one
-   * that has just joined may know this node before this node knows it.
-   */
-  #lastRequests$(): Observable<unknown> {
-    const { requests, answers } = this
-    const { directory, gossip, scheduler } = this.context
-    const asked = new Set<PeerName>()
-    const ask$ = (peer: unknown): Observable<unknown> => {
-      if (typeof peer !== 'string' || peer === gossip.name || asked.has(peer)) return EMPTY
-      asked.add(peer)
-      return requests.call$<unknown[]>('request', peer, drainTopic, undefined, {}).pipe(
-        mergeAll(),
-        catchError(() => EMPTY),
-      )
-    }
-    const noticed$ = answers.hasOffered ? from(directory.livePeers).pipe(expand(ask$)) : EMPTY
-    const idle$ = merge(requests.ended$, answers.ended$).pipe(
-      startWith(undefined),
-      filter(() => requests.running + answers.running === 0),
-      take(1),
-    )
-    return concat(noticed$.pipe(takeUntil(timer(silentPeerMs, scheduler))), idle$)
-  }
-
-  #take(peer: PeerName, content: Content): void {
+  received(peer: PeerName, content: Content): void {
     switch (content[0]) {
       case 'message':
       case 'broadcast':
-        return this.#receive(peer, content)
+        return this.receiving.take(peer, content)
       case 'request':
       case 'stream':
         return this.answers.start(peer, content)
-      case 'next':
-      case 'complete':
-      case 'running':
-      case 'error':
-        return this.requests.take(peer, content)
       case 'check':
         return this.answers.check(peer, content[1])
       case 'cancel':
@@ -195,23 +122,57 @@ export class MessageNode {
       case 'reset':
         this.requests.failAll(peer, 'the peer could not reach this node', content[1])
         return this.answers.cancelAll(peer)
+      default:
+        return this.requests.take(peer, content)
     }
   }
 
-  #receive(peer: PeerName, message: Message): void {
-    this.#startup.keep(peer, message)
-    const received = this.#subscribed.isObserved(message[1]) ? this.#decode(peer, message) : undefined
-    if (received !== undefined) this.#subscribed.next(message[1], received)
+  disconnected(peer: PeerName): void {
+    this.requests.reroute(peer)
+    this.gossip.suspect(peer)
   }
 
-  /** Reports a value that fails validation. */
-  #decode(peer: PeerName, [, topic, { value: json, headers }]: Message): ReceivedMessage<unknown> | undefined {
+  interrupted(peer: PeerName, detail: string): void {
+    this.#outbox.send(peer, ['reset', this.answers.lastIds.get(peer) ?? 0])
+    this.requests.failAll(peer, detail)
+    this.answers.cancelAll(peer)
+  }
+
+  ended(peer: PeerName, detail: string): void {
+    this.requests.failAll(peer, detail)
+    this.answers.cancelAll(peer)
+    this.answers.lastIds.delete(peer)
+  }
+
+  #listen(): void {
+    const { service, keys, directory } = this.context
+    const fail = (cause: unknown): void => {
+      keys.report({ kind: 'messages-unavailable', message: `this node cannot exchange messages: ${messageOf(cause)}` })
+      this.close(cause as Error)
+    }
     try {
-      const value = this.context.topics.decode(topic, 'request', json)
-      return headers === undefined ? { peer, value } : { peer, value, headers }
+      const accept = (channel: Channel) => this.#inbox.accept(channel)
+      this.#channels = openChannels(this.gossip, { service, maxFrameBytes, accept })
+      this.#channels.listening.catch(fail)
+      directory.start()
     } catch (cause) {
-      this.context.losses.invalid(peer, topic, reasonOf(cause))
-      return undefined
+      fail(cause)
     }
+  }
+
+  #join(): void {
+    if (this.#subscriptions.closed) return
+    const { losses, scheduler, phase } = this.context
+    const gaps$ = race(this.#inbox.greeted$(), timer(silentPeerMs, scheduler)).pipe(
+      take(1),
+      mergeMap(() => {
+        this.#inbox.isReady = true
+        this.ready.complete()
+        // Gossip tells of a departed peer for a limited time. The margin lets a node that returns complete an exchange.
+        return absenceGaps$(this.context, this.#inbox, (5 / 6) * goneGossipMs(this.gossip.config.settings))
+      }),
+    )
+    this.#subscriptions.add(gaps$.subscribe((gap) => losses.missed(gap)))
+    phase.next('open')
   }
 }

@@ -2,7 +2,7 @@ import type { Observable, Subscription } from 'rxjs'
 import { anyValue, type TypeOf, type ValueCodec, valueCodecOf } from '../api/schema.js'
 import { type Json, type PeerName, type Schema, UnknownKeyError, ValueError } from '../index.js'
 import { reasonOf, show } from '../lib/show.js'
-import { type Payload, payloadOf } from './delivery/payload.js'
+import { type Payload, payloadOf } from './delivery/envelope.js'
 import type * as Plain from './types.js'
 
 type Entry = Schema[string]

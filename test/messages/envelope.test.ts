@@ -1,6 +1,5 @@
 import fc from 'fast-check'
-import { encode, envelopesIn, frameOf } from '../../src/messages/delivery/envelope.js'
-import { payloadOf } from '../../src/messages/delivery/payload.js'
+import { encode, envelopesIn, frameOf, payloadOf } from '../../src/messages/delivery/envelope.js'
 
 test('a frame carries any text and binary values unchanged', () => {
   const leaf = fc.oneof(

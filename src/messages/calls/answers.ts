@@ -1,13 +1,12 @@
-import { firstValueFrom, isObservable, Observable, Subject, Subscription } from 'rxjs'
+import { filter, firstValueFrom, isObservable, map, merge, Observable, Subject, Subscription, take } from 'rxjs'
 import { LifecycleError, type PeerName } from '../../index.js'
 import { isThenable, maxTimerMs } from '../../lib/arguments.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { messageOf, reasonOf, show } from '../../lib/show.js'
 import type { MessagesContext } from '../context.js'
-import type { Opening } from '../delivery/envelope.js'
-import { full, type Outbox } from '../delivery/outbox.js'
-import { payloadOf } from '../delivery/payload.js'
-import type { Startup } from '../startup.js'
+import { type Opening, payloadOf } from '../delivery/envelope.js'
+import { causes } from '../delivery/losses.js'
+import type { Outbox } from '../delivery/outbox.js'
 import { drainTopic } from '../topics.js'
 import type { Caller, MessageHeaders } from '../types.js'
 import { type RemoteError, remoteErrorOf, type RequestError } from './request-error.js'
@@ -19,13 +18,6 @@ export type Handler = (value: unknown, caller: Caller) => unknown
 /** An error with this many characters fits the smallest `maxPayloadBytes` in any encoding. */
 const maxErrorLength = 600
 const closedDetail = 'the peer has closed its messages'
-
-/** The calls of one peer. */
-interface Calls {
-  lastId: number
-  /** By id. A handler that answers at once never gets here. */
-  readonly runs: Map<number, Run>
-}
 
 /** One call of a handler. */
 class Run implements Caller {
@@ -58,99 +50,86 @@ class Run implements Caller {
 /** The answering side of requests and streams. */
 export class Answers {
   readonly #handlers = new Map<string, { readonly kind: Kind; readonly handler: Handler }>()
+  readonly #added = new Subject<void>()
   readonly #registrations = new Subscription()
-  readonly #callers = new Map<PeerName, Calls>()
-  readonly #ended = new Subject<void>()
+  /** By peer, then by id. A handler that answers at once never gets here. */
+  readonly #runs = new Map<PeerName, Map<number, Run>>()
 
+  /** The id of the last call that has arrived from each peer. */
+  readonly lastIds = new Map<PeerName, number>()
   /** Whether the application has ever added a handler. Peers may call one that it has removed. */
   hasOffered = false
-  /** The handlers of requests that run. Streams do not count, because they may never end. */
-  running = 0
-  readonly ended$ = this.#ended.asObservable()
 
   constructor(
     private readonly context: MessagesContext,
     private readonly outbox: Outbox,
-    private readonly startup: Startup,
-  ) {}
+  ) {
+    const handler: Handler = (_, { peer }) =>
+      context.gossip.peers$.pipe(
+        filter((peers) => peers.get(peer)?.isReady !== true),
+        map(() => [...context.directory.livePeers]),
+      )
+    this.#handlers.set(drainTopic, { kind: 'request', handler })
+  }
 
   add(kind: Kind, topic: string, handler: Handler): Subscription {
     this.context.topics.codecsOf(topic)
     if (this.#registrations.closed) return Subscription.EMPTY
-    if (this.#handlers.has(topic)) {
+    if (this.#handlers.has(topic))
       throw new LifecycleError(`the topic ${show(topic)} is answered already: unsubscribe that handler first`)
-    }
     const registration = new Subscription(() => this.#handlers.delete(topic))
-    if (topic !== drainTopic) registration.add(this.context.directory.offer(topic))
-    this.hasOffered ||= topic !== drainTopic
+    registration.add(this.context.directory.offer(topic))
+    this.hasOffered = true
     this.#handlers.set(topic, { kind, handler })
     this.#registrations.add(registration)
-    this.startup.handlerAdded(topic)
+    this.#added.next()
     return registration
   }
 
   start(peer: PeerName, [kind, id, topic, { value, headers }, timeoutMs]: Opening): void {
     const run = new Run(peer, id, topic, kind, headers)
-    const calls = this.#callsOf(peer)
-    calls.lastId = id
-    if (kind === 'request') this.running += 1
-    if (this.#handlers.has(topic) || this.startup.isOver) this.#callHandler(run, value)
+    const { gossip, scheduler, runningRequests } = this.context
+    this.lastIds.set(peer, id)
+    this.outbox.open(peer)?.keepOpen() // the outbox also reports the caller's end
+    if (kind === 'request') runningRequests.next(runningRequests.value + 1)
+    // While `delayReady` holds the node, the application may still add the handler.
+    const canStart = (): boolean => this.#handlers.has(topic) || gossip.status.waitsFor === undefined
+    if (canStart()) this.#callHandler(run, value)
     else {
-      const resume = (): void => inEmptyContext(() => this.#callHandler(run, value))
-      const waiting = this.startup.handlerOf$(topic).subscribe(resume)
+      const start$ = merge(this.#added, gossip.status$).pipe(filter(canStart), take(1))
+      const waiting = start$.subscribe(() => inEmptyContext(() => this.#callHandler(run, value)))
       run.release = () => waiting.unsubscribe()
     }
     if (this.#registrations.closed) this.#fail(run, 'GONE', closedDetail) // by the handler itself
     if (run.isOver) return
-    calls.runs.set(id, run)
-    if (timeoutMs === undefined) return
+    this.#runs.set(peer, (this.#runs.get(peer) ?? new Map<number, Run>()).set(id, run))
     // The caller cancels at its timeout, but it may be unable to reach this node.
-    run.timer = this.context.scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimerMs))
-  }
-
-  /** The id of the last call that has arrived from a peer. */
-  lastIdOf(peer: PeerName): number {
-    return this.#callers.get(peer)?.lastId ?? 0
+    if (timeoutMs !== undefined) run.timer = scheduler.schedule(() => this.#abort(run), Math.min(timeoutMs, maxTimerMs))
   }
 
   /** Tells the caller of a stream whether the stream still runs. */
   check(peer: PeerName, id: number): void {
-    if (this.#callers.get(peer)?.runs.has(id) === true) this.outbox.send(peer, ['running', id])
+    if (this.#runs.get(peer)?.has(id) === true) this.outbox.send(peer, ['running', id])
     else this.outbox.send(peer, ['error', id, 'GONE', 'the peer has ended the stream', true, {}])
   }
 
   cancel(peer: PeerName, id: number): void {
-    const run = this.#callers.get(peer)?.runs.get(id)
+    const run = this.#runs.get(peer)?.get(id)
     if (run !== undefined) this.#abort(run)
   }
 
   /** Aborts the handlers that run for a peer. The peer is not told. */
   cancelAll(peer: PeerName): void {
-    const runs = [...(this.#callers.get(peer)?.runs.values() ?? [])]
+    const runs = [...(this.#runs.get(peer)?.values() ?? [])]
+    this.#runs.delete(peer)
     for (const run of runs) this.#silence(run) // the end of one handler may make another one emit
     for (const run of runs) this.#abort(run)
-  }
-
-  forget(peer: PeerName): void {
-    this.cancelAll(peer)
-    this.#callers.delete(peer)
   }
 
   /** Removes all handlers, and ends the running calls with an error. */
   close(): void {
     this.#registrations.unsubscribe()
-    for (const { runs } of this.#callers.values())
-      for (const run of runs.values()) this.#fail(run, 'GONE', closedDetail)
-  }
-
-  #callsOf(peer: PeerName): Calls {
-    let calls = this.#callers.get(peer)
-    if (calls === undefined) {
-      calls = { lastId: 0, runs: new Map() }
-      this.#callers.set(peer, calls)
-    }
-    this.outbox.open(peer)?.keepOpen() // the outbox also reports the caller's end
-    return calls
+    for (const runs of this.#runs.values()) for (const run of runs.values()) this.#fail(run, 'GONE', closedDetail)
   }
 
   #callHandler(run: Run, json: unknown): void {
@@ -205,14 +184,15 @@ export class Answers {
       const step = await iterator.next()
       if (step.done === true) this.#complete(run)
       else this.#emit(run, step.value, true)
-      if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom), { defaultValue: undefined })
+      if (!hasRoom()) await firstValueFrom(this.outbox.when$(hasRoom))
     } while (!run.isOver)
     this.#end(run)
   }
 
   #emit(run: Run, value: unknown, isPaced = false): void {
     if (run.isOver) return
-    if (!isPaced && this.outbox.isFull(run.peer)) return this.#fail(run, 'OVERFLOW', `on that peer, ${full.detail}`)
+    if (!isPaced && this.outbox.isFull(run.peer))
+      return this.#fail(run, 'OVERFLOW', `on that peer, ${causes.full.detail}`)
     try {
       const { body, binaries } = this.context.topics.encode(run.topic, 'response', value)
       this.outbox.send(run.peer, ['next', run.id, body], binaries)
@@ -256,8 +236,10 @@ export class Answers {
   }
 
   #silence(run: Run): void {
-    if (!run.isOver && run.kind === 'request') this.running -= 1
+    const { runningRequests } = this.context
+    if (run.isOver) return
     run.isOver = true
+    if (run.kind === 'request') runningRequests.next(runningRequests.value - 1)
   }
 
   #end(run: Run): void {
@@ -265,13 +247,12 @@ export class Answers {
     this.#silence(run)
     run.release = undefined
     run.timer?.unsubscribe()
-    const runs = this.#callers.get(peer)?.runs
+    const runs = this.#runs.get(peer)
     if (runs?.get(run.id) === run) runs.delete(run.id)
-    this.#ended.next()
     if (release === undefined) return
     new Promise((resolve) => resolve(inEmptyContext(release))).catch((cause: unknown) => {
       const message = `the handler of ${show(topic)} threw while it cleaned up: ${messageOf(cause)}`
-      this.context.report({ kind: 'handler-failed', peer, message })
+      this.context.keys.report({ kind: 'handler-failed', peer, message })
     })
   }
 }

@@ -3,7 +3,8 @@ import type { GossipInstance } from '../../api/gossip.js'
 import { prefixOf } from '../../api/namespace.js'
 import { isSameAddress } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
-import type { Address, AnyValues, Namespace, Peer, PeerName } from '../../index.js'
+import { type Address, type AnyValues, LifecycleError, type Namespace, type Peer, type PeerName } from '../../index.js'
+import { show } from '../../lib/show.js'
 import { isCount, isEndpointId } from './envelope.js'
 
 /** One result of `createMessages` in some process. */
@@ -16,7 +17,7 @@ export interface Endpoint {
 }
 
 /** What a node publishes about its endpoint. */
-export type Listing = {
+type Listing = {
   readonly endpointId: string
   /** The number of its broadcasts. It is `null` from the first one until the node drains or closes, to spare the gossip. */
   readonly broadcasts: number | null
@@ -61,6 +62,7 @@ export class Directory {
   readonly #changes = new Subject<PeerName>()
   readonly #sighted = new Subject<SightingChange>()
   readonly #subscriptions = new Subscription()
+  #publishedBroadcasts: number | null = 0
 
   readonly peers$ = this.#live.asObservable()
   /** Emits a name when `find` may give another result for it. */
@@ -72,7 +74,13 @@ export class Directory {
     private readonly service: string,
     private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,
-  ) {}
+  ) {
+    if (readListing(keys.get(listingKey))?.isClosed === false) {
+      const what = service === 'messages' ? service : show(service.replace('messages:', ''))
+      throw new LifecycleError(`this node has ${what} already: use that object, or close it first`)
+    }
+    this.#writeListing(0, false)
+  }
 
   /** Follows the other endpoints. */
   start(): void {
@@ -98,9 +106,10 @@ export class Directory {
     return replica?.status === 'left' ? this.keys.clock().monotonicMs - replica.statusSinceMs : 0
   }
 
-  publish(broadcasts: number | null, isClosed = false): void {
-    if (this.#canWrite)
-      this.keys.set(listingKey, { endpointId: this.endpointId, broadcasts, isClosed } satisfies Listing)
+  /** A node that drains publishes the number of each broadcast, so that its goodbye carries the last one. */
+  publish(broadcasts: number): void {
+    const number = broadcasts === 0 || this.gossip.status.kind === 'draining' ? broadcasts : null
+    if (number !== this.#publishedBroadcasts) this.#writeListing((this.#publishedBroadcasts = number), false)
   }
 
   /** The receivers of a broadcast. They include failed peers. */
@@ -144,7 +153,7 @@ export class Directory {
     this.keys.set(topicKey(topic), true)
     this.#answerersByTopic.delete(topic)
     return () => {
-      if (this.#canWrite) this.keys.delete(topicKey(topic))
+      if (this.gossip.status.kind !== 'stopped') this.keys.delete(topicKey(topic))
       this.#answerersByTopic.delete(topic)
     }
   }
@@ -162,14 +171,16 @@ export class Directory {
     if (this.#introduced.get(peer)?.endpointId === endpointId) this.#removeLater(this.#introduced, peer)
   }
 
-  close(): void {
+  close(broadcasts: number): void {
+    this.#writeListing(broadcasts, true)
     this.#subscriptions.unsubscribe()
     this.#live.next(new Set())
     this.#live.complete()
   }
 
-  get #canWrite(): boolean {
-    return this.gossip.status.kind !== 'stopped'
+  #writeListing(broadcasts: number | null, isClosed: boolean): void {
+    const listing: Listing = { endpointId: this.endpointId, broadcasts, isClosed }
+    if (this.gossip.status.kind !== 'stopped') this.keys.set(listingKey, listing)
   }
 
   #update(names: Iterable<PeerName>): void {

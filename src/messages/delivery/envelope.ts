@@ -4,7 +4,29 @@
  *
  * A later version may add kinds, and fields at the end of an envelope. This version skips both.
  */
-import { attach, type Binaries, type Body, isHeaders } from './payload.js'
+import { types } from 'node:util'
+import { copyJson } from '../../core/lib/json.js'
+import { show } from '../../lib/show.js'
+import type { MessageHeaders } from '../types.js'
+
+/** A value and its headers, as they travel. JSON has no `undefined`, so the property is absent then. */
+interface Body {
+  readonly value?: unknown
+  readonly headers?: MessageHeaders | undefined
+}
+
+/** The binary parts of a value, in the order in which its JSON has the marker in their place. */
+export interface Binaries {
+  /** Random, so that no string of the value equals it. */
+  readonly marker: string
+  readonly parts: Buffer[]
+}
+
+/** A copy of what the application sends, so that it may change its value afterwards. */
+export interface Payload {
+  readonly body: Body
+  readonly binaries: Binaries | undefined
+}
 
 export type Message = readonly [kind: 'message' | 'broadcast', topic: string, body: Body]
 
@@ -54,6 +76,25 @@ export const fullFrameBytes = 64 * 1024
 export const maxEnvelopeBytes = 32 * 1024 * 1024
 export const maxFrameBytes = maxEnvelopeBytes + 2 * fullFrameBytes
 
+/** Far below the depth at which a receiver would run out of stack. */
+const maxDepth = 1000
+
+/** Throws if the value or the headers would arrive changed. */
+export const payloadOf = (original: unknown, headers?: MessageHeaders): Payload => {
+  if (headers !== undefined && !isHeaders(headers))
+    throw new Error(`headers must be strings by name, not ${show(headers)}`)
+  let binaries: Binaries | undefined
+  const detach = (instance: object): string | undefined => {
+    const view = types.isArrayBuffer(instance) ? new Uint8Array(instance) : instance
+    if (!ArrayBuffer.isView(view)) return undefined
+    binaries ??= { marker: crypto.randomUUID(), parts: [] }
+    binaries.parts.push(Buffer.from(new Uint8Array(view.buffer, view.byteOffset, view.byteLength)))
+    return binaries.marker
+  }
+  const value = original === undefined ? undefined : copyJson(original, maxDepth, detach)
+  return { body: headers === undefined ? { value } : { value, headers: { ...headers } }, binaries }
+}
+
 export const encode = (json: Envelope, binaries?: Binaries): Encoded => {
   const sizes = binaries?.parts.map(({ length }) => length)
   const text = JSON.stringify(binaries === undefined ? json : { json, marker: binaries.marker, sizes })
@@ -86,10 +127,22 @@ export const envelopesIn = (frame: Buffer): (Envelope | undefined)[] => {
   return parsed.map((item) => validate(Array.isArray(item) ? item : withBinaries(item as never)))
 }
 
+/** Replaces each marker in parsed JSON with the next binary part. */
+const attach = (json: unknown, marker: unknown, nextPart: () => Buffer): unknown => {
+  if (json === marker) return nextPart()
+  if (typeof json !== 'object' || json === null) return json
+  const parts = json as Record<string, unknown>
+  for (const key of Object.keys(parts)) parts[key] = attach(parts[key], marker, nextPart)
+  return parts
+}
+
 const isText = (field: unknown): boolean => typeof field === 'string'
 const isFlag = (field: unknown): boolean => typeof field === 'boolean'
 export const isCount = (field: unknown): field is number => Number.isSafeInteger(field) && (field as number) >= 0
 export const isEndpointId = (field: unknown): field is string => typeof field === 'string' && field.length <= 64
+const isHeaders = (headers: unknown): boolean =>
+  Object.prototype.toString.call(headers) === '[object Object]' &&
+  Object.values(headers as object).every((value) => typeof value === 'string')
 const isBody = (field: unknown): boolean =>
   typeof field === 'object' && field !== null && (!('headers' in field) || isHeaders(field.headers))
 

@@ -1,19 +1,12 @@
-import { Subject, type Subscription } from 'rxjs'
+import { filter, merge, type Observable, Subject, type Subscription } from 'rxjs'
 import { isDialable } from '../../core/lib/address.js'
 import { BoundedMap } from '../../core/lib/bounded-map.js'
 import type { PeerName } from '../../index.js'
 import { inEmptyContext } from '../../lib/async-context.js'
-import type { Channel, ChannelEvents } from '../../network/channels/channel.js'
+import type { Channel, ChannelEvents, DialledChannelEvents } from '../../network/channels/channel.js'
 import { type Endpoint, maxRememberedEndpoints } from './directory.js'
-import { type Content, encode, type Envelope, envelopesIn, frameOf, fullFrameBytes, type Skip } from './envelope.js'
+import { encode, type Envelope, envelopesIn, frameOf, fullFrameBytes, type Skip } from './envelope.js'
 import type { MessagesContext } from '../context.js'
-
-/** What the inbox tells the node. */
-export interface InboxEvents {
-  readonly received: (peer: PeerName, content: Content) => void
-  /** The peer has discarded an earlier queue for this node, which may have held replies. */
-  readonly interrupted: (peer: PeerName, detail: string) => void
-}
 
 /** How far this node has read the queue of a sender. It outlives the connections. */
 interface Progress {
@@ -56,19 +49,20 @@ export class Inbox {
   readonly #progress = new BoundedMap<string, Progress>(maxRememberedEndpoints)
   readonly #skipped = new Subject<void>()
 
-  /** Emits when a sender has told the number of its broadcasts. */
-  readonly skipped$ = this.#skipped.asObservable()
   /** Until the node is ready, it expects no broadcasts, and so misses none. */
   isReady = false
 
-  constructor(
-    private readonly context: MessagesContext,
-    private readonly events: InboxEvents,
-  ) {}
+  constructor(private readonly context: MessagesContext) {}
 
-  /** How many broadcasts of an endpoint are accounted for. */
-  broadcastsOf(peer: PeerName, endpointId: string): number {
-    return this.#progress.get(keyOf(peer, endpointId))?.broadcasts ?? 0
+  /** Emits when each live peer that broadcasts has told this node how many broadcasts came before. */
+  greeted$(): Observable<unknown> {
+    const { directory } = this.context
+    const hasGreeted = (peer: PeerName): boolean => {
+      const listing = directory.sightings.get(peer)?.listing
+      if (listing === undefined || listing.broadcasts === 0) return true
+      return (this.#progress.get(keyOf(peer, listing.endpointId))?.broadcasts ?? 0) > 0
+    }
+    return merge(directory.peers$, this.#skipped).pipe(filter(() => [...directory.livePeers].every(hasGreeted)))
   }
 
   /** Takes the number of the broadcasts that an endpoint has made so far. Returns how many of them this node has newly missed. */
@@ -88,6 +82,26 @@ export class Inbox {
       drained: () => undefined,
       closed: () => this.#release(connection),
     }
+  }
+
+  /** A channel in memory, so that what a node sends to itself has the same order, limits and encoding as everything else. */
+  connectLocally(dialler: DialledChannelEvents): Channel {
+    const { scheduler, gossip } = this.context
+    let isOpen = true
+    const later = (event: () => void): boolean => {
+      scheduler.schedule(() => (isOpen ? event() : undefined))
+      return true
+    }
+    const channelTo = (other: () => ChannelEvents): Channel => {
+      const close = (): void => {
+        if (isOpen) scheduler.schedule(() => other().closed('the connection was closed'))
+        isOpen = false
+      }
+      return { peer: gossip.name, write: (frame) => later(() => other().received(frame)), end: close, destroy: close }
+    }
+    const acceptor = this.accept(channelTo(() => dialler))
+    later(dialler.opened)
+    return channelTo(() => acceptor)
   }
 
   confirmAll(): void {
@@ -123,7 +137,7 @@ export class Inbox {
     if (envelope?.[0] === 'message') sender.progress.messages += 1
     else if (envelope?.[0] === 'broadcast') sender.progress.broadcasts += 1
     else if (envelope === undefined || !isCurrent) return
-    this.events.received(peer, envelope)
+    this.context.events.received(peer, envelope)
   }
 
   #skip(peer: PeerName, { endpoint, progress }: SendingEndpoint, [, number, messages, broadcasts]: Skip): void {
@@ -159,7 +173,7 @@ export class Inbox {
     directory.connected(peer, endpoint)
     this.#confirm(connection)
     if (!wasDiscarded) return
-    this.events.interrupted(peer, 'the peer had given up this node')
+    this.context.events.interrupted(peer, 'the peer had given up this node')
     this.context.losses.missed({ peer, count: undefined })
   }
 

@@ -1,4 +1,5 @@
-import { filter, type SchedulerLike, Subject, type Subscription, throttleTime } from 'rxjs'
+import { type SchedulerLike, Subject, type Subscription } from 'rxjs'
+import { paced } from '../../core/lib/operators.js'
 import type { Namespace, PeerName } from '../../index.js'
 import { inEmptyContext } from '../../lib/async-context.js'
 import { show } from '../../lib/show.js'
@@ -7,6 +8,14 @@ import type { Gap, LostMessage } from '../types.js'
 
 /** Why messages were lost. */
 export type Cause = Pick<LostMessage, 'reason' | 'detail'>
+
+export const causes = {
+  closed: { reason: 'gone', detail: 'the messages of this node are closed' },
+  gone: { reason: 'gone', detail: 'the peer has left, restarted or closed its messages' },
+  failed: { reason: 'gone', detail: 'the peer has failed' },
+  abandoned: { reason: 'unreachable', detail: 'this node has ended while the peer counted as failed' },
+  full: { reason: 'full', detail: 'the queue has reached its share of "maxUnconfirmedBytes"' },
+} satisfies Record<string, Cause>
 
 interface Tally {
   readonly kind: 'messages-lost' | 'messages-missed'
@@ -39,14 +48,11 @@ export class Losses {
   readonly gaps$ = this.#gaps.asObservable()
 
   constructor(
-    private readonly report: Namespace['report'],
+    private readonly keys: Namespace,
     private readonly scheduler: SchedulerLike,
   ) {
-    const due$ = this.#tallied.pipe(
-      filter(() => this.#tallies.size > 0),
-      throttleTime(reportIntervalMs, scheduler, { leading: true, trailing: true }),
-    )
-    this.#reports = due$.subscribe(() => this.#reportTallies())
+    const pace = { delayMs: 0, pauseMs: () => reportIntervalMs, hasWork: () => this.#tallies.size > 0 }
+    this.#reports = this.#tallied.pipe(paced(pace, scheduler)).subscribe(() => this.#reportTallies())
   }
 
   /** This node gave up a parcel. Calls are left out: they end with an error. */
@@ -64,7 +70,6 @@ export class Losses {
     const explanation = 'it could not reach this node in time; subscribe to gaps$ to repair the effects'
     if (peer !== undefined && count !== undefined) this.#tally('messages-missed', peer, count, explanation)
     inEmptyContext(() => this.#gaps.next({ peer, count }))
-    this.#tallied.next()
   }
 
   /** A message of a peer fails validation. */
@@ -72,12 +77,11 @@ export class Losses {
     this.#tally('messages-missed', peer, 1, `a value about ${show(topic)} is invalid (${detail}); ${advice.invalid}`)
     inEmptyContext(() => this.#lost.next({ peer, topic, reason: 'invalid', detail }))
     inEmptyContext(() => this.#gaps.next({ peer, count: 1 }))
-    this.#tallied.next()
   }
 
   delayed(peer: PeerName, detail: string): void {
     const message = `messages for ${peer} wait: ${detail}; ${advice.unreachable}`
-    this.report({ kind: 'messages-delayed', peer, message })
+    this.keys.report({ kind: 'messages-delayed', peer, message })
   }
 
   close(): void {
@@ -90,7 +94,6 @@ export class Losses {
 
   #emitLost(): void {
     for (const message of this.#unreported.splice(0)) inEmptyContext(() => this.#lost.next(message))
-    this.#tallied.next()
   }
 
   #tally(kind: Tally['kind'], peer: PeerName, count: number, explanation: string): void {
@@ -98,6 +101,7 @@ export class Losses {
     const tally = this.#tallies.get(key)
     if (tally === undefined) this.#tallies.set(key, { kind, peer, explanation, count })
     else tally.count += count
+    this.#tallied.next()
   }
 
   #reportTallies(): void {
@@ -106,7 +110,7 @@ export class Losses {
     for (const { kind, peer, count, explanation } of tallies) {
       const messages = count === 1 ? '1 message' : `${count} messages`
       const what = kind === 'messages-lost' ? `lost ${messages} for` : `missed ${messages} from`
-      this.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
+      this.keys.report({ kind, peer, count, message: `this node ${what} ${peer}: ${explanation}` })
     }
   }
 }

@@ -5,6 +5,7 @@ import {
   interval,
   Observable,
   repeat,
+  type Subject,
   type Subscription,
   switchMap,
   timer,
@@ -16,15 +17,16 @@ import type { Channel } from '../../network/channels/channel.js'
 import type { MessagesContext } from '../context.js'
 import type { Endpoint } from './directory.js'
 import { encode, envelopesIn, frameOf } from './envelope.js'
-import type { Queue } from './queue.js'
+import { type Cause, causes } from './losses.js'
+import { Queue } from './queue.js'
 
-/** What a sender tells the outbox. */
-export interface OutgoingEvents {
-  readonly confirmed: () => void
-  /** A connection has ended, could not be opened, or takes seconds to open. */
-  readonly disconnected: () => void
-  /** The peer has confirmed nothing for `giveUpAfterMs`, or has no endpoint after `endpointTimeoutMs`. */
-  readonly timedOut: (detail: string) => void
+/** The senders of one node. Each is listed from its construction to its end. */
+export interface Senders {
+  readonly byPeer: Map<PeerName, Outgoing>
+  /** The size of all queues, in which a shared parcel counts once. */
+  bytes: number
+  /** Emits when a queue has shrunk, or its peer has changed. */
+  readonly shrunk: Subject<void>
 }
 
 /** Timeouts count ticks, so a pause of this process counts as one tick at most. */
@@ -58,7 +60,8 @@ interface Connection {
 export class Outgoing {
   /** The peer has failed and its queue was given up. Further messages are lost at once. */
   isSuspended = false
-  readonly #endpoints = new BehaviorSubject<Endpoint | undefined>(undefined)
+  readonly queue: Queue
+  readonly #endpoints: BehaviorSubject<Endpoint | undefined>
   #delivery: Subscription | undefined
   #connection: Connection | undefined
   /** These four describe the time since the last new confirmation. */
@@ -68,12 +71,15 @@ export class Outgoing {
   #lastFailure: string | undefined
 
   constructor(
-    readonly peer: PeerName,
-    readonly queue: Queue,
+    private readonly peer: PeerName,
     private readonly queueId: number,
     private readonly context: MessagesContext,
-    private readonly events: OutgoingEvents,
-  ) {}
+    private readonly senders: Senders,
+  ) {
+    this.queue = new Queue(senders)
+    this.#endpoints = new BehaviorSubject(context.directory.find(peer))
+    senders.byPeer.set(peer, this)
+  }
 
   /** `undefined` until the directory knows the peer. */
   get endpoint(): Endpoint | undefined {
@@ -89,11 +95,17 @@ export class Outgoing {
     return this.#waitedMs > tickMs
   }
 
-  /** Takes the current address and status of the endpoint. */
-  follow(endpoint: Endpoint): void {
-    if (endpoint.isAlive) this.isSuspended = false
-    if (!endpoint.isAlive && this.queue.isSettled) this.stop()
-    this.#endpoints.next(endpoint)
+  /** Takes the current address and status of the endpoint from the directory. */
+  follow(): void {
+    const { directory, events } = this.context
+    const [before, now] = [this.endpoint, directory.find(this.peer)]
+    if (before !== undefined && before.endpointId !== now?.endpointId) return this.end(causes.gone)
+    if (now === undefined) return directory.isDown(this.peer) ? this.end(causes.gone) : undefined
+    if (now.isAlive) this.isSuspended = false
+    else if (this.queue.isSettled) this.#stop()
+    this.#endpoints.next(now)
+    if (before?.isAlive !== false && !now.isAlive) events.interrupted(this.peer, causes.failed.detail)
+    this.senders.shrunk.next()
   }
 
   /** Writes what waits, and connects if necessary. */
@@ -115,8 +127,30 @@ export class Outgoing {
     this.#idleMs = 0
   }
 
+  /** The endpoint is gone. */
+  end(cause: Cause): void {
+    this.senders.byPeer.delete(this.peer)
+    this.isSuspended = true
+    this.#stop()
+    for (const parcel of this.queue.dropAll()) this.context.losses.lost(this.peer, parcel, cause)
+    this.context.events.ended(this.peer, cause.detail)
+    this.senders.shrunk.next()
+  }
+
+  /** Empties the queue. A live peer is then told what it has missed. */
+  #giveUp(detail: string): void {
+    const { losses, events } = this.context
+    this.#stop()
+    for (const parcel of this.queue.dropAll()) losses.lost(this.peer, parcel, { reason: 'unreachable', detail })
+    events.interrupted(this.peer, detail)
+    this.isSuspended = this.endpoint?.isAlive !== true
+    if (this.isSuspended) this.#stop()
+    else this.flush()
+    this.senders.shrunk.next()
+  }
+
   /** Releases the connection and all timers. */
-  stop(): void {
+  #stop(): void {
     this.#delivery?.unsubscribe()
     this.#waitedMs = this.#idleMs = 0
   }
@@ -141,9 +175,9 @@ export class Outgoing {
       const closed = (detail: string): void => {
         this.#lastFailure = detail
         // A connection that has worked is replaced even while it is idle, because the way through a relay takes seconds to open.
-        if (this.queue.isSettled && connection.state === 'greeting') this.stop()
+        if (this.queue.isSettled && connection.state === 'greeting') this.#stop()
         subscriber.complete()
-        this.events.disconnected()
+        this.context.events.disconnected(this.peer)
       }
       const channel = connect(this.peer, address, {
         opened: () => {
@@ -182,24 +216,23 @@ export class Outgoing {
       this.queue.rewind(number)
     }
     this.flush()
-    this.events.confirmed()
+    this.senders.shrunk.next()
   }
 
   #tick(): void {
     if (this.queue.isSettled) {
       this.#idleMs += tickMs
-      if (this.#idleMs >= idleTimeoutMs) this.stop()
+      if (this.#idleMs >= idleTimeoutMs) this.#stop()
       return
     }
     this.#waitedMs += tickMs
     const { peer, endpoint } = this
     const detail = `the peer has confirmed nothing for ${this.#waitedMs / 1000} s (${this.#lastFailure ?? 'no reply'})`
-    if (this.#waitedMs >= (endpoint === undefined ? endpointTimeoutMs : giveUpAfterMs)) {
-      this.stop()
-      return this.events.timedOut(endpoint === undefined ? 'no live peer of this name takes messages' : detail)
-    }
+    if (endpoint === undefined && this.#waitedMs >= endpointTimeoutMs)
+      return this.end({ reason: 'gone', detail: 'no live peer of this name takes messages' })
+    if (this.#waitedMs >= giveUpAfterMs) return this.#giveUp(detail)
     if (this.#waitedMs === warnAfterMs && endpoint?.isAlive === true) this.context.losses.delayed(peer, detail)
-    if (this.isStalled && this.#connection === undefined) this.events.disconnected()
+    if (this.isStalled && this.#connection === undefined) this.context.events.disconnected(this.peer)
     if (this.#connection !== undefined && hasStalled(this.#connection, this.#waitedMs))
       this.#connection.close('no reply')
   }

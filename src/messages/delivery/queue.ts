@@ -36,11 +36,11 @@ const overheadBytes = 100
  */
 export class Queue {
   bytes = 0
+  nextNumber = 0
+  confirmedNumber = 0
   readonly #entries: Entry[] = []
-  #nextNumber = 0
   #messages = 0
   #broadcasts = 0
-  #confirmedNumber = 0
   /** The number that the receiver expects next on the current connection, and the index of the next entry to write. */
   #writtenNumber = 0
   #writtenEntries = 0
@@ -50,19 +50,13 @@ export class Queue {
 
   /** Whether the receiver has confirmed every envelope and every gap. */
   get isSettled(): boolean {
-    return this.#confirmedNumber === this.#nextNumber
-  }
-
-  /** Returns a function that tells whether the receiver has confirmed all that is queued now. */
-  mark(): () => boolean {
-    const number = this.#nextNumber
-    return () => this.#confirmedNumber >= number
+    return this.confirmedNumber === this.nextNumber
   }
 
   add(parcel: Parcel): Entry {
     const entry = {
       queue: this,
-      number: this.#nextNumber,
+      number: this.nextNumber,
       messagesBefore: this.#messages,
       broadcastsBefore: this.#broadcasts,
       parcel,
@@ -78,7 +72,7 @@ export class Queue {
 
   /** Gives a parcel its number. Without an entry, it becomes a gap. */
   count({ kind }: Parcel): void {
-    this.#nextNumber += 1
+    this.nextNumber += 1
     if (kind === 'message') this.#messages += 1
     if (kind === 'broadcast') this.#broadcasts += 1
   }
@@ -86,7 +80,7 @@ export class Queue {
   /** Records a gap if the sender has made more broadcasts than this queue has counted. */
   catchUp(broadcasts: number): void {
     if (broadcasts <= this.#broadcasts) return
-    this.#nextNumber += 1
+    this.nextNumber += 1
     this.#broadcasts = broadcasts
   }
 
@@ -110,13 +104,13 @@ export class Queue {
 
   /** Frees the entries below a number. Returns whether the number is new. Throws if it was never given out. */
   confirm(number: number): boolean {
-    if (number > this.#nextNumber) throw new Error('the peer confirms more messages than it was sent')
-    if (number <= this.#confirmedNumber) return false
+    if (number > this.nextNumber) throw new Error('the peer confirms more messages than it was sent')
+    if (number <= this.confirmedNumber) return false
     const firstKept = this.#entries.findIndex((entry) => entry.number >= number)
     const confirmed = this.#entries.splice(0, firstKept === -1 ? Infinity : firstKept)
     for (const entry of confirmed) this.drop(entry)
     this.#writtenEntries = Math.max(0, this.#writtenEntries - confirmed.length)
-    this.#confirmedNumber = number
+    this.confirmedNumber = number
     return true
   }
 
@@ -135,12 +129,12 @@ export class Queue {
       bytes += encoded.bytes + ','.length
       this.#writtenNumber = nextNumber
     }
-    while (this.#writtenNumber < this.#nextNumber && bytes < fullFrameBytes) {
+    while (this.#writtenNumber < this.nextNumber && bytes < fullFrameBytes) {
       const entry = this.#entries[this.#writtenEntries]
       if (entry === undefined) {
         // A gap at the end may still grow. It waits until the receiver has caught up, so that it is reported once.
-        if (this.#writtenNumber <= this.#confirmedNumber)
-          push(encode(['skip', this.#nextNumber, this.#messages, this.#broadcasts]), this.#nextNumber)
+        if (this.#writtenNumber <= this.confirmedNumber)
+          push(encode(['skip', this.nextNumber, this.#messages, this.#broadcasts]), this.nextNumber)
         break
       }
       this.#writtenEntries += 1
