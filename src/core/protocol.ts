@@ -12,12 +12,11 @@ import {
   timer,
 } from 'rxjs'
 import { catchUps } from './detection/catch-ups.js'
-import { doubts } from './detection/evidence.js'
+import { disconnectedPeers, doubtedPeers, doubts, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { failures } from './detection/failures.js'
 import { help, indirectProbes, probeMessages } from './detection/indirect-probes.js'
 import { type Delay, ownPauses, viewRefreshes, withoutStaleLeases } from './detection/local-health.js'
 import { phiEvaluations } from './detection/phi-evaluations.js'
-import { disconnectedPeers, doubtedPeers, largePushTargets, probes, silentPeers } from './detection/probes.js'
 import { addressFaults, stuckConnections } from './detection/reachability.js'
 import {
   heardSuspicions,
@@ -28,11 +27,9 @@ import {
   suspicionRumors,
 } from './detection/suspicions.js'
 import { type Inputs, reportProblem, write } from './inputs.js'
-import { selfChecks } from './joining/bootstrap.js'
+import { joining, joinRequests, membersOfSoleSeed, recordJoinProgress, selfChecks } from './joining/joining.js'
 import { gate } from './joining/gate.js'
-import { checkOwnName, laterProcesses } from './joining/identity.js'
-import { joining, joinRequests, membersOfSoleSeed, recordJoinProgress } from './joining/joining.js'
-import { establishment, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
+import { checkOwnName, laterProcesses, nameRefusals, rivalChecks, takeovers } from './joining/name-claim.js'
 import { observe } from './joining/observer.js'
 import { moves, seedResults, seedSearch } from './joining/seed-search.js'
 import { filterMap, ofKind } from './lib/operators.js'
@@ -225,7 +222,6 @@ const membership = (streams: Streams, failures$: Observable<unknown>, state: Nod
     joining(control$, steps$, state, scheduler),
     membersOfSoleSeed(steps$, state, scheduler),
     selfChecks(outcomes$, ask, state),
-    establishment(control$, state),
     nameRefusals(outcomes$, state),
     laterProcesses(control$, ask, state, scheduler),
   )

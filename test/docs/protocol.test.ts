@@ -78,13 +78,13 @@ describe('numbers in docs/internals/protocol.md', () => {
     ['src/core/state/tuning.ts', 'maxHelpers', /3 to (\d+) helpers to probe/],
     ['src/core/state/evidence/probe-loss.ts', 'memory', /rests on, up to (\d+)/],
     ['src/core/state/evidence/round-trip-times.ts', 'remembered', /the last (\d+) round trips/],
-    ['src/core/joining/identity.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
-    ['src/core/joining/identity.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
+    ['src/core/joining/name-claim.ts', 'watchedBeats', /The node watches it for (\d+) heartbeats/],
+    ['src/core/joining/name-claim.ts', 'maxRaisesPerMinute', /More than (\d+) later generations in a minute/],
     ['src/core/state/tuning.ts', 'maxRequested', /At most (\d+) such names/],
     ['src/core/state/tuning.ts', 'recentRounds', /changed in the last (\d+) rounds/],
     ['src/core/state/tuning.ts', 'maxDirectPeers', /with at most (\d+) peers, these are all/],
     ['src/core/state/tuning.ts', 'maxLagRounds', /After (\d+) rounds the node reports `replication-lag`/],
-    ['src/core/joining/refusals.ts', 'maxReported', /remembered as reported\s*\| (\d+);/],
+    ['src/core/lib/pacing.ts', 'maxRemembered', /remembered as reported\s*\| (\d+);/],
   ]
 
   it.each(constants)('%s: %s', (file, name, words) => {

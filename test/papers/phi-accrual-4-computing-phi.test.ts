@@ -1,6 +1,13 @@
 import fc from 'fast-check'
-import { type AssumedIntervals, HeartbeatIntervals } from '../../src/core/state/evidence/heartbeat-intervals.js'
-import { exponentialPhi, maxPhi, normalPhi, phi, type PhiSettings } from '../../src/core/state/evidence/phi.js'
+import {
+  type AssumedIntervals,
+  exponentialPhi,
+  HeartbeatIntervals,
+  maxPhi,
+  normalPhi,
+  phi,
+  type PhiSettings,
+} from '../../src/core/state/evidence/phi.js'
 
 const settings: PhiSettings = { distribution: 'normal', minDeviationMs: 100 }
 const exponential: PhiSettings = { ...settings, distribution: 'exponential' }

@@ -30,7 +30,7 @@ export const failures = (
     suspicion === undefined ? Infinity : expiresMs(state, suspicion) - scheduler.now()
   // The peer may never have received an unconfirmed suspicion, so it fails only if its heartbeats have stopped too.
   const isCredible = (peer: Replica): boolean =>
-    isShared(peers.live, peer.suspicion as Suspicion) || isSilent(state, peer)
+    (peer.suspicion?.reporters.length ?? 0) >= Math.min(2, peers.live.size) || isSilent(state, peer)
   const expiringSoon$ = evaluations$.pipe(
     map(({ peer }) => peer),
     filter((peer) => remainingMs(peer) <= settings.evaluationIntervalMs),
@@ -48,14 +48,9 @@ export const failures = (
 const isCrash = (live: PeerGroup, { unreachableFrom }: Suspicion): boolean =>
   unreachableFrom.length >= Math.min(unreachableQuorum, live.size)
 
-const expectedReporters = (live: PeerGroup): number => Math.min(maxReporters, live.size)
-
 /** Whether the suspicion needs no further confirmations. */
 export const isConfirmed = (live: PeerGroup, suspicion: Suspicion): boolean =>
-  isCrash(live, suspicion) || suspicion.reporters >= expectedReporters(live)
-
-/** Whether a second node reports the suspicion. True if there is no second node. */
-const isShared = (live: PeerGroup, { reporters }: Suspicion): boolean => reporters >= Math.min(2, live.size)
+  isCrash(live, suspicion) || suspicion.reporters.length >= Math.min(maxReporters, live.size)
 
 /**
  * When a suspicion expires, in awake time. Each confirmation shortens the timeout (Lifeguard, section IV.B).
@@ -71,7 +66,8 @@ const expiresMs = (state: State<'peers' | 'roundTrips'>, suspicion: Suspicion): 
     const time = isRecent ? timeToRefute.crashAfterRefutation : timeToRefute.crash
     return suspicion.unreachableSinceMs + Math.max(time.rounds * roundIntervalMs, travelMs(state, time))
   }
-  const confirmed = isConfirmed(live, suspicion) ? 1 : Math.log(suspicion.reporters) / Math.log(expectedReporters(live))
+  const [reporters, expected] = [suspicion.reporters.length, Math.min(maxReporters, live.size)]
+  const confirmed = reporters >= expected ? 1 : Math.log(reporters) / Math.log(expected)
   const factor = unconfirmedFactor - (unconfirmedFactor - 1) * confirmed
   return suspicion.sinceMs + factor * Math.max(pauseToleranceMs - minProbingMs, travelMs(state, timeToRefute.pause))
 }

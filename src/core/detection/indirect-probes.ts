@@ -23,9 +23,8 @@ import { recordFalseAlarm } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import { type Origin, type Outgoing, replyTo, sendTo, smallRumor } from '../state/routing.js'
 import { indirectFailureRate, maxHelpers, minHelpers } from '../state/tuning.js'
-import { indirectTimeoutMs, isHelping, resultOf } from './evidence.js'
+import { indirectTimeoutMs, isHelping, probeOf, resultOf } from './probes.js'
 import type { Evaluation } from './phi-evaluations.js'
-import { probeOf } from './probes.js'
 
 /** Neither this node nor a helper has reached a peer. */
 export interface Unreached {
@@ -71,7 +70,7 @@ export const indirectProbes = (
   const isDue = ({ peer, phi }: Evaluation): boolean =>
     phi >= state.settings.suspectPhi &&
     peer.suspicion === undefined &&
-    (peer.failedProbes?.count ?? 0) > 0 &&
+    (peer.failedProbes?.unanswered ?? 0) + (peer.failedProbes?.unreachable ?? 0) > 0 &&
     // A helper starts no indirect probes itself, or they would multiply.
     !isHelping(state, peer)
 
@@ -132,6 +131,7 @@ export const help = (
       ({ peer }) => peer,
       ({ peer }) => ask(probeOf(state, peer, 'new')).pipe(take(1)),
     ),
+    ignoreElements(),
   )
   const answer$ = ({ peer, origin }: ProbeMessage): Observable<Outgoing> =>
     outcomes$.pipe(
@@ -142,15 +142,13 @@ export const help = (
       mergeMap((result) => probeMessage(state, peer, result).map((message) => replyTo(origin, message))),
       takeUntil(timer(indirectTimeoutMs(state), scheduler)),
     )
-  return merge(
-    probes$.pipe(ignoreElements()),
-    requests$.pipe(exhaustMapBy(({ peer, sender }) => `${sender}\n${peer.name}`, answer$)),
-  )
+  const answers$ = requests$.pipe(exhaustMapBy(({ peer, sender }) => `${sender}\n${peer.name}`, answer$))
+  return merge(probes$, answers$)
 }
 
 /** Each helper needs two exchanges without loss: one with this node and one with the peer. So a lossy network needs more helpers. */
 export const chooseHelpers = ({ peers, lossRate, random }: State<'peers' | 'lossRate'>, peer: Replica): Replica[] => {
-  const needed = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - lossRate.estimate.rate) ** 2))
+  const needed = Math.ceil(Math.log(indirectFailureRate) / Math.log(1 - (1 - lossRate.rate) ** 2))
   const count = Math.max(minHelpers, Math.min(maxHelpers, needed))
   return peers.live
     .pick(random, count + 1)

@@ -2,7 +2,6 @@ import {
   buffer,
   filter,
   finalize,
-  ignoreElements,
   map,
   merge,
   mergeMap,
@@ -14,6 +13,7 @@ import {
   tap,
   timer,
 } from 'rxjs'
+import { perform } from '../lib/operators.js'
 import type { Arrival, Merged } from '../replication/incoming-deltas.js'
 import type { Request } from '../rounds/exchange.js'
 import { raiseHeartbeat } from '../rounds/heartbeat-ticks.js'
@@ -70,16 +70,16 @@ export const ownPauses = (
       health.lastRequest = requests.last
     }),
     map(({ lostMs }) => lostMs),
-    tap(report('this node was paused for', 'look for what blocks the event loop')),
+    perform(report('this node was paused for', 'look for what blocks the event loop')),
   )
   const overload$ = delays$.pipe(
     filter((delay) => !isPause(delay)),
     buffer(heartbeats$),
     map((delays) => delays.reduce((sum, { lostMs }) => sum + lostMs, 0)),
     filter((lostMs) => lostMs > 0),
-    tap(report('this process is overloaded and its timers are late by', 'give it more CPU')),
+    perform(report('this process is overloaded and its timers are late by', 'give it more CPU')),
   )
-  return merge(pauses$, overload$).pipe(ignoreElements())
+  return merge(pauses$, overload$)
 }
 
 /**
@@ -134,7 +134,6 @@ export const viewRefreshes = (
     )
     // The first requests wait for a timer, too. Otherwise each late input would add to the load of an overloaded process.
     return timer(0, state.settings.heartbeatIntervalMs, scheduler).pipe(
-      takeUntil(refreshed$),
       takeWhile(() => peers.live.size > 0),
       mergeMap(() => {
         const digest = largestDigest(state)

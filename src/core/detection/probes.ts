@@ -4,6 +4,7 @@ import {
   identity,
   ignoreElements,
   map,
+  merge,
   mergeMap,
   type Observable,
   type SchedulerLike,
@@ -12,17 +13,26 @@ import {
   timer,
 } from 'rxjs'
 import { formatAddress } from '../lib/address.js'
-import { exhaustMapBy, filterMap, ofKind, paced } from '../lib/operators.js'
+import { exhaustMapBy, filterMap, mapToMany, ofKind, paced } from '../lib/operators.js'
 import { pickSome } from '../lib/random.js'
-import type { Exchange, Request } from '../rounds/exchange.js'
+import type { Exchange, Outcome, Reply, Request } from '../rounds/exchange.js'
 import { probeDigest } from '../state/digests/digest.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import type { RumorMessage } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
-import { silencePhi } from '../state/peers/phi-of-peer.js'
+import { failedProbesOf, isSilent, silencePhi } from '../state/peers/phi-of-peer.js'
 import type { Replica } from '../state/peers/replica.js'
 import type { Outgoing } from '../state/routing.js'
-import { maxProbesAtOnce, maxSilentProbes, packetBytes, pushCheckMs, redialDelayMs } from '../state/tuning.js'
+import {
+  indirectTimeouts,
+  maxProbesAtOnce,
+  maxSilentProbes,
+  packetBytes,
+  pushCheckMs,
+  redialDelayMs,
+} from '../state/tuning.js'
+import type { Merged } from '../replication/incoming-deltas.js'
+import { recover } from '../state/peers/status-changes.js'
 import { isConfirmed } from './failures.js'
 import type { Evaluation } from './phi-evaluations.js'
 
@@ -116,3 +126,79 @@ export const doubtedPeers = (
       }),
     )
   })
+
+type EvidenceState = State<'peers' | 'deadlines' | 'lossRate' | 'roundTrips'>
+
+/**
+ * Records the outcome of each exchange as evidence about its peer. Emits the live peers that there is a new reason to doubt: they have
+ * failed a probe, or another node has declared them failed.
+ */
+export const doubts = (
+  outcomes$: Observable<Outcome>,
+  merged$: Observable<Merged>,
+  state: EvidenceState,
+): Observable<Replica> =>
+  merge(
+    outcomes$.pipe(filterMap((outcome) => record(state, outcome))),
+    merged$.pipe(
+      mapToMany(({ changes }) => changes),
+      filterMap(({ kind, peer }) => (kind === 'reported-failed' ? peer : undefined)),
+    ),
+  )
+
+/** What an outcome says about the probed peer. If another process answers at its address, the peer is unreachable. */
+export const resultOf = (outcome: Outcome): 'ack' | 'unanswered' | 'unreachable' | undefined => {
+  const { kind, request, after } = outcome
+  if (kind === 'replied') {
+    const { name, generation } = outcome.message.sender
+    return name === request.peer?.name && generation === request.peer.generation ? 'ack' : 'unreachable'
+  }
+  if (kind === 'unreachable' || kind === 'echoed') return 'unreachable'
+  return (kind === 'late' || kind === 'refused') && after === undefined ? 'unanswered' : undefined
+}
+
+const record = (state: EvidenceState, outcome: Outcome): Replica | undefined => {
+  const { peers, lossRate, now } = state
+  const { peer, purpose } = outcome.request
+  const result = resultOf(outcome)
+  if (peer === undefined || result === undefined || peers.get(peer.name) !== peer) return undefined
+  const isSample = peer.status === 'alive' && purpose !== 'probe' && outcome.after === undefined
+  if (isSample && result !== 'unreachable') lossRate.record(result === 'unanswered')
+  if (result === 'ack') recordAck(state, peer, outcome as Reply)
+  if (result === 'ack' || peer.status !== 'alive' || !counts(state, peer)) return undefined
+  const failedProbes = failedProbesOf(state, peer)
+  if (result === 'unreachable') {
+    // One failed attempt to connect ends all exchanges that wait for it, and is only one piece of evidence.
+    if (failedProbes.unreachableMs === now.awakeMs) return undefined
+    failedProbes.unreachableMs = now.awakeMs
+  }
+  failedProbes[result] += 1
+  return peer
+}
+
+/** The ack of a probe ends the silence of a peer even if its heartbeat did not rise. It may have a longer heartbeat interval. */
+const recordAck = (state: EvidenceState, peer: Replica, { request, elapsedMs }: Reply): void => {
+  peer.shortestRoundTripMs = Math.min(peer.shortestRoundTripMs ?? Infinity, elapsedMs)
+  peer.falseAlarms = undefined
+  if (peer.status === 'alive') peer.clearDoubts()
+  if (request.purpose !== 'probe' || peer.silentMs <= elapsedMs || peer.status === 'left') return
+  peer.acknowledged()
+  if (peer.status === 'failed') recover(state, peer)
+}
+
+/**
+ * Whether a failed probe is evidence for this node. An indirect probe is evidence only for the node that requested it. After a false
+ * alarm, a failed probe counts only if the peer is silent too.
+ */
+const counts = (state: EvidenceState, peer: Replica): boolean => {
+  if (peer.suspicion === undefined && isHelping(state, peer)) return false
+  return peer.falseAlarms?.isActive(state.now.awakeMs) !== true || isSilent(state, peer)
+}
+
+/** How long a node waits for its helpers. */
+export const indirectTimeoutMs = ({ roundTrips }: State<'roundTrips'>): number =>
+  indirectTimeouts * roundTrips.timeoutMs
+
+/** Whether this node probes the peer for other nodes. */
+export const isHelping = (state: State<'roundTrips'>, peer: Replica): boolean =>
+  state.now.awakeMs - peer.helpedMs < 2 * indirectTimeoutMs(state)

@@ -7,7 +7,7 @@ import { isOpen, type Outcome } from '../rounds/exchange.js'
 import type { Diagnostic } from '../state/events.js'
 import type { State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
-import { resultOf } from './evidence.js'
+import { resultOf } from './probes.js'
 import type { HeardSuspicion } from './suspicions.js'
 
 /** Faults of the network that make no peer fail, so that only a diagnostic shows them. */

@@ -1,12 +1,15 @@
-import { defer, ignoreElements, merge, type Observable, tap } from 'rxjs'
-import { isSameAddress } from '../lib/address.js'
-import { filterMap } from '../lib/operators.js'
+import { defer, merge, type Observable } from 'rxjs'
+import { formatAddress, hostOf, isSameAddress } from '../lib/address.js'
+import { filterMap, perform } from '../lib/operators.js'
 import type { WireError } from '../state/messages/codec.js'
 import type { State } from '../state/node-state.js'
-import { type Admitted, type Incoming, type Origin, replyTo } from '../state/routing.js'
+import { type Admitted, envelopeOf, type Incoming, type Origin, replyTo, sendTo } from '../state/routing.js'
+import { RateLimiter } from '../lib/pacing.js'
+import { type Diagnostic, sharedAddressMessage } from '../state/events.js'
+import type { DigestMessage, InnerMessage, PeerName, RefusalMessage, Sender } from '../state/messages/message.js'
+import { commonVersion, formatVersions, protocolVersions } from '../state/messages/version.js'
 import { refusesName } from './name-claim.js'
-import { answerObserver } from './observer-answer.js'
-import { Refusals } from './refusals.js'
+import { answerObserver } from './observer.js'
 
 type GateState = State<'own' | 'peers' | 'seeds' | 'claim'>
 
@@ -20,37 +23,144 @@ export const gate = (
   state: GateState,
 ): Observable<Admitted> =>
   defer(() => {
-    const refusals = new Refusals(state)
+    const rules = new Gate(state)
     return merge(
-      messages$.pipe(filterMap((incoming) => admit(state, refusals, incoming))),
-      undecodable$.pipe(
-        tap(({ error, origin }) => refusals.refuseInvalid(error, origin)),
-        ignoreElements(),
-      ),
+      messages$.pipe(filterMap((incoming) => rules.admit(incoming))),
+      undecodable$.pipe(perform(({ error, origin }) => rules.refuseInvalid(error, origin))),
     )
   })
 
-const admit = (state: GateState, refusals: Refusals, { message, origin }: Incoming): Admitted | undefined => {
-  const { own, settings, journal } = state
-  const { sender } = message
-  if (message.type === 'refusal') {
-    refusals.reportRefusal(message, origin)
-    return { kind: 'refusal', message, origin }
+const upgradeInSteps = 'upgrade one major version of grapevine-rx at a time'
+const sameKeys = 'give all nodes the same "encryptionKeys"'
+
+/** The invalid messages that show a node with another version, key or certificate. Any other comes from an unknown program. */
+const mismatches: { readonly [K in WireError['kind']]?: readonly [Diagnostic['kind'], advice: string] } = {
+  'unknown-version': ['refused-message', upgradeInSteps],
+  'other-key': ['other-key', sameKeys],
+  'refused-key': ['refused-by-peer', sameKeys],
+  'not-admitted': ['not-admitted', 'if it belongs to the cluster, correct its certificate or the option "admit"'],
+}
+
+class Gate {
+  /** Each address is reported only once, because a misconfigured node sends every second. */
+  readonly #once = new RateLimiter({ intervalMs: Infinity })
+  readonly #onceAMinute = new RateLimiter({ intervalMs: 60_000 })
+
+  constructor(private readonly state: GateState) {}
+
+  admit({ message, origin }: Incoming): Admitted | undefined {
+    const { own, settings, journal } = this.state
+    const { sender } = message
+    if (message.type === 'refusal') {
+      this.#reportRefusal(message, origin)
+      return { kind: 'refusal', message, origin }
+    }
+    if (message.cluster !== settings.cluster) {
+      this.#refuseCluster(message, origin)
+      return undefined
+    }
+    if (message.type !== 'digest') return { kind: 'message', message, origin }
+    if (settings.isObserver) return undefined
+    const isOwnProcess = sender.name === own.name && sender.generation === own.generation
+    if (isOwnProcess && isSameAddress(sender.address, own.address)) return { kind: 'echo', message, origin }
+    if (message.from !== undefined) {
+      journal.emit(replyTo(origin, answerObserver(this.state, message)))
+      return undefined
+    }
+    if (!refusesName(this.state, sender)) return { kind: 'message', message, origin }
+    this.#refuseName(message, origin)
+    return { kind: 'rival', message, origin }
   }
-  if (message.cluster !== settings.cluster) {
-    refusals.refuseCluster(message, origin)
-    return undefined
+
+  /** Reports an invalid message, and tells its sender why if that helps. Upgrades cause unknown types, so those are no problem. */
+  refuseInvalid({ kind, detail, refusal, versions }: WireError, origin: Origin): void {
+    if (kind === 'unknown-type') return
+    const { seeds, now, journal } = this.state
+    const address = origin.from
+    if (kind in mismatches) seeds.refused(address, false)
+    if (versions !== undefined) {
+      const [expected, received] = [formatVersions(protocolVersions), formatVersions(versions)]
+      this.#answer({ reason: 'protocol-version', expected, received }, origin)
+      // The refusal makes the sender change to the common version, so there is no problem to report.
+      if (commonVersion(versions) !== undefined) return
+    }
+    // A sender that is not admitted may go on sending, so it gets at most one refusal a minute.
+    if (refusal !== undefined && this.#onceAMinute.tryAcquire(address, now.monotonicMs)) this.#answer(refusal, origin)
+    if ((kind === 'refused-key' || kind === 'not-admitted') && this.#isReused(address, false)) return
+    // These refusals are not authenticated, so an attacker could flood the log with them.
+    if (kind === 'refused-key' && !this.#onceAMinute.tryAcquire(hostOf(address), now.monotonicMs)) return
+    const subject = kind === 'refused-key' ? `${address} cannot read the messages of this node` : address
+    const [reported, advice] = mismatches[kind] ?? ['refused-message', 'find out which program connects to this port']
+    journal.report({ kind: reported, message: `${subject}: ${detail}; ${advice}`, address })
   }
-  if (message.type !== 'digest') return { kind: 'message', message, origin }
-  if (settings.isObserver) return undefined
-  const isOwn =
-    sender.name === own.name && sender.generation === own.generation && isSameAddress(sender.address, own.address)
-  if (isOwn) return { kind: 'echo', message, origin }
-  if (message.from !== undefined) {
-    journal.emit(replyTo(origin, answerObserver(state, message)))
-    return undefined
+
+  #refuseCluster(message: InnerMessage, origin: Origin): void {
+    const { settings, journal } = this.state
+    const { cluster, sender } = message
+    if (this.#markReported('wrong-cluster', sender)) {
+      const text = `${sender.name} (${origin.from}) belongs to cluster ${cluster}, this node to ${settings.cluster}: refused; check "cluster" and "seeds" there`
+      journal.report({ kind: 'wrong-cluster', message: text, peer: sender.name, address: origin.from })
+    }
+    const exchange = message.type === 'digest' ? message.exchange : undefined
+    this.#answer({ reason: 'cluster', expected: settings.cluster, received: cluster, exchange }, origin)
   }
-  if (!refusesName(state, sender)) return { kind: 'message', message, origin }
-  refusals.refuseName(message, origin)
-  return { kind: 'rival', message, origin }
+
+  /** Refuses a process that uses the name of this node, reports it, and tells peers to do the same. */
+  #refuseName({ sender, exchange }: DigestMessage, origin: Origin): void {
+    const { settings, own, peers, random, journal } = this.state
+    const [expected, received] = [formatAddress(own.address), formatAddress(sender.address)]
+    this.#answer({ reason: 'name', expected, received, exchange }, origin)
+    if (!this.#markReported('name', sender)) return
+    this.#reportConflict(own.name, expected, received)
+    const message = { type: 'refusal', ...envelopeOf(this.state), reason: 'name', expected, received } as const
+    for (const peer of peers.live.pick(random, settings.goodbyeFanout)) journal.emit(sendTo(peer, message))
+  }
+
+  /** A peer has refused this node, or a process that uses the peer's name. */
+  #reportRefusal({ sender, reason, expected, received, exchange }: RefusalMessage, { from }: Origin): void {
+    const { own, seeds, journal } = this.state
+    if (reason === 'name')
+      return sender.name === own.name ? undefined : this.#reportConflict(sender.name, expected, received)
+    // A node that cannot read a digest does not know the number of its exchange.
+    if (exchange === undefined) seeds.refused(from, reason === 'cluster')
+    if (this.#isReused(from, reason === 'cluster') || !this.#markReported('refused-by-peer', sender)) return
+    const explanation = {
+      cluster: `cluster is ${received} here, ${expected} there; check "cluster" and "seeds" here`,
+      'protocol-version': `it speaks ${expected}, this node ${received}; ${upgradeInSteps}`,
+      certificate: `it expects ${expected}, but ${received}; give each node a certificate for its name, and check the clocks`,
+      admission: `"admit" does not accept ${received}; check the option "admit" there`,
+    }[reason]
+    const message = `${sender.name} (${from}) refuses this node: ${explanation}`
+    journal.report({ kind: 'refused-by-peer', message, address: from })
+  }
+
+  /**
+   * Whether a refusal only shows that the address of a peer has gone to another process. Nobody has to act then.
+   *
+   * A node of another cluster says so. One with another key or certificate cannot, so the peer must have failed or left. This node must
+   * also have a live peer, because otherwise its own key or certificate may be the wrong one.
+   */
+  #isReused(address: string, isOtherCluster: boolean): boolean {
+    const owners = [...this.state.peers.all()].filter((peer) => formatAddress(peer.address) === address)
+    if (owners.length === 0) return false
+    return isOtherCluster || (this.state.peers.live.size > 0 && owners.every(({ status }) => status !== 'alive'))
+  }
+
+  #reportConflict(name: PeerName, keeps: string, loses: string): void {
+    const message =
+      keeps === loses
+        ? sharedAddressMessage(keeps)
+        : `two processes use the name ${name}: the one at ${keeps} keeps it, the one at ${loses} has to stop; ` +
+          'give each process a name of its own'
+    this.state.journal.report({ kind: 'name-conflict', message, peer: name, address: loses })
+  }
+
+  #answer(refusal: Omit<RefusalMessage, 'type' | 'cluster' | 'sender'>, origin: Origin): void {
+    this.state.journal.emit(replyTo(origin, { type: 'refusal', ...envelopeOf(this.state), ...refusal }))
+  }
+
+  /** Records a report about the sender's address. Returns false if there was one before. */
+  #markReported(kind: string, { address }: Sender): boolean {
+    return this.#once.tryAcquire(`${kind} ${formatAddress(address)}`, this.state.now.monotonicMs)
+  }
 }

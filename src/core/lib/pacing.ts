@@ -30,9 +30,12 @@ export class Backoff {
   }
 }
 
-/** Allows one event per interval for each key. It remembers the last 1,024 keys. */
+/** How many keys are remembered. */
+const maxRemembered = 1024
+
+/** Allows one event per interval for each key. */
 export class RateLimiter {
-  readonly #lastMs = new BoundedMap<string, number>(1024)
+  readonly #lastMs = new BoundedMap<string, number>(maxRemembered)
 
   constructor(private readonly options: { readonly intervalMs: number }) {}
 

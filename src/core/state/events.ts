@@ -42,9 +42,9 @@ export interface Failure extends PeerEvent {
     /** Probes of this node whose connection was refused or timed out. */
     readonly refused: number
     /** The number of other nodes that had already declared the peer failed. */
-    readonly witnesses: number
+    readonly declarations: number
     /** The number of nodes that suspected the peer, including this one. The count stops at six. */
-    readonly accusers: number
+    readonly reporters: number
     /** The reporting nodes whose probes the peer did not answer. */
     readonly unansweredBy: readonly PeerName[]
     /** The reporting nodes that could not connect to the peer. */
@@ -175,12 +175,12 @@ export const sharedAddressMessage = (address: string): string =>
  * @example explainFailure(failure) // 'It was silent for 1.2 s (phi 9.1). ada and cem could not connect to it.'
  */
 export const explainFailure = ({ silentForMs, phi, evidence }: Failure): string => {
-  const { unansweredBy, unreachableFrom, witnesses } = evidence
+  const { unansweredBy, unreachableFrom, declarations } = evidence
   const sentences = [`It was silent for ${(silentForMs / 1000).toFixed(1)} s (phi ${phi.toFixed(1)}).`]
   if (unansweredBy.length > 0) sentences.push(`It did not answer the probes of ${listOf(unansweredBy)}.`)
   if (unreachableFrom.length > 0) sentences.push(`${listOf(unreachableFrom)} could not connect to it.`)
-  if (witnesses > 0)
-    sentences.push(`${witnesses} other node${witnesses > 1 ? 's' : ''} had already declared it failed.`)
+  if (declarations > 0)
+    sentences.push(`${declarations} other node${declarations > 1 ? 's' : ''} had already declared it failed.`)
   return sentences.join(' ')
 }
 

@@ -1,8 +1,7 @@
-import type { AssumedIntervals } from './evidence/heartbeat-intervals.js'
-import type { PhiSettings } from './evidence/phi.js'
+import type { IntervalSettings, PhiSettings } from './evidence/phi.js'
 
 /** The settings of the protocol. `src/api/options` has their defaults and explains them. */
-export interface Settings {
+export interface Settings extends IntervalSettings {
   readonly cluster: string
   /** Whether this node only watches the cluster: see `observe`. */
   readonly isObserver: boolean
@@ -26,10 +25,6 @@ export interface Settings {
   readonly probePhi: number
   readonly probeTimeoutMs: number
   readonly probers: number
-  readonly phiWindow: number
-  /** The assumed intervals between the heartbeats of a new peer. */
-  readonly assumedIntervals: AssumedIntervals
-  readonly maxIntervalMs: number
   readonly failedGraceMs: number
   readonly tombstoneGraceMs: number
   readonly maxMessageBytes: number

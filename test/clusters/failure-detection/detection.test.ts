@@ -13,7 +13,13 @@ describe('a peer that stops', () => {
     cluster.until(() => a.statuses.b === 'failed', 10_000)
     const { phi, silentForMs, evidence, ...failure } = failuresOf(a)[0]!
     expect(failure).toMatchObject({ peer: 'b', address: b.gossip.address, generation: b.sender.generation })
-    expect(evidence).toMatchObject({ refused: 0, witnesses: 0, accusers: 1, unansweredBy: ['a'], unreachableFrom: [] })
+    expect(evidence).toMatchObject({
+      refused: 0,
+      declarations: 0,
+      reporters: 1,
+      unansweredBy: ['a'],
+      unreachableFrom: [],
+    })
     expect(evidence.unanswered).toBeGreaterThan(1)
     expect(phi).toBeGreaterThan(3)
     expect(silentForMs).toBeGreaterThan(4000)
@@ -113,7 +119,7 @@ describe('a peer that is introduced', () => {
     a.tell(delta({ generation: generationAt(1), status: 'failed', ageMs: 5 }))
     expect([a.statuses, a.eventsOf('p')]).toEqual([{ p: 'failed' }, ['joined', 'restarted', 'failed']])
     const { evidence, phi } = failuresOf(a)[0]!
-    expect(evidence).toMatchObject({ unanswered: 0, refused: 0, witnesses: 1, accusers: 0 })
+    expect(evidence).toMatchObject({ unanswered: 0, refused: 0, declarations: 1, reporters: 0 })
     expect(phi).toBeGreaterThanOrEqual(3)
   })
 })

@@ -54,7 +54,7 @@ describe('a crash', () => {
     cluster.advanceBy(15_000)
     const failures = log.seen.flatMap(({ event }) => (event.kind === 'failed' ? [event] : []))
     expect(failures).toHaveLength(49)
-    for (const { evidence } of failures) expect(evidence.accusers).toBeGreaterThan(0)
+    for (const { evidence } of failures) expect(evidence.reporters).toBeGreaterThan(0)
   })
 })
 

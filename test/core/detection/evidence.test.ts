@@ -1,6 +1,5 @@
 import { map, NEVER } from 'rxjs'
-import { doubts } from '../../../src/core/detection/evidence.js'
-import { probeOf } from '../../../src/core/detection/probes.js'
+import { doubts, probeOf } from '../../../src/core/detection/probes.js'
 import type { Status } from '../../../src/core/state/messages/message.js'
 import { failedProbesOf, recordFalseAlarm } from '../../../src/core/state/peers/phi-of-peer.js'
 import type { Replica } from '../../../src/core/state/peers/replica.js'
@@ -97,12 +96,12 @@ describe('a reply without a newer heartbeat', () => {
     inFramesOf(100, ({ state, peers, act, network }) => {
       const { p } = peers('p')
       const { requests, outcomes$ } = network({ p: '--r' })
-      const { rate } = state.lossRate.estimate
+      const { rate } = state.lossRate
       doubts(outcomes$, NEVER, state).subscribe()
       act('-xs-l', {
         x: () => requests.next({ ...requestTo(p), purpose }),
         s: () => state.peers.setStatus(p, status),
-        l: () => (result = [p.status, p.silentMs, state.lossRate.estimate.rate < rate]),
+        l: () => (result = [p.status, p.silentMs, state.lossRate.rate < rate]),
       })
     })
     return result

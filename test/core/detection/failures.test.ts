@@ -82,6 +82,6 @@ test('the only peer fails 0.6 s after one node cannot connect, and the event has
   inFramesOf(200, (scene) => {
     const failures$ = failuresAfter(scene, 'u', '').pipe(map(({ lastFailure }) => lastFailure))
     scene.see(failures$, '---f-', {
-      f: like({ peer: 'p', silentForMs: 600, evidence: like({ accusers: 1, unreachableFrom: ['b'] }) }),
+      f: like({ peer: 'p', silentForMs: 600, evidence: like({ reporters: 1, unreachableFrom: ['b'] }) }),
     })
   }))

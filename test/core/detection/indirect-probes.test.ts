@@ -1,5 +1,5 @@
 import { map, merge, NEVER } from 'rxjs'
-import { doubts } from '../../../src/core/detection/evidence.js'
+import { doubts } from '../../../src/core/detection/probes.js'
 import { help, indirectProbes, probeMessages, type Unreached } from '../../../src/core/detection/indirect-probes.js'
 import { ofKind } from '../../../src/core/lib/operators.js'
 import type { IndirectProbe, RumorMessage } from '../../../src/core/state/messages/message.js'
@@ -40,7 +40,7 @@ describe('a node whose probe of p has failed', () => {
     [8, 12],
   ])('asks helpers once, when phi reaches suspectPhi: at %i lost exchanges in ten, %i helpers', (lost, helpers) =>
     inFramesOf(250, (scene) => {
-      for (let i = 0; i < 200; i++) scene.state.lossRate[i % 10 < lost ? 'unanswered' : 'answered']()
+      for (let i = 0; i < 200; i++) scene.state.lossRate.record(i % 10 < lost)
       const evaluations = 'llhhh'
       const expected = '   --n--'
 

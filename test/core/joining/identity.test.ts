@@ -1,5 +1,5 @@
 import { ignoreElements, map, merge, share, tap } from 'rxjs'
-import { checkOwnName, laterProcesses } from '../../../src/core/joining/identity.js'
+import { checkOwnName, laterProcesses } from '../../../src/core/joining/name-claim.js'
 import { type Arrival, incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
 import type { Delta } from '../../../src/core/state/messages/message.js'
 import { addressOf, delta, row } from '../support/make.js'

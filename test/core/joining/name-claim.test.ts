@@ -1,6 +1,5 @@
 import { map, merge, tap } from 'rxjs'
-import { checkOwnName } from '../../../src/core/joining/identity.js'
-import { nameRefusals, takeovers } from '../../../src/core/joining/name-claim.js'
+import { checkOwnName, nameRefusals, takeovers } from '../../../src/core/joining/name-claim.js'
 import { addressOf, delta } from '../support/make.js'
 import { inFramesOf, like, refusal, rumor } from '../support/scene.js'
 

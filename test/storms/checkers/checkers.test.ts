@@ -361,7 +361,7 @@ describe('no false name conflicts', () => {
 
 describe('no false failures', () => {
   const peer = { peer: 'b', address: { host: 'b', port: 1 }, generation, at: 0 }
-  const evidence = { unanswered: 1, refused: 0, witnesses: 0, accusers: 0, unansweredBy: [], unreachableFrom: [] }
+  const evidence = { unanswered: 1, refused: 0, declarations: 0, reporters: 0, unansweredBy: [], unreachableFrom: [] }
   const failed: Effect = {
     kind: 'membership',
     event: { kind: 'failed', ...peer, phi: 11, silentForMs: 5000, evidence },

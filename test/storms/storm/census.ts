@@ -81,7 +81,7 @@ export class Counter {
       if (effect.kind === 'membership') {
         const { kind, peer } = effect.event
         this.#count(kind)
-        if (kind === 'failed' && effect.event.evidence.accusers > 1) this.#count('failed unrefuted')
+        if (kind === 'failed' && effect.event.evidence.reporters > 1) this.#count('failed unrefuted')
         if (kind === 'forgotten') gone.set(peer, true)
         if (kind === 'joined' && gone.delete(peer)) this.#count('returned')
       } else if (effect.kind === 'update' && effect.update.kind !== 'set') {

@@ -1,5 +1,4 @@
 import type { PeerName } from '../messages/message.js'
-import { unreachablePhi } from '../tuning.js'
 
 /** Once this many exchanges are counted, the oldest fade out exponentially. */
 const memory = 64
@@ -7,14 +6,6 @@ const memory = 64
 const [priorRate, priorWeight] = [0.1, 4] as const
 /** The estimate is clamped to this range. */
 const [minRate, maxRate] = [0.02, 0.95] as const
-
-/** An estimate of how many exchanges with live peers fail. */
-export interface LossEstimate {
-  /** A share, above 0 and below 1. */
-  readonly rate: number
-  /** How many exchanges the estimate rests on. */
-  readonly weight: number
-}
 
 /**
  * Estimates the share of exchanges with live peers that fail. The higher it is, the less an unanswered probe counts. So the
@@ -24,24 +15,17 @@ export interface LossEstimate {
  * average.
  */
 export class LossRate {
-  #rate: number = priorRate
-  #weight: number = priorWeight
+  /** How many exchanges the estimate rests on. */
+  weight: number = priorWeight
+  #mean: number = priorRate
 
-  get estimate(): LossEstimate {
-    return { rate: Math.min(maxRate, Math.max(minRate, this.#rate)), weight: this.#weight }
+  get rate(): number {
+    return Math.min(maxRate, Math.max(minRate, this.#mean))
   }
 
-  answered(): void {
-    this.#count(0)
-  }
-
-  unanswered(): void {
-    this.#count(1)
-  }
-
-  #count(failed: 0 | 1): void {
-    this.#weight = Math.min(memory, this.#weight + 1)
-    this.#rate += (failed - this.#rate) / this.#weight
+  record(isLost: boolean): void {
+    this.weight = Math.min(memory, this.weight + 1)
+    this.#mean += (Number(isLost) - this.#mean) / this.weight
   }
 }
 
@@ -51,7 +35,7 @@ export class LossRate {
  * The rate is an estimate. Each unanswered probe also suggests that it was too low, so the next one counts less (Pólya's urn). With a
  * known rate the result would be `count` times -log10 of it.
  */
-export const unansweredPhi = (count: number, { rate, weight }: LossEstimate): number => {
+export const unansweredPhi = (count: number, { rate, weight }: Pick<LossRate, 'rate' | 'weight'>): number => {
   let phi = 0
   for (let i = 0; i < count; i++) phi -= Math.log10((rate * weight + i) / (weight + i))
   return phi
@@ -75,13 +59,4 @@ export class FailedProbes {
    * do not prove that the peer is alive.
    */
   constructor(readonly staleHeartbeat: number) {}
-
-  get count(): number {
-    return this.unanswered + this.unreachable
-  }
-
-  /** -log10 of the probability that a live peer fails these probes. `lossRate`: how many exchanges with live peers fail. */
-  phi(lossRate: LossEstimate): number {
-    return unansweredPhi(this.unanswered, lossRate) + this.unreachable * unreachablePhi
-  }
 }

@@ -17,9 +17,10 @@ export class RoundTripTimes {
   /** The newest times, in the order in which they were measured. */
   readonly #times: { readonly ms: number; readonly round: number }[] = []
   #round = 0
-  #timeoutMs: number
-  #medianMs = 0
-
+  /** An ack that takes longer is overdue. */
+  timeoutMs: number
+  /** A typical round trip; 0 without a recent one. */
+  medianMs = 0
   /** The longest ack timeout. Later acks are not sampled. */
   readonly maxMs: number
 
@@ -32,10 +33,9 @@ export class RoundTripTimes {
     usualMs: number,
   ) {
     this.maxMs = Math.max(minMs, maxTimeouts * usualMs)
-    this.#timeoutMs = minMs
+    this.timeoutMs = minMs
   }
 
-  /** Records the round-trip time of one exchange. */
   measured(ms: number): void {
     this.#times.push({ ms, round: this.#round })
     if (this.#times.length > remembered) this.#times.shift()
@@ -53,18 +53,8 @@ export class RoundTripTimes {
 
   #update(): void {
     const sorted = this.#times.map(({ ms }) => ms).sort((a, b) => a - b)
-    this.#medianMs = sorted[Math.floor(sorted.length / 2)] ?? 0
+    this.medianMs = sorted[Math.floor(sorted.length / 2)] ?? 0
     const longest = sorted[Math.max(0, sorted.length - 1 - outliers)] ?? 0
-    this.#timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
-  }
-
-  /** An ack that takes longer is overdue. */
-  get timeoutMs(): number {
-    return this.#timeoutMs
-  }
-
-  /** A typical round trip; 0 without a recent one. */
-  get medianMs(): number {
-    return this.#medianMs
+    this.timeoutMs = Math.max(this.minMs, Math.min(this.maxMs, timeoutFactor * longest))
   }
 }

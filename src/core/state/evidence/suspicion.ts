@@ -8,35 +8,19 @@ import { maxReporters, unreachableQuorum } from '../tuning.js'
 export class Suspicion {
   /** Only a heartbeat above this one refutes the suspicion. */
   heartbeat = 0
-  readonly #unansweredBy = new Set<PeerName>()
-  readonly #unreachableFrom = new Set<PeerName>()
+  /** Nodes whose probes the peer did not answer. */
+  unansweredBy: readonly PeerName[] = []
+  /** Nodes that could not connect to the peer. */
+  unreachableFrom: readonly PeerName[] = []
   /** When this node heard of the suspicion, in awake time. */
   sinceMs = -Infinity
-  /**
-   * When this node learned that a second node cannot connect to the peer. With only one such node, when it learned of
-   * that one.
-   */
+  /** When this node learned that a second node cannot connect to the peer, or else that the first one cannot. */
   unreachableSinceMs = -Infinity
   /** When this node last passed the suspicion on. */
   spreadMs = -Infinity
 
-  /** Nodes whose probes the peer did not answer. */
-  get unansweredBy(): readonly PeerName[] {
-    return [...this.#unansweredBy]
-  }
-
-  /** Nodes that could not connect to the peer. */
-  get unreachableFrom(): readonly PeerName[] {
-    return [...this.#unreachableFrom]
-  }
-
-  /** How many nodes report the suspicion. */
-  get reporters(): number {
-    return new Set([...this.#unansweredBy, ...this.#unreachableFrom]).size
-  }
-
-  isReportedByOthers(own: PeerName): boolean {
-    return this.reporters > (this.#unansweredBy.has(own) || this.#unreachableFrom.has(own) ? 1 : 0)
+  get reporters(): PeerName[] {
+    return union(this.unansweredBy, this.unreachableFrom)
   }
 
   isRefutedBy(heartbeat: number): boolean {
@@ -47,26 +31,17 @@ export class Suspicion {
    * Adds a report. Returns whether it said anything new. A higher heartbeat gives the peer the full time again, as it may have refuted
    * the lower one.
    */
-  merge(
-    { heartbeat, unansweredBy, unreachableFrom }: Omit<SuspicionReport, 'name' | 'generation'>,
-    nowMs: number,
-  ): boolean {
-    const isHigher = heartbeat > this.heartbeat
-    if (isHigher) {
-      this.heartbeat = heartbeat
-      this.sinceMs = nowMs
-    }
-    const isConfirmed = addSome(this.#unansweredBy, unansweredBy)
-    const hadQuorum = this.#unreachableFrom.size >= unreachableQuorum
-    const isUnreachable = addSome(this.#unreachableFrom, unreachableFrom)
-    if (isHigher || (isUnreachable && !hadQuorum)) this.unreachableSinceMs = nowMs
-    return isUnreachable || isConfirmed || isHigher
+  merge(report: Omit<SuspicionReport, 'name' | 'generation'>, nowMs: number): boolean {
+    const { heartbeat, unansweredBy, unreachableFrom } = this
+    this.heartbeat = Math.max(heartbeat, report.heartbeat)
+    this.unansweredBy = union(unansweredBy, report.unansweredBy).slice(0, maxReporters)
+    this.unreachableFrom = union(unreachableFrom, report.unreachableFrom).slice(0, maxReporters)
+    const isHigher = this.heartbeat > heartbeat
+    const isUnreachable = this.unreachableFrom.length > unreachableFrom.length
+    if (isHigher) this.sinceMs = nowMs
+    if (isHigher || (isUnreachable && unreachableFrom.length < unreachableQuorum)) this.unreachableSinceMs = nowMs
+    return isHigher || isUnreachable || this.unansweredBy.length > unansweredBy.length
   }
 }
 
-/** Adds names up to `maxReporters`. Returns whether the set grew. */
-const addSome = (reporters: Set<PeerName>, names: readonly PeerName[]): boolean => {
-  const { size } = reporters
-  for (const name of names) if (reporters.size < maxReporters) reporters.add(name)
-  return reporters.size > size
-}
+const union = (some: readonly PeerName[], more: readonly PeerName[]): PeerName[] => [...new Set([...some, ...more])]

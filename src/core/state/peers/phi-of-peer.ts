@@ -1,10 +1,10 @@
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'
 import { type IntervalEstimate, maxPhi, phi } from '../evidence/phi.js'
-import { FailedProbes } from '../evidence/probe-loss.js'
+import { FailedProbes, unansweredPhi } from '../evidence/probe-loss.js'
 import type { PeerName } from '../messages/message.js'
 import type { State } from '../node-state.js'
-import { heartbeatsPerRestingRound, maxBackoffRounds, minBackoffRounds } from '../tuning.js'
+import { heartbeatsPerRestingRound, maxBackoffRounds, minBackoffRounds, unreachablePhi } from '../tuning.js'
 import type { Replica } from './replica.js'
 
 /**
@@ -24,9 +24,9 @@ export const silencePhi = (state: State<'peers'>, replica: Replica): number =>
 export const isSilent = (state: State<'peers'>, replica: Replica): boolean =>
   silencePhi(state, replica) >= state.settings.suspectPhi
 
-/** Phi of this node's failed probes of a peer. */
+/** -log10 of the probability that a live peer fails the probes that this one has failed. */
 export const probesPhi = ({ lossRate }: State<'lossRate'>, { failedProbes }: Replica): number =>
-  failedProbes?.phi(lossRate.estimate) ?? 0
+  failedProbes ? unansweredPhi(failedProbes.unanswered, lossRate) + failedProbes.unreachable * unreachablePhi : 0
 
 /**
  * The total phi of a peer. Its parts are logarithms of probabilities, so they add up: the silence, the failed probes, and
@@ -40,7 +40,7 @@ export const phiOf = (
   const { own, settings } = state
   const { suspicion, failedProbes } = replica
   const isFailedElsewhere = (failedProbes?.reportedFailedBy.size ?? 0) > 0
-  const isReported = isFailedElsewhere || suspicion?.isReportedByOthers(own.name) === true
+  const isReported = isFailedElsewhere || suspicion?.reporters.some((name) => name !== own.name) === true
   return Math.min(maxPhi, silence + probesPhi(state, replica) + (isReported ? settings.suspectPhi : 0))
 }
 

@@ -5,7 +5,7 @@ import { type Change, changeBetween, type Entry, entryOf, expired } from '../map
 import type { Failure } from '../events.js'
 import { Lag } from './lag.js'
 import { type MergeStep, Resync } from '../maps/resync.js'
-import { HeartbeatIntervals } from '../evidence/heartbeat-intervals.js'
+import { HeartbeatIntervals } from '../evidence/phi.js'
 import type { Address } from '../../lib/address.js'
 import { Backoff } from '../../lib/pacing.js'
 import type { Environment } from '../environment.js'

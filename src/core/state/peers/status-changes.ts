@@ -93,9 +93,9 @@ export const declareFailed = (
   silentMs = replica.silentMs,
 ): void => {
   const { unanswered = 0, unreachable = 0, reportedFailedBy } = replica.failedProbes ?? {}
-  const { reporters: accusers = 0, unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
-  const witnesses = reportedFailedBy?.size ?? 0
-  const evidence = { unanswered, refused: unreachable, witnesses, accusers, unansweredBy, unreachableFrom }
+  const { unansweredBy = [], unreachableFrom = [] } = replica.suspicion ?? {}
+  const [declarations, reporters] = [reportedFailedBy?.size ?? 0, replica.suspicion?.reporters.length ?? 0]
+  const evidence = { unanswered, refused: unreachable, declarations, reporters, unansweredBy, unreachableFrom }
   replica.intervals.isSkipped = true
   replica.failedProbes = undefined
   peers.setStatus(replica, 'failed')

@@ -3,32 +3,29 @@ import { LossRate, unansweredPhi } from '../../../../src/core/state/evidence/pro
 /** The estimate after some exchanges, of which one in `missedEach` went unanswered. */
 const after = (exchanges: number, missedEach: number): LossRate => {
   const lossRate = new LossRate()
-  for (let i = 1; i <= exchanges; i++) {
-    if (i % missedEach === 0) lossRate.unanswered()
-    else lossRate.answered()
-  }
+  for (let i = 1; i <= exchanges; i++) lossRate.record(i % missedEach === 0)
   return lossRate
 }
 
 describe('the loss rate', () => {
   it('stays between 0.02 and 0.95', () => {
-    expect(after(1000, Infinity).estimate.rate).toBe(0.02)
-    expect(after(1000, 1).estimate.rate).toBe(0.95)
+    expect(after(1000, Infinity).rate).toBe(0.02)
+    expect(after(1000, 1).rate).toBe(0.95)
   })
 
   it('converges to the share of exchanges that fail', () => {
-    const { rate } = after(2000, 4).estimate
+    const { rate } = after(2000, 4)
     expect(rate).toBeGreaterThan(0.23)
     expect(rate).toBeLessThan(0.27)
   })
 
   it('starts as a plain mean, in which the prior counts as four samples', () => {
     for (const exchanges of [0, 2, 10, 40]) {
-      const { rate, weight } = after(exchanges, 2).estimate
+      const { rate, weight } = after(exchanges, 2)
       expect(weight).toBe(4 + exchanges)
       expect(rate).toBeCloseTo((0.1 * 4 + 0.5 * exchanges) / weight, 12)
     }
-    expect(after(1000, 2).estimate.weight).toBe(64)
+    expect(after(1000, 2).weight).toBe(64)
   })
 })
 
