@@ -67,10 +67,10 @@ export const write = ({ writes, now, sizes, journal }: State<'writes'>, command:
     writes.write({ key, value: undefined, deadlineMs: Infinity, bytes: sizes.entry(key, null) })
   } else if (command.kind === 'starting') {
     const value = command.isOver ? undefined : true
-    writes.writeAtOnce({ key: startingKey, value, deadlineMs: Infinity, bytes: sizes.entry(startingKey, true) })
+    writes.publish({ key: startingKey, value, deadlineMs: Infinity, bytes: sizes.entry(startingKey, true) })
   } else if (command.kind === 'drain') {
     journal.emit({ kind: 'draining' })
-    writes.writeAtOnce({ key: drainingKey, value: true, deadlineMs: Infinity, bytes: sizes.entry(drainingKey, true) })
+    writes.publish({ key: drainingKey, value: true, deadlineMs: Infinity, bytes: sizes.entry(drainingKey, true) })
   }
 }
 

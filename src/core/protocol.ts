@@ -37,7 +37,7 @@ import { answers, pullAnswers } from './replication/answers.js'
 import { goodbyes, missedGoodbyeChecks } from './replication/goodbye.js'
 import { hasOnlyWrites, hearsayChecks, incomingDeltas, type Merged } from './replication/incoming-deltas.js'
 import { pulls } from './replication/pulls.js'
-import { pushes } from './replication/pushes.js'
+import { pushes, throttling } from './replication/pushes.js'
 import { requestedExchanges } from './replication/requested-exchanges.js'
 import { rumorPushes, rumorsOfNews } from './replication/rumors.js'
 import { resyncMerges, upkeep } from './replication/upkeep.js'
@@ -158,10 +158,12 @@ const replication = (
     tap(({ command }) => write(state, command)),
     filter(({ command }) => command.kind === 'leave'),
   )
+  const pullAnswers$ = pullAnswers(control$, state, scheduler).pipe(share())
   const pushes$ = pushes(steps$, state, scheduler).pipe(share())
   const outputs$ = merge(
     answers(control$, state),
-    pullAnswers(control$, state, scheduler),
+    pullAnswers$,
+    throttling(pullAnswers$, state, scheduler),
     pulls(merged$, state, scheduler),
     pushes$,
     rumorsOfNews(merged$, state),

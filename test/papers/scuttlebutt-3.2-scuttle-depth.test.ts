@@ -137,12 +137,6 @@ describe('scuttle-depth: packing for a node that does not know all peers', () =>
     for (const { fromVersion, toVersion, senderMaxVersion } of deltas)
       expect([fromVersion, toVersion, senderMaxVersion]).toEqual([0, 0, 10])
   })
-
-  it('reserves nothing for introductions in random order', () => {
-    const all = Array.from({ length: 26 }, (_, i) => unknown(String.fromCharCode(97 + i), 10))
-    const deltas = pack(all, 10 * header('a'), () => 0)
-    expect(Math.max(...deltas.map(({ entries }) => entries.length))).toBe(10)
-  })
 })
 
 describe('scuttle-depth: packing random deltas', () => {

@@ -21,6 +21,12 @@ export class LazyDeletionHeap<T> {
     return this.#items[0]
   }
 
+  /** Removes the obsolete items at the top, and returns the first one that is left. */
+  firstCurrent(): T | undefined {
+    while (this.#items.length > 0 && !this.isCurrent(this.#items[0] as T)) this.#removeAt(0)
+    return this.peek()
+  }
+
   push(item: T): void {
     const items = this.#items
     for (let checks = Math.min(checksPerPush, items.length); checks > 0; checks--) {

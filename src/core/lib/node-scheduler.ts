@@ -45,8 +45,7 @@ export class NodeScheduler implements SchedulerLike, NodeTime {
 
   /** When the next timer is due, on the monotonic clock; `Infinity` if there is none. */
   get dueMs(): number {
-    while (this.#timers.peek()?.action.closed === true) this.#timers.pop()
-    return (this.#timers.peek()?.dueMs ?? Infinity) + this.#lostMs
+    return (this.#timers.firstCurrent()?.dueMs ?? Infinity) + this.#lostMs
   }
 
   /** Moves the time, and runs no timer. Returns by how many milliseconds the awake time fell behind. */

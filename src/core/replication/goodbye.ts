@@ -8,10 +8,8 @@ import type { State } from '../state/node-state.js'
 import { envelopeOf, type Outgoing } from '../state/routing.js'
 import { goodbyeWitnesses } from '../state/tuning.js'
 import type { Merged } from './incoming-deltas.js'
-import { lastPushes } from './pushes.js'
+import { lastPushes, type PushState } from './pushes.js'
 import { packRumor, rumorBytes } from './rumors.js'
-
-type LeaveState = State<'own' | 'peers' | 'writes' | 'claim' | 'pushTargets' | 'budget'>
 
 /**
  * The last messages of a node that leaves: its unsent writes, and its goodbye. A node whose name is contested sends none, because the
@@ -20,7 +18,7 @@ type LeaveState = State<'own' | 'peers' | 'writes' | 'claim' | 'pushTargets' | '
 export const goodbyes = (
   leaves$: Observable<unknown>,
   merged$: Observable<Merged>,
-  state: LeaveState,
+  state: PushState,
 ): Observable<Outgoing> => {
   // The last initiator knows this node, even if this node has not added it as a peer.
   const lastInitiator$ = merged$.pipe(
@@ -34,7 +32,7 @@ export const goodbyes = (
   )
 }
 
-const leave = (state: LeaveState, alsoTo: readonly Sender[]): Outgoing[] => {
+const leave = (state: PushState, alsoTo: readonly Sender[]): Outgoing[] => {
   const { own, peers, writes, sizes, now, random, settings } = state
   writes.release()
   let freeBytes = rumorBytes(state)

@@ -18,6 +18,8 @@ import {
   type PeerChange,
 } from './merge.js'
 
+type IncomingState = MergeState & State<'offers'>
+
 /** A message of this cluster. */
 export interface Arrival extends Incoming<InnerMessage> {
   /** For a reply: the request that it answers. */
@@ -46,10 +48,8 @@ export interface Merged extends Arrival {
  *
  * Each subscription merges again, so share the result. Completes with its source.
  */
-export const incomingDeltas = (
-  arrivals$: Observable<Arrival>,
-  state: MergeState & State<'offers'>,
-): Observable<Merged> => arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
+export const incomingDeltas = (arrivals$: Observable<Arrival>, state: IncomingState): Observable<Merged> =>
+  arrivals$.pipe(map((arrival) => mergeMessage(state, arrival)))
 
 /** Whether a message has brought nothing but writes of known peers, as most messages of a busy cluster do. */
 export const hasOnlyWrites = ({ message, changes, aboutOwnName, hearsay }: Merged): boolean =>
@@ -59,7 +59,7 @@ export const hasOnlyWrites = ({ message, changes, aboutOwnName, hearsay }: Merge
   aboutOwnName.length + hearsay.length === 0 &&
   changes.every(({ kind }) => kind === 'written')
 
-const mergeMessage = (state: MergeState & State<'offers'>, { message, origin, request }: Arrival): Merged => {
+const mergeMessage = (state: IncomingState, { message, origin, request }: Arrival): Merged => {
   const { own, peers, offers } = state
   const sender = message.sender.name
   const changes: PeerChange[] = []
@@ -122,11 +122,8 @@ export const hearsayChecks = (
         const wanted = hearsay.filter((delta) => isDue(delta.name) && acceptsDelta(state, delta, sender.name))
         if (wanted.length === 0) return undefined
         for (const { name } of wanted) requestedMs.set(name, now.awakeMs)
-        const digest = digestOfRows(state, [
-          ...wanted.map(({ name }) => requestRow(name)),
-          digestRowOf(own, now.monotonicMs),
-        ])
-        return { purpose: 'probe', to: sender.address, digest, isForRumor: type === 'rumor' }
+        const rows = [...wanted.map(({ name }) => requestRow(name)), digestRowOf(own, now.monotonicMs)]
+        return { purpose: 'probe', to: sender.address, digest: digestOfRows(state, rows), isForRumor: type === 'rumor' }
       }),
     )
   })

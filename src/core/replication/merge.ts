@@ -1,5 +1,4 @@
 import { formatAddress, isSameAddress } from '../lib/address.js'
-import type { Change } from '../state/maps/entry.js'
 import type { Delta, DigestRow, PeerName, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { failedProbesOf, recordFalseAlarm } from '../state/peers/phi-of-peer.js'
@@ -12,15 +11,15 @@ import { Resync } from '../state/maps/resync.js'
 import { maxEntriesPerPeer } from '../state/own/own-peer.js'
 
 /** One thing that a row or a delta has changed about a peer. */
-export type PeerChange = { readonly peer: Replica } & (
-  | { readonly kind: 'introduced' | 'left' | 'recovered' }
-  /** A heartbeat of the peer has refuted a suspicion. */
-  | { readonly kind: 'refuted' }
-  /** The sender has declared the peer failed, and this node has not. */
-  | { readonly kind: 'reported-failed' }
-  /** The replica has a higher version. `entries`: the keys that changed. */
-  | { readonly kind: 'written'; readonly entries: readonly Change[] }
-)
+export interface PeerChange {
+  /**
+   * - `written`: the replica has a higher version.
+   * - `refuted`: a heartbeat of the peer has refuted a suspicion.
+   * - `reported-failed`: the sender has declared the peer failed, and this node has not.
+   */
+  readonly kind: 'introduced' | 'written' | 'left' | 'recovered' | 'refuted' | 'reported-failed'
+  readonly peer: Replica
+}
 
 /** The parts of the state that a merge reads and changes. */
 export type MergeState = State<'own' | 'peers' | 'deadlines' | 'lossRate' | 'health'>
@@ -70,10 +69,8 @@ export const mergeDelta = (state: MergeState, delta: Delta, sender: PeerName): r
 }
 
 /** Revives a failed peer that is alive in a delta. That comes before all deltas of a message, which may remove failed peers to get capacity. */
-export const mergeRevival = (
-  state: MergeState,
-  { name, generation, status, heartbeat }: Delta,
-): readonly PeerChange[] => {
+export const mergeRevival = (state: MergeState, delta: Delta): readonly PeerChange[] => {
+  const { name, generation, status, heartbeat } = delta
   const peer = state.peers.get(name)
   const isRevival = peer?.status === 'failed' && peer.generation === generation && status === 'alive'
   return isRevival ? mergeHeartbeat(state, peer, heartbeat) : none
@@ -81,20 +78,9 @@ export const mergeRevival = (
 
 const none: readonly PeerChange[] = []
 
-const mergeEntries = (state: MergeState, peer: Replica, delta: Delta): readonly PeerChange[] => {
-  const { maxVersion } = peer
-  const entries = applyDelta(state, peer, delta)
-  return peer.maxVersion > maxVersion ? [{ kind: 'written', peer, entries }] : none
-}
-
 /** A newer heartbeat is a sign of life, unless its sender reports the peer as failed. */
-const mergeSighting = (
-  state: MergeState,
-  peer: Replica,
-  sighting: Sighting,
-  sender: PeerName,
-): readonly PeerChange[] => {
-  const { status, heartbeat, ageMs } = sighting
+const mergeSighting = (state: MergeState, peer: Replica, seen: Sighting, sender: PeerName): readonly PeerChange[] => {
+  const { status, heartbeat, ageMs } = seen
   const sinceMs = state.now.monotonicMs - ageMs
   if (peer.status === 'left') {
     if (status === 'left') peer.statusSinceMs = Math.min(peer.statusSinceMs, sinceMs)
@@ -140,7 +126,7 @@ const takeHeartbeat = (state: MergeState, peer: Replica, heartbeat: number): rea
 }
 
 /** What a row or a delta says about the life of a peer. */
-export type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
+type Sighting = Omit<DigestRow, 'maxVersion' | 'gcVersion'>
 
 /**
  * Whether to ignore a peer because its grace time has ended. The sender then has a longer grace, and this node notes that it gossips
@@ -203,8 +189,8 @@ const noteOutdated = (
   if (replica !== undefined) replica.outdatedUntilMs = Math.max(replica.outdatedUntilMs, now.monotonicMs + forMs)
 }
 
-/** Applies the entries of a delta to a replica, and returns the changes. A peer whose state exceeds the limits is reported and declined. */
-export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica, delta: Delta): readonly Change[] => {
+/** Applies the entries of a delta to a replica. A peer whose state exceeds the limits is reported and declined. */
+const mergeEntries = (state: MergeState, replica: Replica, delta: Delta): readonly PeerChange[] => {
   const { peers, settings, now, journal } = state
   const { name, maxVersion } = replica
   const nowMs = now.monotonicMs
@@ -219,7 +205,7 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
   if (applied === undefined) {
     const message = `${name} has more than fits: all peers together may take maxStateBytes = ${settings.maxStateBytes}; publish less, or raise it`
     decline('state-full', message)
-    return []
+    return none
   }
   takeApplied(state, replica, applied)
   if (replica.resync?.isDone === true) peers.merging.add(replica)
@@ -229,7 +215,7 @@ export const applyDelta = (state: State<'peers' | 'deadlines'>, replica: Replica
     decline('too-many-keys', message)
   } else if (replica.maxVersion > maxVersion) replica.backPressure = undefined
   if (applied.advanced) reportLargeEntry(state, delta)
-  return applied.changes
+  return replica.maxVersion > maxVersion ? [{ kind: 'written', peer: replica }] : none
 }
 
 /** Such an entry is not dropped, because the nodes that get the peer's state from this one would never learn of it. */

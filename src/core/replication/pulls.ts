@@ -1,24 +1,11 @@
-import {
-  defer,
-  expand,
-  filter,
-  map,
-  type Observable,
-  type SchedulerLike,
-  share,
-  take,
-  timeout,
-  of,
-  merge,
-  timer,
-  takeUntil,
-} from 'rxjs'
+import { defer, expand, filter, map, merge, type Observable, type SchedulerLike, takeWhile, timeout, timer } from 'rxjs'
 import { mapToMany } from '../lib/operators.js'
 import { BoundedMap } from '../lib/bounded-map.js'
 import { RowList } from '../state/messages/sizes.js'
+import { isCut } from '../state/digests/scuttle-depth.js'
 import { entryBytesOf } from '../state/maps/entry.js'
 import { digestMaxVersion, digestRowOf } from '../state/maps/peer-state.js'
-import type { Delta, DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
+import type { DeltasMessage, PeerName, PullMessage, Sender } from '../state/messages/message.js'
 import type { Offer, State } from '../state/node-state.js'
 import type { Replica } from '../state/peers/replica.js'
 import { envelopeOf, keptOrigin, type Origin, type Outgoing, replyTo, sendTo } from '../state/routing.js'
@@ -94,18 +81,13 @@ const progressOf = (
     map((merged) => merged.message),
     filter((answer) => answer.type === 'deltas'),
     filter(({ pull, sender }) => pull === message.pull && sender.name === source.sender.name),
-    timeout({ each: timeoutMs, with: () => of(undefined), scheduler }),
+    timeout({ each: timeoutMs, with: () => [undefined], scheduler }),
     filter((answer) => answer?.hasMore !== true),
-    take(1),
     map((answer) => settle(state, pull, answer, scheduler.now() - sentMs)),
-    share(),
   )
   // A full window takes about one ack timeout to arrive.
-  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(
-    takeUntil(end$),
-    map(() => (pull.isLate = true)),
-  )
-  return merge(late$, end$)
+  const late$ = timer(2 * roundTrips.timeoutMs, scheduler).pipe(map(() => (pull.isLate = true)))
+  return merge(end$, late$).pipe(takeWhile(() => source.pull === pull, true))
 }
 
 /** Records the versions that the sender of a message has and this node lacks. Returns whether any offer is open. */
@@ -131,13 +113,9 @@ const doubtsAbout = (source: Source | undefined): number =>
   source === undefined ? Infinity : source.unanswered + Number(source.pull?.isLate === true)
 
 /** The replica that lacks the writes of an offer, if this node has the capacity for them. */
-const lacking = (
-  { peers }: State<'peers'>,
-  name: PeerName,
-  { generation, version }: Pick<Offer, 'generation' | 'version'>,
-): Replica | undefined => {
+const lacking = ({ peers }: PullState, name: PeerName, offer: Pick<Offer, 'generation' | 'version'>) => {
   const replica = peers.get(name)
-  if (replica?.generation !== generation || digestMaxVersion(replica) >= version) return undefined
+  if (replica?.generation !== offer.generation || digestMaxVersion(replica) >= offer.version) return undefined
   return replica.isDeclined ? undefined : replica
 }
 
@@ -169,36 +147,32 @@ const takeDuePulls = (state: PullState, sources: Sources): Pull[] => {
 
 const beginPull = (state: PullState, source: Source, replicas: readonly Replica[]): Pull => {
   const { sizes, budget, now, requests } = state
+  const { window } = source
   const list = new RowList(sizes)
-  for (const replica of replicas) {
-    // The first row goes out in any case: `digestBytes` may be smaller than a long name.
-    if (!list.add(digestRowOf(replica, now.monotonicMs), list.rows.length === 0 ? budget.bytes : budget.digestBytes))
-      break
-  }
-  const windowBytes = source.window.bytes
+  // The first row goes out in any case: `digestBytes` may be smaller than a long name.
+  replicas.every((peer, i) => list.add(digestRowOf(peer, now.monotonicMs), i === 0 ? budget.bytes : budget.digestBytes))
+  const { rows } = list
   const message: PullMessage = {
     type: 'pull',
     ...envelopeOf(state),
     pull: ++requests.last,
-    windowBytes,
-    rows: list.rows,
+    windowBytes: window.bytes,
+    rows,
   }
   return (source.pull = { source, message, isLate: false })
 }
 
 /** Ends a pull. Anti-entropy takes over from a source that stays silent, or whose answer brings nothing. */
-const settle = (
-  state: PullState,
-  { source, message }: Pull,
-  answer: DeltasMessage | undefined,
-  elapsedMs: number,
-): void => {
+const settle = (state: PullState, pull: Pull, answer: DeltasMessage | undefined, elapsedMs: number): void => {
+  const { source, message } = pull
   const { offers, peers } = state
   source.pull = undefined
   source.unanswered = answer === undefined ? source.unanswered + 1 : 0
   if (answer === undefined) source.origin = undefined
   const roundTripMs = peers.get(source.sender.name)?.shortestRoundTripMs ?? state.roundTrips.medianMs
-  source.window.measured(usedBytes(source.window, answer?.deltas ?? []), elapsedMs, roundTripMs)
+  const deltas = answer?.deltas ?? []
+  // A cut answer has used the whole window.
+  source.window.measured(deltas.some(isCut) ? source.window.bytes : entryBytesOf(deltas), elapsedMs, roundTripMs)
   const served = message.rows.filter(({ name, maxVersion }) => {
     const replica = peers.get(name)
     return replica !== undefined && digestMaxVersion(replica) !== maxVersion
@@ -213,10 +187,6 @@ const settle = (
   }
 }
 
-/** A cut answer has used the whole window. */
-const usedBytes = (window: Window, deltas: readonly Delta[]): number =>
-  deltas.some(({ toVersion, senderMaxVersion }) => toVersion < senderMaxVersion) ? window.bytes : entryBytesOf(deltas)
-
 /**
  * How many bytes of writes one node may send to this one before it is asked again.
  *
@@ -225,15 +195,11 @@ const usedBytes = (window: Window, deltas: readonly Delta[]): number =>
  * The constant makes senders that share a slow link or a slow receiver converge on equal windows.
  */
 export class Window {
-  #bytes = initialWindowBytes
+  bytes = initialWindowBytes
   /** The shortest round trip so far. Later ones include the wait behind the writes of this window. */
   #baseMs = Infinity
 
   constructor(private readonly targetDelayMs: number) {}
-
-  get bytes(): number {
-    return this.#bytes
-  }
 
   /**
    * An answer with so many bytes took `elapsedMs`. The window grows only as far as these bytes prove the bandwidth.
@@ -244,8 +210,8 @@ export class Window {
     this.#baseMs = Math.min(this.#baseMs, roundTripMs, elapsedMs)
     const delayMs = Math.max(1, elapsedMs - this.#baseMs)
     const fitting = (bytes: number): number => (bytes * this.targetDelayMs) / delayMs + minWindowBytes
-    const bytes = this.#bytes
+    const { bytes } = this
     const proven = Math.max(bytes, fitting(answerBytes))
-    this.#bytes = Math.floor(Math.min(proven, fitting(bytes), maxWindowGrowth * bytes, maxWindowBytes))
+    this.bytes = Math.floor(Math.min(proven, fitting(bytes), maxWindowGrowth * bytes, maxWindowBytes))
   }
 }

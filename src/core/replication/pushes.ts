@@ -1,15 +1,32 @@
-import { audit, auditTime, defer, filter, merge, type Observable, type SchedulerLike, timer } from 'rxjs'
+import {
+  audit,
+  auditTime,
+  defer,
+  EMPTY,
+  expand,
+  filter,
+  ignoreElements,
+  merge,
+  type Observable,
+  of,
+  type SchedulerLike,
+  switchMap,
+  timer,
+} from 'rxjs'
 import { mapToMany } from '../lib/operators.js'
 import { Backoff } from '../lib/pacing.js'
-import { packDelta } from '../state/digests/scuttle-depth.js'
+import { isCut, packDelta } from '../state/digests/scuttle-depth.js'
 import { mayAnnounce } from '../state/join-progress.js'
-import type { RumorMessage } from '../state/messages/message.js'
+import { entryBytesOf } from '../state/maps/entry.js'
+import type { Delta, RumorMessage, Sender } from '../state/messages/message.js'
 import type { State } from '../state/node-state.js'
 import { Congestion } from '../state/peers/congestion.js'
 import type { Pushed, Replica } from '../state/peers/replica.js'
 import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
-import { initialWindowBytes, maxLastPushes, pushPauseMs } from '../state/tuning.js'
-import { directTargets, reachesAllPeers, type Rumor } from './rumors.js'
+import { entriesPerTurn, initialWindowBytes, maxLastPushes, pushPauseMs, turnPauseMs } from '../state/tuning.js'
+import { reachesAllPeers, type Rumor } from './rumors.js'
+
+export type PushState = State<'own' | 'writes' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>
 
 /** A message with one delta of this node, and the end and the size of that delta. */
 interface Push {
@@ -31,7 +48,7 @@ interface Push {
  */
 export const pushes = (
   changes$: Observable<unknown>,
-  state: State<'own' | 'peers' | 'joining' | 'claim' | 'pushTargets' | 'budget'>,
+  state: PushState,
   scheduler: SchedulerLike,
 ): Observable<Outgoing | Rumor> =>
   defer(() => {
@@ -60,8 +77,12 @@ export const pushes = (
     )
   })
 
+/** The targets of this node's writes: all peers of a small cluster, and otherwise `rumorFanout` that rarely change. */
+export const directTargets = (state: PushState): Replica[] =>
+  state.settings.rumorFanout > 0 && reachesAllPeers(state) ? [...state.peers.live] : state.pushTargets.members
+
 /** The writes that the targets lack, whatever their credit, because this node leaves and cannot answer pulls. */
-export const lastPushes = (state: State<'own' | 'peers' | 'pushTargets' | 'budget'>): Outgoing[] =>
+export const lastPushes = (state: PushState): Outgoing[] =>
   directTargets(state).flatMap((peer) => {
     const messages: Outgoing[] = []
     let { sentVersion } = pushedTo(state, peer)
@@ -120,4 +141,46 @@ const pack = (state: State<'own' | 'budget'>, fromVersion: number): Push | undef
   if (packed === undefined) return undefined
   const { delta, bytes } = packed
   return { message: { type: 'rumor', ...envelopeOf(state), deltas: [delta] }, toVersion: delta.toVersion, bytes }
+}
+
+/** A peer has pulled these deltas. The rest of its window is its new credit, and its pulls show how fast it takes writes. */
+export const renewCredit = (
+  { own, peers, now }: State<'own' | 'peers'>,
+  sender: Sender,
+  deltas: readonly Delta[],
+  windowBytes: number,
+): void => {
+  const peer = peers.get(sender.name)
+  const pushed = peer?.generation === sender.generation ? peer.pushed : undefined
+  const delta = deltas.find(({ name }) => name === own.name)
+  if (delta === undefined || pushed?.generation !== own.generation) return
+  pushed.sentVersion = Math.max(pushed.sentVersion, delta.toVersion)
+  pushed.toldVersion = delta.senderMaxVersion
+  pushed.creditBytes = isCut(delta) ? 0 : windowBytes - entryBytesOf([delta])
+  pushed.congestion.pulled(delta.entries.length, isCut(delta), now.awakeMs)
+  // After a cut answer the peer pulls again, and needs no announcement.
+  if (isCut(delta)) pushed.announcements.failed(now.awakeMs)
+  else pushed.announcements.succeeded()
+}
+
+/**
+ * Lets the application's writes wait while the ways to all targets are congested, so a slow peer does not delay the others. They go out
+ * when one target catches up or stops pulling.
+ */
+export const throttling = (
+  pullAnswers$: Observable<unknown>,
+  state: PushState,
+  scheduler: SchedulerLike,
+): Observable<never> => {
+  const release$ = defer(() => (state.writes.release(entriesPerTurn) ? timer(turnPauseMs, scheduler) : EMPTY))
+  return pullAnswers$.pipe(
+    switchMap(() => {
+      const ways = directTargets(state).map(({ pushed }) => pushed?.congestion)
+      const remainingMs = Math.min(...ways.map((way) => way?.untilMs ?? -Infinity)) - state.now.awakeMs
+      const isCongested = ways.length > 0 && remainingMs > 0
+      if (isCongested) state.writes.limitTo(Math.max(...ways.map((way) => way?.writesPerSecond ?? 0)))
+      return (isCongested ? timer(remainingMs, scheduler) : of(0)).pipe(expand(() => release$))
+    }),
+    ignoreElements(),
+  )
 }

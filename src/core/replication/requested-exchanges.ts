@@ -1,19 +1,4 @@
-import {
-  defer,
-  endWith,
-  filter,
-  ignoreElements,
-  map,
-  merge,
-  mergeMap,
-  type Observable,
-  of,
-  repeat,
-  type SchedulerLike,
-  take,
-  takeWhile,
-  timer,
-} from 'rxjs'
+import { filter, map, merge, mergeMap, type Observable, of, type SchedulerLike, take, timer } from 'rxjs'
 import type { Merged } from './incoming-deltas.js'
 import { type DigestState, largestDigest } from '../state/digests/digest.js'
 import type { Effect } from '../state/journal.js'
@@ -34,32 +19,29 @@ export const requestedExchanges = (
   state: DigestState,
   scheduler: SchedulerLike,
 ): Observable<Effect> => {
-  const attempt$ = (name: PeerName): Observable<boolean> =>
-    defer(() => {
-      const peer = state.peers.get(name)
-      if (peer?.status !== 'alive') return of(true)
-      const request = { purpose: 'peer', to: peer.address, peer, digest: largestDigest(state) } as const
-      const isComplete$ = merged$.pipe(
-        filter((merged) => merged.request === request),
-        map(({ message, hasAllPeers }) => {
-          const lacksOwn = message.type === 'reply' && message.rows.some((row) => row.name === state.own.name)
-          return hasAllPeers && !lacksOwn && peer.maxVersion >= peer.heardVersion
-        }),
-      )
-      const failed$ = ask(request).pipe(
-        filter(({ kind }) => kind !== 'late'),
-        map(() => false),
-      )
-      return merge(isComplete$, failed$).pipe(take(1))
-    })
+  /** Emits once, when the attempts are over. */
+  const attempts$ = (name: PeerName, attempt = 1): Observable<unknown> => {
+    const peer = state.peers.get(name)
+    if (peer?.status !== 'alive') return of(true)
+    const request = { purpose: 'peer', to: peer.address, peer, digest: largestDigest(state) } as const
+    const isComplete$ = merged$.pipe(
+      filter((merged) => merged.request === request),
+      map(({ message, hasAllPeers }) => {
+        const lacksOwn = message.type === 'reply' && message.rows.some((row) => row.name === state.own.name)
+        return hasAllPeers && !lacksOwn && peer.maxVersion >= peer.heardVersion
+      }),
+    )
+    const failed$ = ask(request).pipe(
+      filter(({ kind }) => kind !== 'late'),
+      map(() => false),
+    )
+    const retry$ = timer(state.settings.rumorDelayMs, scheduler).pipe(mergeMap(() => attempts$(name, attempt + 1)))
+    return merge(isComplete$, failed$).pipe(
+      take(1),
+      mergeMap((isComplete) => (isComplete || attempt === maxAttempts ? of(true) : retry$)),
+    )
+  }
   return requested$.pipe(
-    mergeMap(({ peer, id }) =>
-      attempt$(peer).pipe(
-        repeat({ count: maxAttempts, delay: () => timer(state.settings.rumorDelayMs, scheduler) }),
-        takeWhile((isComplete) => !isComplete),
-        ignoreElements(),
-        endWith({ kind: 'exchanged', id } as const),
-      ),
-    ),
+    mergeMap(({ peer, id }) => attempts$(peer).pipe(map((): Effect => ({ kind: 'exchanged', id })))),
   )
 }

@@ -9,15 +9,14 @@ import { envelopeOf, type Outgoing, sendTo } from '../state/routing.js'
 import {
   maxDirectPeers,
   maxStatusPauses,
+  minFanout,
+  roundsPerTarget,
   pausesPerRumor,
   pushesWithoutRepetition,
   repeatedLastWrites,
   smallClusterPauses,
 } from '../state/tuning.js'
-import { randomBelow } from '../lib/random.js'
 import { PeerSample } from '../state/peers/peer-sample.js'
-import type { Replica } from '../state/peers/replica.js'
-import type { Settings } from '../state/settings.js'
 import type { Merged } from './incoming-deltas.js'
 import type { PeerChange } from './merge.js'
 
@@ -34,6 +33,9 @@ export interface Rumor {
   /** How many times to push the rumor; `rumorRepeats` by default. */
   readonly pushes?: number | undefined
 }
+
+/** Whether the cluster is so small that each writer pushes to all of its peers. */
+export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
 
 /** The rumors with which this node passes on the news that it has merged. */
 export const rumorsOfNews = (merged$: Observable<Merged>, state: State<'peers'>): Observable<Rumor> =>
@@ -67,7 +69,7 @@ export const rumorPushes = (
 ): Observable<Outgoing> =>
   defer(() => {
     const { rumorDelayMs, rumorRepeats } = state.settings
-    const targets = new RumorTargets(state)
+    const nextTargets = rumorTargets(state)
     const spread$ = (topic: Rumor['topic'], delayMs: number, pauses: (waiting: number) => number) => {
       const queue: Queue = new Map()
       const pace = { delayMs, pauseMs: () => pauses(queue.size) * rumorDelayMs, hasWork: () => queue.size > 0 }
@@ -76,7 +78,15 @@ export const rumorPushes = (
         tap(({ peer: { name }, pushes = rumorRepeats }) => queue.set(name, Math.max(pushes, queue.get(name) ?? 0))),
         paced(pace, scheduler),
         filter(() => mayAnnounce(state)),
-        mapToMany(() => pushQueue(state, queue, topic, targets)),
+        filterMap(() => takeMessage(state, queue, topic)),
+        mapToMany((message) => {
+          // A writer knows its own writes.
+          const isNewsTo = ({ name }: PeerState) =>
+            topic !== 'spare' || message.deltas.some((delta) => delta.name !== name)
+          return nextTargets()
+            .filter(isNewsTo)
+            .map((peer) => sendTo(peer, message))
+        }),
       )
     }
     return merge(
@@ -86,13 +96,23 @@ export const rumorPushes = (
     )
   })
 
-/** Pushes the rumors that fit into one message. The others stay first in the queue. */
-const pushQueue = (
-  state: State<'own' | 'peers'>,
-  queue: Queue,
-  topic: Rumor['topic'],
-  targets: RumorTargets,
-): Outgoing[] => {
+/** Returns a function that gives the targets of the next rumor. With new targets for each, a busy node would dial the whole cluster. */
+export const rumorTargets = (state: State<'peers'>): (() => PeerState[]) => {
+  const { peers, now, settings } = state
+  const fanout = settings.rumorFanout === 0 ? minFanout : settings.rumorFanout
+  const sample = new PeerSample(state, peers, pushesWithoutRepetition * fanout)
+  let replacedMs = now.monotonicMs
+  return () => {
+    if (now.monotonicMs - replacedMs >= roundsPerTarget * settings.roundIntervalMs) {
+      replacedMs = now.monotonicMs
+      sample.replace()
+    }
+    return sample.take(fanout)
+  }
+}
+
+/** Takes the rumors that fit into one message. The others stay first in the queue. */
+const takeMessage = (state: State<'own' | 'peers'>, queue: Queue, topic: Rumor['topic']): RumorMessage | undefined => {
   const { peers, sizes } = state
   const roomBytes = rumorBytes(state) - sizes.suspicions
   const deltas: Delta[] = []
@@ -112,19 +132,8 @@ const pushQueue = (
     if (packed !== undefined) deltas.push(packed.delta)
     usedBytes += bytes
   }
-  if (usedBytes === 0) return []
-  const message: RumorMessage = {
-    type: 'rumor',
-    ...envelopeOf(state),
-    deltas,
-    suspicions: suspicions.length > 0 ? suspicions : undefined,
-  }
-  // A writer knows its own writes.
-  const isNewsTo = ({ name }: PeerState): boolean => topic !== 'spare' || deltas.some((delta) => delta.name !== name)
-  return targets
-    .next()
-    .filter(isNewsTo)
-    .map((peer) => sendTo(peer, message))
+  if (usedBytes === 0) return undefined
+  return { type: 'rumor', ...envelopeOf(state), deltas, suspicions: suspicions.length > 0 ? suspicions : undefined }
 }
 
 /** The bytes that the rumors of one message may take: half of a message, without the envelope. */
@@ -150,82 +159,4 @@ export const packRumor = (
     if (packed?.delta.toVersion === peer.maxVersion) return packed
   }
   return { delta: announcementOf(peer, now.monotonicMs), bytes: sizes.deltaHeader(peer) }
-}
-
-/** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
-const minFanout = 3
-
-/** How many live peers get each push. */
-const fanoutOf = ({ rumorFanout }: Pick<Settings, 'rumorFanout'>): number =>
-  rumorFanout === 0 ? minFanout : rumorFanout
-
-/** Whether the cluster is so small that each writer pushes to all of its peers. */
-export const reachesAllPeers = ({ peers }: State<'peers'>): boolean => peers.live.size <= maxDirectPeers
-
-/** The targets of this node's writes: all peers of a small cluster, and otherwise `rumorFanout` that rarely change. */
-export const directTargets = (state: State<'peers' | 'pushTargets'>): Replica[] => {
-  const { peers, pushTargets, settings } = state
-  if (settings.rumorFanout === 0) return []
-  if (reachesAllPeers(state)) return [...peers.live]
-  pushTargets.removeGone()
-  pushTargets.fill(settings.rumorFanout)
-  return pushTargets.members
-}
-
-/** After this many rounds another peer replaces one target. */
-const roundsToSwap = 8
-
-/**
- * The live peers to which this node pushes rumors, in turn.
- *
- * The node picks them at random and keeps them, so that it can reuse connections. With new targets for each push, a
- * busy node would dial the whole cluster.
- */
-export class RumorTargets {
-  readonly #sample: PeerSample
-  #swappedMs: number
-
-  constructor(private readonly state: State<'peers'>) {
-    this.#sample = new PeerSample(state.random, state.peers)
-    this.#swappedMs = state.now.monotonicMs
-  }
-
-  /** The targets of the next rumor. */
-  next(): Replica[] {
-    this.#refresh()
-    return this.#sample.take(fanoutOf(this.state.settings))
-  }
-
-  #refresh(): void {
-    const { peers, now, settings } = this.state
-    this.#sample.removeGone()
-    if (now.monotonicMs - this.#swappedMs >= roundsToSwap * settings.roundIntervalMs) {
-      this.#swappedMs = now.monotonicMs
-      if (this.#sample.size === this.#places) this.#sample.removeNext()
-    }
-    const firstNew = peers.live.acceptNew()
-    this.#sample.fill(this.#places, firstNew)
-    this.#considerNew(firstNew)
-  }
-
-  get #places(): number {
-    return pushesWithoutRepetition * fanoutOf(this.state.settings)
-  }
-
-  /** Gives each new peer the same chance as all others (reservoir sampling, Vitter 1985, algorithm R). */
-  #considerNew(firstNew: number): void {
-    const { random } = this.state
-    const { live } = this.state.peers
-    for (let place = firstNew; place < live.size; place++) {
-      const { name } = live.at(place)
-      if (this.#sample.has(name)) continue // the peer failed and recovered between two pushes
-      if (this.#sample.size < this.#places) {
-        // Insert at a random position. Most nodes met the same peers first, and would otherwise all push to them in the same order.
-        this.#sample.add(name, randomBelow(random, this.#sample.size + 1))
-        continue
-      }
-      const index = randomBelow(random, place + 1)
-      if (index < this.#places) this.#sample.replaceAt(index, name)
-    }
-  }
 }

@@ -48,12 +48,14 @@ export const resyncMerges = (
 }
 
 /** Replaces a slice of the expired entries by their tombstones. Each node does this for its own copies. Reads hide the others already. */
-export const expireDue = (state: State<'own' | 'peers' | 'writes' | 'deadlines'>): void => {
-  const { own, peers, writes, deadlines, now } = state
+export const expireDue = (state: State<'own' | 'peers' | 'deadlines'>): void => {
+  const { own, peers, deadlines, now, journal } = state
   for (const { owner, map, entry } of deadlines.takeDue(now.monotonicMs, entriesPerTurn)) {
     const replica = peers.get(owner)
-    if (map === own.entries) writes.expire(entry)
-    else if (replica?.entries === map) {
+    if (map === own.entries) {
+      own.expire(entry, now.monotonicMs)
+      journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
+    } else if (replica?.entries === map) {
       const change = peers.trackBytes(replica, () => replica.expire(entry))
       if (change !== undefined) emitUpdates(state, replica, [change])
     }

@@ -1,10 +1,10 @@
 import {
+  concatMap,
   defer,
   filter,
   ignoreElements,
   map,
   merge,
-  mergeMap,
   Observable,
   type Observer,
   of,
@@ -54,17 +54,16 @@ export type Answer =
  * - `timed-out`: nothing waits for the reply any more. If it arrives, it is merged all the same.
  * - `abandoned`: the node forgets the exchange.
  */
-export interface Silence {
-  readonly kind: 'late' | 'timed-out' | 'abandoned'
-}
+const silences = ['late', 'timed-out', 'abandoned'] as const
+type Silence = (typeof silences)[number]
 
 /** The result of an exchange so far. */
-export type Outcome = (Answer | Silence) & {
+export type Outcome = (Answer | { readonly kind: Silence }) & {
   readonly request: Request
   /** The awake time since the digest was sent. */
   readonly elapsedMs: number
   /** The last silence before this outcome, if there was one. */
-  readonly after: Silence['kind'] | undefined
+  readonly after: Silence | undefined
 }
 
 /** The reply to an exchange. */
@@ -74,7 +73,7 @@ export type Reply = Outcome & { readonly kind: 'replied' }
 export type Exchange = (request: Request) => Observable<Outcome>
 
 /** Sends a digest when it is subscribed to, and emits the answer. */
-export type SendDigest = (digest: DigestMessage, request: Request) => Observable<Answer>
+type SendDigest = (digest: DigestMessage, request: Request) => Observable<Answer>
 
 /**
  * Scuttlebutt's push-pull exchange (van Renesse et al. 2008, section 3.2) as its initiator sees it. Each exchange is also a probe, and
@@ -94,19 +93,12 @@ export const exchangeOver =
       const { roundTrips, settings } = state
       const sentMs = scheduler.now()
       const { timeoutMs, maxMs } = roundTrips
-      const silence$ = (kind: Silence['kind'], afterMs: number): Observable<Silence> =>
-        timer(afterMs - timeoutMs, scheduler).pipe(map(() => ({ kind })))
-      // Most replies come in time, so the later timers are made only when they are needed.
-      const silences$ = timer(timeoutMs, scheduler).pipe(
-        mergeMap(() =>
-          merge(
-            of<Silence>({ kind: 'late' }),
-            silence$('timed-out', settings.exchangeTimeoutMs),
-            silence$('abandoned', maxMs),
-          ),
-        ),
+      const afterMs = { late: timeoutMs, 'timed-out': settings.exchangeTimeoutMs, abandoned: maxMs }
+      // Most replies come in time, so each timer is set only when the one before has fired.
+      const silences$ = of(...silences).pipe(
+        concatMap((kind) => timer(sentMs + afterMs[kind] - scheduler.now(), scheduler).pipe(map(() => ({ kind })))),
       )
-      let lastSilence: Silence['kind'] | undefined
+      let lastSilence: Silence | undefined
       return merge(send(digestMessage(state, request), request), silences$).pipe(
         map((result): Outcome => ({ ...result, request, elapsedMs: scheduler.now() - sentMs, after: lastSilence })),
         tap(({ kind, elapsedMs }) => {
@@ -154,13 +146,6 @@ export interface SendFailure {
   readonly isClosed?: boolean
 }
 
-interface Pending {
-  /** The address as it was dialled. */
-  readonly to: string
-  readonly request: Request
-  readonly subscriber: Subscriber<Answer>
-}
-
 /**
  * Matches answers with the exchanges that wait for them: a message by its number, and a failure to send by its address. An answer that
  * no exchange waits for is dropped.
@@ -172,7 +157,8 @@ export const pendingExchanges = (
   failures$: Observable<SendFailure>,
   { journal }: State,
 ): { readonly sendDigest: SendDigest; readonly matching$: Observable<never> } => {
-  const pending = new Map<number | undefined, Pending>()
+  /** `to`: the address as it was dialled. */
+  const pending = new Map<number | undefined, { to: string; request: Request; subscriber: Subscriber<Answer> }>()
 
   const sendDigest: SendDigest = (message, request) =>
     new Observable<Answer>((subscriber) => {

@@ -22,6 +22,8 @@ import { longFailedContacts, lostSeedContacts } from '../state/tuning.js'
 import { ActiveView } from './active-view.js'
 import type { Exchange, Outcome, Request } from './exchange.js'
 
+type RoundState = DigestState & State<'seeds' | 'joining' | 'roundTrips'>
+
 /** What influences the rounds of a node. */
 export interface RoundSources {
   /** Each emission causes an additional round at once. */
@@ -38,7 +40,7 @@ export interface RoundSources {
 export const gossipRounds = (
   { prompts$, initiators$ }: RoundSources,
   exchange: Exchange,
-  state: DigestState & State<'seeds' | 'joining' | 'roundTrips'>,
+  state: RoundState,
   scheduler: SchedulerLike,
 ): Observable<Outcome> =>
   defer(() => {
@@ -47,7 +49,7 @@ export const gossipRounds = (
       mergeMap(() => beginRound(state, view)),
       mergeMap(exchange),
       tap(({ kind, request: { peer } }) => {
-        if (kind !== 'replied' && peer !== undefined) view.remove(peer.name)
+        if (kind !== 'replied' && peer !== undefined) view.partners.replace(peer.name)
       }),
     )
     const contacts$ = initiators$.pipe(tap((name) => view.contactedBy(name)))
@@ -73,17 +75,15 @@ export const seedRequest = (state: State<'seeds' | 'joining' | 'peers'>, to: Add
 }
 
 /** All contacts of a round get the same digest. */
-const beginRound = (state: DigestState & State<'seeds' | 'joining' | 'roundTrips'>, view: ActiveView): Request[] => {
+const beginRound = (state: RoundState, view: ActiveView): Request[] => {
   state.roundTrips.round()
   const contacts = selectContacts(state, view)
-  const digest = contacts.length === 0 ? noDigest : roundDigest(state)
+  const digest = contacts.length === 0 ? { complete: false, rows: [] } : roundDigest(state)
   state.journal.emit({ kind: 'round', round: { contacts, digestPeers: digest.rows.length } })
   return contacts.map(({ address: to, peer }) =>
     peer === undefined ? seedRequest(state, to, digest) : { purpose: 'peer', to, peer: state.peers.get(peer), digest },
   )
 }
-
-const noDigest: Digest = { complete: false, rows: [] }
 
 /**
  * Most gossip goes to live peers. A peer that has just failed gets about one contact a round from the whole cluster, and so do the seeds:

@@ -53,7 +53,7 @@ export const initialState = (
     /** The writes that this node has heard of and pulls, by their writer, in the order of their turns. */
     offers: new Map<PeerName, Offer>(),
     /** In a large cluster, the few peers to which this node pushes its own writes. */
-    pushTargets: new PeerSample(random, peers),
+    pushTargets: new PeerSample(environment, peers, settings.rumorFanout),
     seeds: new Seeds(environment, peers, identity.seeds),
     joining: new JoinProgress(!settings.isObserver),
     claim: new NameClaim(),

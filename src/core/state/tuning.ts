@@ -39,13 +39,10 @@ export const averageRounds = 3
 // Membership
 
 /**
- * One in this many contacts goes to a random peer, which replaces a member of the active view. A lower number opens more connections.
+ * One in this many contacts is preceded by the replacement of a partner in the active view. A lower number opens more connections.
  * A higher one saves little, because then most new connections are those of probes.
  */
 export const contactsPerReplacement = 32
-
-/** For this many rounds a peer is new, and joins the active view when it starts an exchange. */
-export const newPeerRounds = 8
 
 /** How many names that are known from digests only are kept, to request their state. */
 export const maxRequested = 1024
@@ -130,6 +127,12 @@ export const pushPauseMs = 1
  * with the default fan-out of 3 (12 targets) fewer than one in 100,000.
  */
 export const pushesWithoutRepetition = 4
+
+/** After this many rounds another peer replaces one target of rumors. */
+export const roundsPerTarget = 8
+
+/** The fan-out of suspicions and refutations where `rumorFanout` is 0: the failure detector relies on them. */
+export const minFanout = 3
 
 /**
  * Status changes are collected for up to this multiple of `rumorDelayMs`. A suspicion and its refutation have seconds

@@ -36,14 +36,12 @@ test('each message causes one emission at once, however many entries it has, and
   inVirtualTime((time) => {
     const arriving = '-m--m--g--n|'
     const written = ' -3--0--0--1|'
-    const { merged$ } = node(time, arriving, {
+    const { state, merged$ } = node(time, arriving, {
       m: rumor('p', { deltas: [delta({ entries: [set(1, 'x'), set(2, 'y'), set(3, 'z')] })] }),
       g: rumor('p', { deltas: [delta({ fromVersion: 4, entries: [set(5, 'after a gap')] })] }),
       n: rumor('p', { deltas: [delta({ fromVersion: 2, entries: [set(3, 'z'), set(4, 'next')] })] }),
     })
-    const entries$ = merged$.pipe(
-      map(({ changes }) => changes.flatMap((each) => ('entries' in each ? each.entries : []))),
-    )
+    const entries$ = merged$.pipe(map(() => state.journal.take().filter(({ kind }) => kind === 'update')))
     time.expectObservable(entries$.pipe(map(({ length }) => String(length)))).toBe(written)
   }))
 

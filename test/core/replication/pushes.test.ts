@@ -1,7 +1,7 @@
 import { distinctUntilChanged, filter, map, merge, mergeWith, NEVER, observeOn, share, take, tap, timer } from 'rxjs'
 import { pullAnswers } from '../../../src/core/replication/answers.js'
 import { incomingDeltas } from '../../../src/core/replication/incoming-deltas.js'
-import { pushes } from '../../../src/core/replication/pushes.js'
+import { pushes, throttling } from '../../../src/core/replication/pushes.js'
 import type { Rumor } from '../../../src/core/replication/rumors.js'
 import type { DeltasMessage, RumorMessage } from '../../../src/core/state/messages/message.js'
 import type { Outgoing } from '../../../src/core/state/routing.js'
@@ -38,7 +38,12 @@ const writer = (
   const answers$ = pullAnswers(incomingDeltas(pulls$, state), state, scheduler).pipe(share())
   // A node makes a step after each of its timers, too.
   const steps$ = merge(writes$, answers$, timer(0, 1, scheduler).pipe(observeOn(scheduler), take(50)))
-  return { state, sent$: merge(answers$, pushes(steps$, state, scheduler)).pipe(mergeWith(NEVER)) }
+  return {
+    state,
+    sent$: merge(answers$, throttling(answers$, state, scheduler), pushes(steps$, state, scheduler)).pipe(
+      mergeWith(NEVER),
+    ),
+  }
 }
 
 /** The keys that a message carries, or else the version that it announces. */

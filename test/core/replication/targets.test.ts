@@ -1,5 +1,6 @@
 import { VirtualTimeScheduler } from 'rxjs'
-import { directTargets, RumorTargets } from '../../../src/core/replication/rumors.js'
+import { directTargets } from '../../../src/core/replication/pushes.js'
+import { rumorTargets } from '../../../src/core/replication/rumors.js'
 import type { Status } from '../../../src/core/state/messages/message.js'
 import { delta } from '../support/make.js'
 import { stateOn } from '../support/state.js'
@@ -13,8 +14,8 @@ const cluster = (live: number, seed = 1) => {
   const { peers } = state
   const meet = (some: readonly string[]): void => some.forEach((name) => void peers.add(delta({ name })))
   meet(names(live))
-  const targets = new RumorTargets(state)
-  const push = (): string[] => targets.next().map(({ name }) => name)
+  const nextTargets = rumorTargets(state)
+  const push = (): string[] => nextTargets().map(({ name }) => name)
   const pushes = (count: number): string[] => Array.from({ length: count }, push).flat()
   const setStatus = (name: string, status: Status): void => peers.setStatus(peers.get(name)!, status)
   const forget = (name: string): void => peers.forget(peers.get(name)!)
@@ -149,14 +150,5 @@ describe('the targets of rumors', () => {
       before = now
     }
     expect(ever.size).toBe(40)
-  })
-
-  it('skip the rotation if a target is gone anyway', () => {
-    const { forget, pushes, waitEightRounds } = cluster(1000)
-    const before = pushes(4)
-    forget(before[5]!)
-    waitEightRounds()
-    const now = pushes(4)
-    expect(before.filter((name) => !now.includes(name))).toEqual([before[5]])
   })
 })

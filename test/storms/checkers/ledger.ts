@@ -17,10 +17,7 @@ export class Ledger {
   record({ own }: Pick<GossipNode, 'own'>): void {
     const run = this.#run(own.name, own.generation)
     if (own.maxVersion > run.recorded) {
-      own.entries.eachSince(run.recorded, (entry) => {
-        run.writes.set(entry.version, entry)
-        return true
-      })
+      for (const entry of own.entries.since(run.recorded)) run.writes.set(entry.version, entry)
       run.recorded = own.maxVersion
     }
     run.heartbeat = Math.max(run.heartbeat, own.heartbeat)

@@ -112,10 +112,9 @@ const growthBytes = ({ maxVersion, gcVersion, entries, resync, bytes: heldBytes 
   const isAnew = resync === undefined ? isBehind : resync.goal < own.gcVersion
   if (isAnew) return Math.max(0, own.entries.bytes - heldBytes)
   let bytes = (resync ?? { entries }).entries.bytes
-  own.entries.eachSince(resync?.maxVersion ?? maxVersion, (entry) => {
+  for (const entry of own.entries.since(resync?.maxVersion ?? maxVersion)) {
     const replaced = resync === undefined ? (entries.get(entry.key)?.bytes ?? 0) : 0
     bytes += Math.max(0, entry.bytes - replaced)
-    return true
-  })
+  }
   return bytes - heldBytes
 }

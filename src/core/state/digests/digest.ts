@@ -56,18 +56,16 @@ export const largestDigest = (state: DigestState, maxBytes = Infinity): Digest =
 }
 
 /** A digest with these rows, as far as they fit. It asks for no other peers. */
-export const digestOfRows = ({ sizes, budget }: State<'budget'>, rows: readonly DigestRow[]): Digest => {
-  const list = new RowList(sizes)
-  list.addAll(rows, budget.digestBytes)
-  return { complete: false, rows: list.rows }
-}
+export const digestOfRows = ({ sizes, budget }: State<'budget'>, rows: readonly DigestRow[]): Digest => ({
+  complete: false,
+  rows: new RowList(sizes).addAll(rows, budget.digestBytes).rows,
+})
 
 /** A digest of this node and these peers. */
-export const digestOf = (state: State<'own' | 'budget'>, peers: readonly Replica[]): Digest =>
-  digestOfRows(
-    state,
-    [state.own, ...peers].map((peer) => digestRowOf(peer, state.now.monotonicMs)),
-  )
+export const digestOf = (state: State<'own' | 'budget'>, peers: readonly Replica[]): Digest => {
+  const rows = [state.own, ...peers].map((peer) => digestRowOf(peer, state.now.monotonicMs))
+  return digestOfRows(state, rows)
+}
 
 /** A digest that only asks for an ack. It declines the peer's writes, so the ack is small and passes where large messages are stuck. */
 export const probeDigest = (state: State<'own' | 'budget'>, peer: Replica): Digest => {

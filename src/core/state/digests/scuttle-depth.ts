@@ -1,11 +1,13 @@
 import { pickSome, randomBelow } from '../../lib/random.js'
+import type { Environment } from '../environment.js'
+import { deltaEntryOf } from '../maps/entry.js'
+import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
 import type { Delta, DeltaEntry } from '../messages/message.js'
 import type { Sizes } from '../messages/sizes.js'
-import { ageMs, isStarting, type PeerState } from '../maps/peer-state.js'
-import { deltaEntryOf } from '../maps/entry.js'
-import type { Environment } from '../environment.js'
-import type { MissingDelta } from './comparison.js'
 import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
+import type { MissingDelta } from './comparison.js'
+
+type Packing = Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>
 
 /**
  * Packs missing deltas into `budget` bytes in Scuttlebutt's *scuttle-depth* order: the peer with the most missing writes comes first
@@ -17,35 +19,24 @@ import { maxExchangedBytes, randomOrderOneIn } from '../tuning.js'
  * - Some messages are packed in random order. The receiver may have no capacity for the peer that always comes first, and would get no
  *   other.
  */
-export const packDepthFirst = (
-  missing: readonly MissingDelta[],
-  budget: number,
-  environment: Pick<Environment, 'sizes' | 'random' | 'now' | 'settings'>,
-): Delta[] => {
-  const { sizes, random } = environment
-  const maxDeltaBytes = maxExchangedBytes
-  if (bytesOf(missing, sizes, budget) > budget && randomBelow(random, randomOrderOneIn) === 0) {
-    return packInOrder(pickSome(random, missing, missing.length), budget, environment, {
-      introduces: false,
-      maxDeltaBytes,
-    })
-  }
-  const deepestFirst = missing
-    .map((delta) => ({ delta, depth: delta.peer.entries.depthSince(delta.fromVersion) }))
-    .sort((a, b) => b.depth - a.depth)
-    .map(({ delta }) => delta)
-  return packInOrder(deepestFirst, budget, environment, { maxDeltaBytes })
+export const packDepthFirst = (missing: readonly MissingDelta[], budget: number, state: Packing): Delta[] => {
+  const depthOf = ({ peer, fromVersion }: MissingDelta): number => peer.entries.depthSince(fromVersion)
+  const deepestFirst = missing.toSorted((a, b) => depthOf(b) - depthOf(a))
+  const deltas = packInOrder(deepestFirst, budget, state, maxExchangedBytes)
+  const hasAll = deltas.length === missing.length && !deltas.some(isCut)
+  if (hasAll || randomBelow(state.random, randomOrderOneIn) > 0) return deltas
+  return packInOrder(pickSome(state.random, missing, missing.length), budget, state, maxExchangedBytes)
 }
 
-/** Packs missing deltas in their order. `introduces`: reserves space to introduce the unknown peers among them. */
+/** Packs missing deltas in their order, and reserves space to introduce the unknown peers among them. */
 export const packInOrder = (
   missing: readonly MissingDelta[],
   budget: number,
-  { sizes, now, settings }: Pick<Environment, 'sizes' | 'now' | 'settings'>,
-  { introduces = true, maxDeltaBytes = Infinity } = {},
+  { sizes, now, settings }: Packing,
+  maxDeltaBytes = Infinity,
 ): Delta[] => {
   const introductionBytes = ({ isUnknownPeer, peer }: MissingDelta): number =>
-    introduces && isUnknownPeer === true ? sizes.deltaHeader(peer) : 0
+    isUnknownPeer === true ? sizes.deltaHeader(peer) : 0
   const deltas: Delta[] = []
   let bytesLeft = budget
   let reserved = missing.reduce((sum, delta) => sum + introductionBytes(delta), 0)
@@ -65,16 +56,14 @@ export const packInOrder = (
   return deltas
 }
 
-/** The size of the first delta with one entry. With less space, the receiver would make no progress. */
-export const minUsefulBytes = (first: MissingDelta | undefined, sizes: Sizes): number => {
-  if (first === undefined) return 0
-  let bytes = sizes.deltaHeader(first.peer)
-  first.peer.entries.eachSince(first.fromVersion, (entry) => {
-    bytes += entry.bytes
-    return false
-  })
-  return bytes
+/** The size of a delta with its first entry. With less space, the receiver would make no progress. */
+export const minUsefulBytes = ({ peer, fromVersion }: MissingDelta, sizes: Sizes): number => {
+  const [first] = peer.entries.since(fromVersion)
+  return sizes.deltaHeader(peer) + (first?.bytes ?? 0)
 }
+
+/** Whether the sender of a delta has more writes than the delta brings. */
+export const isCut = ({ toVersion, senderMaxVersion }: Delta): boolean => toVersion < senderMaxVersion
 
 /**
  * The free space in which any entry may start. A peer with higher limits can write entries that fit into no message of this node,
@@ -98,32 +87,22 @@ export const packDelta = (
   let bytes = sizes.deltaHeader(peer)
   if (bytes > budget) return undefined
   const entries: DeltaEntry[] = []
+  let toVersion = peer.maxVersion
   // While a resync is merged, the map has entries above the max version.
-  const isComplete =
-    fromVersion >= peer.maxVersion ||
-    peer.entries.eachSince(fromVersion, (entry) => {
-      if (bytes + Math.min(entry.bytes, roomBytes) > budget) return false
-      entries.push(deltaEntryOf(entry, nowMs, sizes))
-      bytes += entry.bytes
-      return true
-    })
-  if (!isComplete && entries.length === 0 && !isWholeMap) return undefined
-  const toVersion = isComplete ? peer.maxVersion : (entries.at(-1)?.version ?? fromVersion)
-  return { delta: deltaOf(peer, fromVersion, toVersion, entries, nowMs), bytes }
+  for (const entry of fromVersion < peer.maxVersion ? peer.entries.since(fromVersion) : []) {
+    if (bytes + Math.min(entry.bytes, roomBytes) > budget) {
+      if (entries.length === 0 && !isWholeMap) return undefined
+      toVersion = entries.at(-1)?.version ?? fromVersion
+      break
+    }
+    entries.push(deltaEntryOf(entry, nowMs, sizes))
+    bytes += entry.bytes
+  }
+  return { delta: { ...announcementOf(peer, nowMs), fromVersion, toVersion, entries }, bytes }
 }
 
 /** A delta without entries. It tells the address, the heartbeat, the status and the max version of a peer. */
-export const announcementOf = (peer: PeerState, nowMs: number): Delta =>
-  deltaOf(peer, peer.maxVersion, peer.maxVersion, [], nowMs)
-
-/** The delta of a peer with these entries. */
-export const deltaOf = (
-  peer: PeerState,
-  fromVersion: number,
-  toVersion: number,
-  entries: readonly DeltaEntry[],
-  nowMs: number,
-): Delta => ({
+export const announcementOf = (peer: PeerState, nowMs: number): Delta => ({
   name: peer.name,
   address: peer.address,
   generation: peer.generation,
@@ -131,20 +110,9 @@ export const deltaOf = (
   status: peer.status,
   ageMs: ageMs(peer, nowMs),
   isStarting: (peer.status === 'alive' && isStarting(peer)) || undefined,
-  fromVersion,
+  fromVersion: peer.maxVersion,
   gcVersion: peer.gcVersion,
-  toVersion,
+  toVersion: peer.maxVersion,
   senderMaxVersion: peer.maxVersion,
-  entries,
+  entries: [],
 })
-
-/** The size of all deltas; some number above `limit` if they take more than that. */
-const bytesOf = (missing: readonly MissingDelta[], sizes: Sizes, limit: number): number => {
-  let bytes = 0
-  for (const { peer, fromVersion } of missing) {
-    bytes += sizes.deltaHeader(peer)
-    peer.entries.eachSince(fromVersion, (entry) => (bytes += entry.bytes) <= limit)
-    if (bytes > limit) break
-  }
-  return bytes
-}

@@ -26,7 +26,6 @@ export class VersionedMap {
     return this.#versions.size
   }
 
-  /** The number of keys that have a value. */
   get valueCount(): number {
     return this.#valueCount
   }
@@ -86,13 +85,11 @@ export class VersionedMap {
   /** Removes at most `maxCount` tombstones above `fromVersion` and up to `toVersion`. Returns the version up to which none is left. */
   dropTombstones(fromVersion: number, toVersion: number, maxCount = Infinity): number {
     const minSize = this.size - maxCount
-    this.eachSince(fromVersion, (entry) => {
-      if (entry.version > toVersion) return false
-      if (entry.kind === 'set') return true
-      this.drop(entry)
-      if (this.size <= minSize) toVersion = entry.version
-      return true
-    })
+    for (const entry of this.since(fromVersion)) {
+      if (entry.version > toVersion) break
+      if (entry.kind !== 'set') this.drop(entry)
+      if (this.size <= minSize) return entry.version
+    }
     return toVersion
   }
 
@@ -104,27 +101,18 @@ export class VersionedMap {
     this.#bytes = 0
   }
 
-  /**
-   * Visits the entries above `version` in ascending order until `visit` returns false. Returns whether it visited all. `visit` may
-   * replace or drop the entry that it gets.
-   */
-  eachSince(version: number, visit: (entry: Entry) => boolean): boolean {
-    const log = this.#log // compaction makes a new log, and leaves this one as it is
-    for (let index = log.indexAfter(version); index < log.length; index++) {
-      const entry = log.at(index)
-      if (entry !== undefined && !visit(entry)) return false
-    }
-    return true
-  }
-
   /** About how many entries are above `version`: overwritten ones may count as well. */
   depthSince(version: number): number {
     return this.#log.length - this.#log.indexAfter(version)
   }
 
-  /** All entries by ascending version. The map may change during the iteration: each entry is current when it is read. */
-  *[Symbol.iterator](): IterableIterator<Entry> {
-    for (let log = this.#log, index = 0; index < log.length; index++) {
+  [Symbol.iterator](): IterableIterator<Entry> {
+    return this.since(0)
+  }
+
+  /** The entries above `version`, in ascending order. The map may change during the iteration: each entry is current when it is read. */
+  *since(version: number): IterableIterator<Entry> {
+    for (let log = this.#log, index = log.indexAfter(version); index < log.length; index++) {
       const entry = log.at(index)
       if (entry === undefined) continue
       yield entry
@@ -157,7 +145,7 @@ export class VersionedMap {
 }
 
 /** An entry that will expire, and the map that contains it. */
-export interface Deadline {
+interface Deadline {
   readonly owner: PeerName
   readonly map: VersionedMap
   readonly entry: Entry

@@ -44,26 +44,23 @@ export const messageBudget = (settings: Settings, sizes: Sizes, { name, address 
 /** The rows of a message, up to a number of bytes. */
 export class RowList {
   readonly rows: DigestRow[] = []
-  #bytes = 0
+  /** An upper bound of the encoded bytes. */
+  bytes = 0
 
   constructor(private readonly sizes: Sizes) {}
 
-  /** An upper bound of the encoded bytes. */
-  get bytes(): number {
-    return this.#bytes
-  }
-
   /** Adds a row if the list then takes at most `budget` bytes. Returns whether it did. */
   add(row: DigestRow, budget: number): boolean {
-    const bytes = this.#bytes + this.sizes.row(row)
+    const bytes = this.bytes + this.sizes.row(row)
     if (bytes > budget) return false
-    this.#bytes = bytes
+    this.bytes = bytes
     this.rows.push(row)
     return true
   }
 
-  /** Adds the rows in their order up to the first that does not fit. Returns whether all did. */
-  addAll(rows: readonly DigestRow[], budget: number): boolean {
-    return rows.every((row) => this.add(row, budget))
+  /** Adds the rows in their order up to the first that does not fit. */
+  addAll(rows: readonly DigestRow[], budget: number): this {
+    rows.every((row) => this.add(row, budget))
+    return this
   }
 }

@@ -1,4 +1,5 @@
 import type { Generation } from '../generation.js'
+import { LazyDeletionHeap } from '../../lib/heap.js'
 import type { Address } from '../../lib/address.js'
 import { type Json, jsonEqual } from '../../lib/json.js'
 import type { PeerName, Status } from '../messages/message.js'
@@ -9,19 +10,19 @@ import type { PeerState } from '../maps/peer-state.js'
 import { entriesPerTurn, minSurplusTombstones, minTombstoneRounds } from '../tuning.js'
 import type { Settings } from '../settings.js'
 
-/** A write of the application. */
+/** A write of this node. Without a value it deletes the key. */
 export interface Write {
   readonly key: string
-  readonly value: Json
+  readonly value: Json | undefined
   /** When the value expires, on the monotonic clock; `Infinity` for never. */
   readonly deadlineMs: number
   readonly bytes: number
 }
 
-/** A write that may still wait to be published. Without a value it deletes the key. */
-export interface PendingWrite extends Omit<Write, 'value'> {
-  readonly value: Json | undefined
-}
+export type TombstoneSettings = Pick<Settings, 'tombstoneGraceMs' | 'roundIntervalMs' | 'maxKeysPerPeer'>
+
+/** The most entries in the map of one node: its live keys, and as many tombstones. */
+export const maxEntriesPerPeer = ({ maxKeysPerPeer }: Pick<Settings, 'maxKeysPerPeer'>): number => 2 * maxKeysPerPeer
 
 /**
  * This node's own state, the only one that it writes. All other nodes copy it (Scuttlebutt's rule that each participant updates only
@@ -49,45 +50,37 @@ export class OwnPeer implements PeerState {
     public generation: Generation,
     private readonly deadlines: Deadlines,
     private readonly sizes: Sizes,
-    private readonly settings: TombstoneSettings,
+    settings: TombstoneSettings,
   ) {
     this.#tombstones = new TombstoneQueue(this.entries, settings)
   }
 
   /** Whether a write makes a difference to other nodes. One that expires always does, because it moves the deadline. */
-  wouldChange({ key, value, deadlineMs }: PendingWrite, nowMs: number): boolean {
+  wouldChange({ key, value, deadlineMs }: Write, nowMs: number): boolean {
     const current = this.entries.live(key, nowMs)
     if (value === undefined) return current !== undefined
     const neverExpires = deadlineMs === Infinity && current?.deadlineMs === Infinity
     return !neverExpires || !jsonEqual(current.value, value)
   }
 
-  /** Publishes a write. If it expired while it waited, the value before it becomes a tombstone. */
-  write({ key, value, deadlineMs, bytes }: PendingWrite, nowMs: number): void {
-    if (value !== undefined && deadlineMs > nowMs) this.set({ key, value, deadlineMs, bytes }, nowMs)
-    else this.delete(key, this.sizes.entry(key, null), nowMs, value === undefined ? 'deleted' : 'expired')
-  }
-
-  /** Sets a key. Returns the new entry, or `undefined` if the write makes no difference. */
-  set(write: Write, nowMs: number): Entry | undefined {
-    if (!this.wouldChange(write, nowMs)) return undefined
+  /** Publishes a write, and returns whether it took a version. If it expired while it waited, the value before it becomes a tombstone. */
+  write(write: Write, nowMs: number): boolean {
     const { key, value, deadlineMs, bytes } = write
-    return this.#append({ key, version: this.maxVersion + 1, kind: 'set', value, deadlineMs, bytes }, nowMs)
-  }
-
-  /** Writes a tombstone, if the key has a value. */
-  delete(key: string, bytes: number, nowMs: number, kind: 'deleted' | 'expired' = 'deleted'): Entry | undefined {
-    if (this.entries.live(key, nowMs) === undefined) return undefined
-    return this.#append({ key, version: this.maxVersion + 1, kind, value: null, deadlineMs: Infinity, bytes }, nowMs)
+    const version = this.maxVersion + 1
+    if (value !== undefined && deadlineMs > nowMs) {
+      if (this.wouldChange(write, nowMs)) this.#append({ key, version, kind: 'set', value, deadlineMs, bytes }, nowMs)
+    } else if (this.entries.live(key, nowMs) !== undefined) {
+      const kind = value === undefined ? 'deleted' : 'expired'
+      this.#append({ key, version, kind, value: null, deadlineMs: Infinity, bytes: this.sizes.entry(key, null) }, nowMs)
+    }
+    return this.maxVersion === version
   }
 
   /** Replaces an expired entry by its tombstone. That takes a new version only if other nodes may have a later deadline. */
   expire(entry: Entry, nowMs: number): void {
     const tombstone = expired(entry, this.sizes)
-    if (entry.version <= this.#shortenedVersion) {
-      this.#append({ ...tombstone, version: this.maxVersion + 1 }, nowMs)
-      return
-    }
+    if (entry.version <= this.#shortenedVersion)
+      return this.#append({ ...tombstone, version: this.maxVersion + 1 }, nowMs)
     this.entries.replace(entry, tombstone)
     if (entry.version <= this.gcVersion) return this.entries.drop(tombstone)
     this.#tombstones.add(tombstone, nowMs)
@@ -113,7 +106,8 @@ export class OwnPeer implements PeerState {
    * when they go, so all copies stay equal. Each call takes as many as were added since the last one, and a slice of the backlog.
    */
   collect(nowMs: number): void {
-    this.#collect(nowMs, this.#tombstones.takeAddedCount() + entriesPerTurn)
+    this.#collect(nowMs, this.#tombstones.addedCount + entriesPerTurn)
+    this.#tombstones.addedCount = 0
   }
 
   /** Continues as a later generation of the same name. The entries keep their versions, and peers copy them again. */
@@ -146,24 +140,15 @@ export class OwnPeer implements PeerState {
     }
   }
 
-  #append(entry: Entry, nowMs: number): Entry {
+  #append(entry: Entry, nowMs: number): void {
     this.maxVersion = entry.version
     this.writtenMs = nowMs
     this.entries.put(entry)
     if (entry.kind === 'set') this.deadlines.watch(this.name, this.entries, entry)
     else this.#tombstones.add(entry, nowMs)
     if (this.#tombstones.isOverLimit) this.#collect(nowMs, 1)
-    return entry
   }
 }
-
-export type TombstoneSettings = Pick<Settings, 'tombstoneGraceMs' | 'roundIntervalMs' | 'maxKeysPerPeer'>
-
-/** The most entries in the map of one node: its live keys, and as many tombstones. */
-export const maxEntriesPerPeer = ({ maxKeysPerPeer }: Pick<Settings, 'maxKeysPerPeer'>): number => 2 * maxKeysPerPeer
-
-/** The queue drops obsolete tombstones when its length exceeds twice the number of current ones plus this margin. */
-const spare = 16
 
 /**
  * Decides when this node collects its own tombstones, the death certificates of Demers et al. (1987, section 2).
@@ -177,11 +162,13 @@ const spare = 16
  *    any link that carries the writes.
  * 3. The tombstones exceed their share of `maxEntriesPerPeer`, which peers enforce.
  */
-export class TombstoneQueue {
-  /** The tombstones from `#head` on, the oldest first. Some may have been overwritten or dropped since. */
-  #queue: { readonly entry: Entry; readonly sinceMs: number }[] = []
-  #head = 0
-  #addedCount = 0
+class TombstoneQueue {
+  /** How many tombstones were added since the owner last reset this number. */
+  addedCount = 0
+  readonly #byAge = new LazyDeletionHeap<{ readonly entry: Entry; readonly sinceMs: number }>(
+    (a, b) => (a.sinceMs - b.sinceMs || a.entry.version - b.entry.version) < 0,
+    ({ entry }) => this.entries.holds(entry),
+  )
   /** The tombstones that were written up to this time go together, because the oldest of them has had its grace time. */
   #batchEndMs = -Infinity
 
@@ -190,22 +177,9 @@ export class TombstoneQueue {
     private readonly settings: TombstoneSettings,
   ) {}
 
-  /** How many tombstones the queue refers to, obsolete ones included. */
-  get size(): number {
-    return this.#queue.length
-  }
-
   add(entry: Entry, sinceMs: number): void {
-    this.#queue.push({ entry, sinceMs })
-    this.#addedCount += 1
-    this.#compact()
-  }
-
-  /** How many tombstones were added since the last call. */
-  takeAddedCount(): number {
-    const count = this.#addedCount
-    this.#addedCount = 0
-    return count
+    this.#byAge.push({ entry, sinceMs })
+    this.addedCount += 1
   }
 
   /** Whether the map has more tombstones than peers accept. */
@@ -216,28 +190,14 @@ export class TombstoneQueue {
 
   /** The oldest tombstone, if it is to be collected. It stays the oldest until the caller drops it from the map. */
   firstDue(nowMs: number): Entry | undefined {
-    const { tombstoneGraceMs: graceMs } = this.settings
-    this.#compact()
-    for (let oldest = this.#queue[this.#head]; oldest !== undefined; oldest = this.#queue[this.#head]) {
-      const { entry, sinceMs } = oldest
-      if (this.entries.holds(entry)) {
-        if (nowMs - sinceMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
-        return sinceMs <= this.#batchEndMs || this.#isDueByNumber(nowMs - sinceMs) ? entry : undefined
-      }
-      this.#head += 1
-    }
-    return undefined
-  }
-
-  #isDueByNumber(ageMs: number): boolean {
+    const { tombstoneGraceMs: graceMs, roundIntervalMs } = this.settings
     const { tombstoneCount, valueCount } = this.entries
-    const isSurplus = tombstoneCount > Math.max(valueCount, minSurplusTombstones)
-    return (isSurplus && ageMs >= minTombstoneRounds * this.settings.roundIntervalMs) || this.isOverLimit
-  }
-
-  #compact(): void {
-    if (this.size <= 2 * this.entries.tombstoneCount + spare) return
-    this.#queue = this.#queue.slice(this.#head).filter(({ entry }) => this.entries.holds(entry))
-    this.#head = 0
+    const oldest = this.#byAge.firstCurrent()
+    if (oldest === undefined) return undefined
+    const ageMs = nowMs - oldest.sinceMs
+    if (ageMs >= graceMs) this.#batchEndMs = nowMs - graceMs / 2
+    const isSurplus =
+      tombstoneCount > Math.max(valueCount, minSurplusTombstones) && ageMs >= minTombstoneRounds * roundIntervalMs
+    return oldest.sinceMs <= this.#batchEndMs || isSurplus || this.isOverLimit ? oldest.entry : undefined
   }
 }

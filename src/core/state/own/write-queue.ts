@@ -1,12 +1,12 @@
 import { LazyDeletionHeap } from '../../lib/heap.js'
-import type { PendingWrite } from './own-peer.js'
+import type { Write } from './own-peer.js'
 
 /** One in this many published writes is the oldest waiting one. Otherwise constantly renewed keys would starve the others. */
 const oldestOneIn = 4
 
 /** The waiting write of one key. */
 interface Slot {
-  write: PendingWrite
+  write: Write
   /** When the published value of the key expires. */
   readonly publishedUntilMs: number
 }
@@ -21,7 +21,7 @@ export class WriteQueue {
   readonly #slots = new Map<string, Slot>()
   readonly #expiring = new LazyDeletionHeap<Slot>(
     (a, b) => a.publishedUntilMs < b.publishedUntilMs,
-    (slot) => this.#isWaiting(slot),
+    (slot) => this.#slots.get(slot.write.key) === slot,
   )
   /** Stays before the oldest slot. A new iterator would first have to skip all deleted ones. */
   readonly #byAge = this.#slots.values()
@@ -31,24 +31,20 @@ export class WriteQueue {
     return this.#slots.size
   }
 
-  get(key: string): PendingWrite | undefined {
+  get(key: string): Write | undefined {
     return this.#slots.get(key)?.write
   }
 
-  /**
-   * Adds a write, or replaces the waiting one of the same key.
-   *
-   * @param publishedUntilMs When the published value expires; undefined if there is none.
-   */
-  put(write: PendingWrite, publishedUntilMs: number | undefined): void {
+  /** Adds a write, or replaces the waiting one of the same key. `publishedUntilMs`: when the published value expires. */
+  put(write: Write, publishedUntilMs = Infinity): void {
     const waiting = this.#slots.get(write.key)
     if (waiting !== undefined) {
       waiting.write = write
       return
     }
-    const slot = { write, publishedUntilMs: publishedUntilMs ?? Infinity }
+    const slot = { write, publishedUntilMs }
     this.#slots.set(write.key, slot)
-    if (slot.publishedUntilMs !== Infinity) this.#expiring.push(slot)
+    if (publishedUntilMs !== Infinity) this.#expiring.push(slot)
   }
 
   /** Lets the values that wait expire `byMs` sooner. */
@@ -57,31 +53,19 @@ export class WriteQueue {
   }
 
   /** Removes and returns the next write. */
-  take(): PendingWrite | undefined {
+  take(): Write | undefined {
     this.#taken += 1
-    const slot = (this.#taken % oldestOneIn === 0 ? undefined : this.#soonest()) ?? this.#oldest()
+    const slot = (this.#taken % oldestOneIn === 0 ? undefined : this.#expiring.firstCurrent()) ?? this.#oldest()
     if (slot !== undefined) this.drop(slot.write.key)
     return slot?.write
   }
 
-  /** Removes the waiting write of a key. */
   drop(key: string): void {
     this.#slots.delete(key)
-  }
-
-  #soonest(): Slot | undefined {
-    for (let slot = this.#expiring.pop(); slot !== undefined; slot = this.#expiring.pop()) {
-      if (this.#isWaiting(slot)) return slot
-    }
-    return undefined
   }
 
   #oldest(): Slot | undefined {
     // An iterator that has reached the end would not see later slots.
     return this.#slots.size === 0 ? undefined : this.#byAge.next().value
-  }
-
-  #isWaiting(slot: Slot): boolean {
-    return this.#slots.get(slot.write.key) === slot
   }
 }

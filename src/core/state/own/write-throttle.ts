@@ -1,11 +1,16 @@
 import type { Pressure } from '../events.js'
 import type { Json } from '../../lib/json.js'
-import type { Entry } from '../maps/entry.js'
 import { namespaceOf } from '../maps/peer-state.js'
-import type { OwnPeer, PendingWrite } from './own-peer.js'
+import type { OwnPeer, Write } from './own-peer.js'
 import type { Environment } from '../environment.js'
 import { WriteQueue } from './write-queue.js'
 import { averageRounds } from '../tuning.js'
+
+/** The pressure of a node that has not written anything. */
+export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
+
+/** An average never quite reaches 0, so a lower rate counts as 0. */
+const minPerSecond = 0.0005
 
 /**
  * Publishes the application's writes: at once, unless the network is congested (Scuttlebutt's flow control, van Renesse et al. 2008,
@@ -18,7 +23,8 @@ import { averageRounds } from '../tuning.js'
 export class WriteThrottle {
   /** The queues that have a write, by namespace, in the order of their turns. */
   readonly #queues = new Map<string | undefined, WriteQueue>()
-  readonly #wanted: AverageRate
+  /** The application's writes up to a time. Each counts less the older it is. */
+  #wanted = { count: 0, atMs: -Infinity }
   #limitPerSecond = Infinity
   /** The last pressure that was emitted. */
   #emitted = noPressure
@@ -26,15 +32,13 @@ export class WriteThrottle {
   constructor(
     private readonly environment: Environment,
     private readonly own: OwnPeer,
-  ) {
-    const { settings, now } = environment
-    this.#wanted = new AverageRate(averageRounds * settings.roundIntervalMs, now.monotonicMs)
-  }
+  ) {}
 
   get pressure(): Pressure {
+    const wantedPerSecond = (this.#recentWrites / this.#averageMs) * 1000
     return {
       limitPerSecond: this.#limitPerSecond,
-      wantedPerSecond: this.#wanted.perSecond(this.environment.now.monotonicMs),
+      wantedPerSecond: wantedPerSecond < minPerSecond ? 0 : wantedPerSecond,
       waitingKeys: [...this.#queues.values()].reduce((sum, { size }) => sum + size, 0),
     }
   }
@@ -47,14 +51,14 @@ export class WriteThrottle {
   }
 
   /** Publishes a write of the application, or adds it to the queue. */
-  write(write: PendingWrite): void {
+  write(write: Write): void {
     const { own } = this
     const { now, journal } = this.environment
     const nowMs = now.monotonicMs
     const isChange = own.wouldChange(write, nowMs)
-    if (isChange) this.#wanted.add(nowMs)
+    if (isChange) this.#wanted = { count: this.#recentWrites + 1, atMs: nowMs }
     const wasWaiting = this.#queues.size > 0
-    if (this.#limitPerSecond === Infinity && !wasWaiting) return isChange ? this.#publish(write) : undefined
+    if (this.#limitPerSecond === Infinity && !wasWaiting) return isChange ? this.publish(write) : undefined
     const namespace = namespaceOf(write.key)
     const queue = this.#queues.get(namespace) ?? new WriteQueue()
     if (isChange) queue.put(write, own.entries.live(write.key, nowMs)?.deadlineMs)
@@ -86,14 +90,18 @@ export class WriteThrottle {
   fillWindow(version: number, windowBytes: number): void {
     if (this.#queues.size === 0) return
     let bytes = 0
-    this.own.entries.eachSince(version, (entry) => (bytes += entry.bytes) <= windowBytes)
+    for (const entry of this.own.entries.since(version)) if ((bytes += entry.bytes) > windowBytes) break
     while (bytes <= windowBytes && this.#queues.size > 0) bytes += this.#publishNext()
     this.#emitIfQueueStartsOrEnds()
   }
 
-  /** Publishes a write of the node itself, ahead of the writes that wait. */
-  writeAtOnce(write: PendingWrite): void {
-    this.#publish(write)
+  /** Publishes a write at once, ahead of the writes that wait. */
+  publish(write: Write): void {
+    const { now, journal } = this.environment
+    const hasExpired = write.deadlineMs <= now.monotonicMs
+    const isSet = write.value !== undefined && !hasExpired
+    if (this.own.write(write, now.monotonicMs) || hasExpired)
+      journal.emit({ kind: 'own-update', key: write.key, isSet })
   }
 
   /**
@@ -103,14 +111,6 @@ export class WriteThrottle {
   shortenLeases(byMs: number): void {
     for (const queue of this.#queues.values()) queue.shortenLeases(byMs)
     this.own.shortenLeases(byMs)
-  }
-
-  /** Replaces a published value that has expired by its tombstone. */
-  expire(entry: Entry): void {
-    const { own } = this
-    const { now, journal } = this.environment
-    own.expire(entry, now.monotonicMs)
-    journal.emit({ kind: 'own-update', key: entry.key, isSet: false })
   }
 
   /** Emits the pressure, if it changed. */
@@ -131,54 +131,20 @@ export class WriteThrottle {
     const { own } = this
     const { maxVersion } = own
     const [namespace, queue] = this.#queues.entries().next().value as [string | undefined, WriteQueue]
-    const write = queue.take() as PendingWrite
+    const write = queue.take() as Write
     this.#queues.delete(namespace)
     if (queue.size > 0) this.#queues.set(namespace, queue)
-    this.#publish(write)
+    this.publish(write)
     return own.maxVersion > maxVersion ? (own.entries.get(write.key)?.bytes ?? 0) : 0
   }
 
-  #publish(write: PendingWrite): void {
-    const { own } = this
-    const { now, journal } = this.environment
-    const { maxVersion } = own
-    own.write(write, now.monotonicMs)
-    const hasExpired = write.deadlineMs <= now.monotonicMs
-    const isSet = write.value !== undefined && !hasExpired
-    if (own.maxVersion > maxVersion || hasExpired) journal.emit({ kind: 'own-update', key: write.key, isSet })
-  }
-}
-
-/** The pressure of a node that has not written anything. */
-export const noPressure: Pressure = { limitPerSecond: Infinity, wantedPerSecond: 0, waitingKeys: 0 }
-
-/** An average never quite reaches 0, so a lower rate counts as 0. */
-const minPerSecond = 0.0005
-
-/** How many events happen in a second: an exponentially weighted average. */
-class AverageRate {
-  #count = 0
-  #countedMs: number
-
-  /** @param memoryMs After this time an event counts for a third (1/e). */
-  constructor(
-    private readonly memoryMs: number,
-    nowMs: number,
-  ) {
-    this.#countedMs = nowMs
+  /** After this time a write counts for a third (1/e) in the wanted rate. */
+  get #averageMs(): number {
+    return averageRounds * this.environment.settings.roundIntervalMs
   }
 
-  add(nowMs: number): void {
-    this.#count = this.#decayed(nowMs) + 1
-    this.#countedMs = nowMs
-  }
-
-  perSecond(nowMs: number): number {
-    const perSecond = (this.#decayed(nowMs) / this.memoryMs) * 1000
-    return perSecond < minPerSecond ? 0 : perSecond
-  }
-
-  #decayed(nowMs: number): number {
-    return this.#count * Math.exp((this.#countedMs - nowMs) / this.memoryMs)
+  get #recentWrites(): number {
+    const { count, atMs } = this.#wanted
+    return count * Math.exp((atMs - this.environment.now.monotonicMs) / this.#averageMs)
   }
 }

@@ -1,72 +1,50 @@
-import { pickIndexes, type Random } from '../../lib/random.js'
+import { randomBelow } from '../../lib/random.js'
+import type { Environment } from '../environment.js'
 import type { PeerName } from '../messages/message.js'
-import type { Replica } from './replica.js'
 import type { PeerTable } from './peer-table.js'
+import type { Replica } from './replica.js'
 
 /**
- * A random sample of the live peers, in the order of their turns.
+ * A random sample of the live peers that changes little, so that a node sends to the same peers over the same connections.
  *
- * The sample is kept, so that a node sends to the same peers over the same connections. Its owner decides when a peer is replaced.
+ * It consists of the first peers of a random order. A new peer takes a random place in that order, so it has the same chance as all others.
  */
 export class PeerSample {
-  #names: PeerName[] = []
+  #order: PeerName[] = []
+  #updatedMs = -Infinity
 
   constructor(
-    private readonly random: Random,
+    private readonly environment: Pick<Environment, 'random' | 'now'>,
     private readonly peers: PeerTable,
+    readonly size: number,
   ) {}
 
-  get size(): number {
-    return this.#names.length
-  }
-
-  /** The peers in the sample. Call `removeGone` first. */
+  /** The peers in the sample, in the order of their turns. */
   get members(): Replica[] {
-    return this.#names.map((name) => this.peers.get(name) as Replica)
+    if (this.peers.regroupedMs >= this.#updatedMs) this.#update()
+    return this.#order.slice(0, this.size).flatMap((name) => this.peers.get(name) ?? [])
   }
 
-  has(name: PeerName): boolean {
-    return this.#names.includes(name)
-  }
-
-  /** Adds a peer. By default its turn comes last. */
-  add(name: PeerName, index = this.size): void {
-    this.#names.splice(index, 0, name)
-  }
-
-  /** Puts a peer into the place of another. */
-  replaceAt(index: number, name: PeerName): void {
-    this.#names[index] = name
-  }
-
-  remove(name: PeerName): void {
-    this.#names = this.#names.filter((other) => other !== name)
-  }
-
-  /** Removes the peer whose turn it is. */
-  removeNext(): void {
-    this.#names.shift()
-  }
-
-  /** Removes the peers that are no longer alive, and those that `keep` rejects. */
-  removeGone(keep = (): boolean => true): void {
-    this.#names = this.#names.filter((name) => this.peers.get(name)?.status === 'alive' && keep())
-  }
-
-  /** Fills the sample up to `size` with random peers, chosen from the first `among` of the live ones. */
-  fill(size: number, among = this.peers.live.size): void {
-    const missing = Math.min(size, among) - this.size
-    if (missing <= 0) return
-    const candidates = pickIndexes(this.random, among, this.size + missing).map(
-      (place) => this.peers.live.at(place).name,
-    )
-    this.#names.push(...candidates.filter((name) => !this.has(name)).slice(0, missing))
-  }
-
-  /** The next `count` peers. Their next turn comes after that of all others. */
+  /** The next `count` peers. Their next turn comes after that of the other members. */
   take(count: number): Replica[] {
-    const next = this.#names.splice(0, count)
-    this.#names.push(...next)
-    return next.map((name) => this.peers.get(name) as Replica)
+    const next = this.members.slice(0, count)
+    this.#order.splice(this.size - next.length, 0, ...this.#order.splice(0, next.length))
+    return next
+  }
+
+  /** Replaces a member by the peer that has waited longest for a place. By default it is the member whose turn it is. */
+  replace(name = this.#order[0]): void {
+    const index = this.#order.slice(0, this.size).findIndex((member) => member === name)
+    if (index >= 0) this.#order.push(...this.#order.splice(index, 1))
+  }
+
+  #update(): void {
+    const { random, now } = this.environment
+    const order = this.#order.filter((name) => this.peers.get(name)?.status === 'alive')
+    const known = new Set(order)
+    for (const { name } of this.peers.live)
+      if (!known.has(name)) order.splice(randomBelow(random, order.length + 1), 0, name)
+    this.#order = order
+    this.#updatedMs = now.monotonicMs
   }
 }

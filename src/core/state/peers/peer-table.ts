@@ -1,5 +1,5 @@
 import { formatAddress } from '../../lib/address.js'
-import { pickIndexes, type Random } from '../../lib/random.js'
+import { pickSome, type Random } from '../../lib/random.js'
 import type { Delta, PeerName, Status } from '../messages/message.js'
 import type { PeerState } from '../maps/peer-state.js'
 import { Replica } from './replica.js'
@@ -10,15 +10,9 @@ import { type EndedGeneration, ForgottenPeers, goneGossipMs } from './forgotten-
 /** The peers with one status. */
 export class PeerGroup {
   readonly #members: Replica[] = []
-  #firstNew = 0
 
   get size(): number {
     return this.#members.length
-  }
-
-  /** The peer at a place below `size`. Valid until the next change. */
-  at(place: number): Replica {
-    return this.#members[place] as Replica
   }
 
   add(replica: Replica): void {
@@ -26,9 +20,7 @@ export class PeerGroup {
   }
 
   delete(replica: Replica): void {
-    const place = this.#members.indexOf(replica)
-    this.#members.splice(place, 1)
-    if (place < this.#firstNew) this.#firstNew -= 1
+    this.#members.splice(this.#members.indexOf(replica), 1)
   }
 
   [Symbol.iterator](): IterableIterator<Replica> {
@@ -41,14 +33,7 @@ export class PeerGroup {
 
   /** Up to `count` different random peers. */
   pick(random: Random, count: number): Replica[] {
-    return pickIndexes(random, this.size, count).map((place) => this.at(place))
-  }
-
-  /** Returns the index at which the peers added since the last call begin. A call resets it, so there must be only one caller. */
-  acceptNew(): number {
-    const first = this.#firstNew
-    this.#firstNew = this.size
-    return first
+    return pickSome(random, this.#members, count)
   }
 }
 

@@ -45,7 +45,7 @@ test('a sender learns of a higher heartbeat under its name', () => {
 test('a probe that declines the writes of a node still learns its version, although the heartbeat is the same', () => {
   const state = stateOn(new VirtualTimeScheduler())
   const { name, generation, heartbeat } = state.own
-  state.own.set({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 10 }, 0)
+  state.own.write({ key: 'k', value: 1, deadlineMs: Infinity, bytes: 10 }, 0)
   const { missing, newer } = compare(state, { rows: [row({ name, generation, heartbeat })], declined: [name] })
   expect([missing, newer]).toMatchObject([[], [{ name, maxVersion: 1 }]])
 })

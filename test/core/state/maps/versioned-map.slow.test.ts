@@ -12,11 +12,7 @@ const entry = (version: number, key: string, kind: Entry['kind'] = 'set', deadli
   bytes: 10 + version,
 })
 
-const since = (map: VersionedMap, version: number): number[] => {
-  const versions: number[] = []
-  map.eachSince(version, (visited) => versions.push(visited.version) > 0)
-  return versions
-}
+const since = (map: VersionedMap, version: number): number[] => Array.from(map.since(version), (each) => each.version)
 
 describe('a versioned map', () => {
   it('keeps the newest entry of each key, in version order', () => {
@@ -45,12 +41,10 @@ describe('a versioned map', () => {
     expect(map.live('c', 0)).toBeUndefined()
   })
 
-  it('stops `eachSince` when the visitor returns false', () => {
+  it('gives the entries above a version', () => {
     const map = new VersionedMap()
     for (let version = 1; version <= 5; version++) map.put(entry(version, `k${version}`))
-    const seen: number[] = []
-    map.eachSince(1, ({ version }) => seen.push(version) < 2)
-    expect(seen).toEqual([2, 3])
+    expect(since(map, 3)).toEqual([4, 5])
   })
 
   it('replaces an entry in its place', () => {

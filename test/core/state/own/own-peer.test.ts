@@ -1,7 +1,8 @@
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import type { Json } from '../../../../src/core/lib/json.js'
-import { Deadlines, VersionedMap } from '../../../../src/core/state/maps/versioned-map.js'
-import type { Entry } from '../../../../src/core/state/maps/entry.js'
-import { OwnPeer, TombstoneQueue, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
+import { Deadlines } from '../../../../src/core/state/maps/versioned-map.js'
+import { OwnPeer, type TombstoneSettings } from '../../../../src/core/state/own/own-peer.js'
 import { jsonSizes } from '../../../../src/network/wire/messages.js'
 import { addressOf, liveMap } from '../../support/make.js'
 
@@ -13,7 +14,7 @@ const make = (changed: Partial<TombstoneSettings> = {}) => {
   const deadlines = new Deadlines()
   const own = new OwnPeer('me', addressOf('me'), 1024, deadlines, jsonSizes, { ...settings, ...changed })
   const write = (key: string, value: Json, deadlineMs = Infinity, nowMs = 0) =>
-    own.set({ key, value, deadlineMs, bytes: 10 }, nowMs)
+    own.write({ key, value, deadlineMs, bytes: 10 }, nowMs) ? own.entries.get(key) : undefined
   const expireUntil = (nowMs: number): void => {
     for (const due of deadlines.takeDue(nowMs, Infinity)) {
       if (due.map === own.entries) own.expire(due.entry, nowMs)
@@ -23,13 +24,16 @@ const make = (changed: Partial<TombstoneSettings> = {}) => {
   return { own, write, expireUntil, kinds }
 }
 
+const remove = (own: OwnPeer, key: string, nowMs: number): boolean =>
+  own.write({ key, value: undefined, deadlineMs: Infinity, bytes: 5 }, nowMs)
+
 describe('the state of this node', () => {
   it('counts one version for each write', () => {
     const { own, write, kinds } = make()
     write('a', 1)
     write('b', 1)
     write('a', 2)
-    own.delete('b', 5, 0)
+    remove(own, 'b', 0)
     expect(kinds()).toEqual(['set a@3', 'deleted b@4'])
     expect(own.maxVersion).toBe(4)
   })
@@ -59,10 +63,10 @@ describe('the state of this node', () => {
 
   it('writes a deleted key again, and deletes only live keys', () => {
     const { own, write } = make()
-    expect(own.delete('a', 5, 0)).toBeUndefined()
+    expect(remove(own, 'a', 0)).toBe(false)
     write('a', 1)
-    own.delete('a', 5, 0)
-    expect(own.delete('a', 5, 0)).toBeUndefined()
+    remove(own, 'a', 0)
+    expect(remove(own, 'a', 0)).toBe(false)
     expect(write('a', 1)?.version).toBe(3)
   })
 
@@ -84,7 +88,7 @@ describe('the tombstones of this node', () => {
   it('have the size of their key alone', () => {
     const { own, expireUntil } = make()
     const bytes = jsonSizes.entry('a', null)
-    for (const key of ['a', 'b']) own.set({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)
+    for (const key of ['a', 'b']) own.write({ key, value: 1, deadlineMs: 100, bytes: 8000 }, 0)
     own.write({ key: 'b', value: 2, deadlineMs: 50, bytes: 8000 }, 60) // the write expired while it waited
     expect(own.entries.get('b')).toMatchObject({ kind: 'expired', bytes })
     expireUntil(100)
@@ -96,7 +100,7 @@ describe('the collection of tombstones by their owner', () => {
   it('raises the gc version once a tombstone is older than the grace, not before', () => {
     const { own, write, kinds } = make()
     write('a', 1)
-    own.delete('a', 5, 0)
+    remove(own, 'a', 0)
     own.collect(graceMs - 1)
     expect([own.gcVersion, kinds()]).toEqual([0, ['deleted a@2']])
     own.collect(graceMs)
@@ -108,7 +112,7 @@ describe('the collection of tombstones by their owner', () => {
     const collections: number[] = []
     for (let nowMs = 0; nowMs < 3 * graceMs; nowMs += 10) {
       write(`k${nowMs}`, 1, Infinity, nowMs)
-      own.delete(`k${nowMs}`, 5, nowMs)
+      remove(own, `k${nowMs}`, nowMs)
       const before = own.gcVersion
       own.collect(nowMs)
       if (own.gcVersion === before) continue
@@ -122,7 +126,7 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write, expireUntil } = make()
     write('late', 1, 900)
     write('early', 1)
-    own.delete('early', 5, 0)
+    remove(own, 'early', 0)
     expireUntil(900)
     own.collect(graceMs - 1)
     expect(own.gcVersion).toBe(0)
@@ -136,7 +140,7 @@ describe('the collection of tombstones by their owner', () => {
   ])('leaves, after ten rounds, a node with %i values %i tombstones', (values, tombstones) => {
     const { own, write } = make()
     for (let i = 0; i < values + 3000; i++) write(`k${i}`, 1)
-    for (let i = 0; i < 3000; i++) own.delete(`k${i}`, 5, 0)
+    for (let i = 0; i < 3000; i++) remove(own, `k${i}`, 0)
     own.collect(10 * settings.roundIntervalMs - 1)
     expect(own.entries.tombstoneCount).toBe(3000)
     for (const round of [10, 11, 12]) own.collect(round * settings.roundIntervalMs)
@@ -147,7 +151,7 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write, expireUntil, kinds } = make({ maxKeysPerPeer: 2 })
     for (const key of ['a', 'b', 'c']) {
       write(key, 1)
-      own.delete(key, 5, 0)
+      remove(own, key, 0)
     }
     expect(kinds()).toEqual(['deleted b@4', 'deleted c@6'])
     write('d', 1, 5)
@@ -159,7 +163,7 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write, expireUntil, kinds } = make()
     write('late', 1, 5000)
     write('early', 1)
-    own.delete('early', 5, 0)
+    remove(own, 'early', 0)
     own.collect(graceMs)
     expect(own.gcVersion).toBe(3)
     expireUntil(5000)
@@ -169,7 +173,7 @@ describe('the collection of tombstones by their owner', () => {
   it('never touches a key that was written again', () => {
     const { own, write, kinds } = make()
     write('a', 1)
-    own.delete('a', 5, 0)
+    remove(own, 'a', 0)
     write('a', 2)
     own.collect(10 * graceMs)
     expect(kinds()).toEqual(['set a@3'])
@@ -180,7 +184,7 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write } = make()
     const addTombstones = (prefix: string, count: number, nowMs: number) => {
       for (let i = 0; i < count; i++) write(`${prefix}${i}`, 1)
-      for (let i = 0; i < count; i++) own.delete(`${prefix}${i}`, 5, nowMs)
+      for (let i = 0; i < count; i++) remove(own, `${prefix}${i}`, nowMs)
     }
     addTombstones('old', 5000, 0)
     own.collect(0)
@@ -195,7 +199,7 @@ describe('the collection of tombstones by their owner', () => {
     const { own, write } = make()
     for (let i = 0; i < 150_000; i++) {
       write(`k${i}`, 1)
-      own.delete(`k${i}`, 5, 0)
+      remove(own, `k${i}`, 0)
     }
     own.collect(graceMs)
     expect(own.gcVersion).toBe(300_000)
@@ -209,7 +213,7 @@ describe('this node', () => {
     write('a', 1)
     write('b', 2)
     write('gone', 3)
-    own.delete('gone', 5, 0)
+    remove(own, 'gone', 0)
     write('short', 4, 10)
     write('long', 5, 1000)
     write('b', 6)
@@ -224,10 +228,10 @@ describe('this node', () => {
   it('still collects tombstones after it raises its generation', () => {
     const { own, write } = make()
     write('a', 1)
-    own.delete('a', 5, 0)
+    remove(own, 'a', 0)
     own.reissue(2048)
     write('b', 1)
-    own.delete('b', 5, 0)
+    remove(own, 'b', 0)
     own.collect(graceMs)
     expect(own.gcVersion).toBe(4)
   })
@@ -240,14 +244,18 @@ describe('this node', () => {
   })
 })
 
-test('the queue of tombstones stays short if one key is deleted again and again', () => {
-  const entries = new VersionedMap()
-  const tombstones = new TombstoneQueue(entries, settings)
-  for (let version = 1; version <= 10_000; version++) {
-    const entry: Entry = { key: 'k', version, kind: 'deleted', value: null, deadlineMs: Infinity, bytes: 10 }
-    entries.put(entry)
-    tombstones.add(entry, 0)
-  }
-  expect(tombstones.size).toBeLessThan(20)
-  expect(tombstones.firstDue(graceMs)?.version).toBe(10_000)
+test('a node releases the old tombstones if one key is deleted again and again', async () => {
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc') as () => void
+  const { own, write } = make()
+  const tombstones = Array.from({ length: 10_000 }, () => {
+    write('k', 1)
+    remove(own, 'k', 0)
+    return new WeakRef(own.entries.get('k')!)
+  })
+  await new Promise(setImmediate) // a WeakRef keeps its target until the current task ends
+  collectGarbage()
+  expect(tombstones.filter((each) => each.deref() !== undefined).length).toBeLessThan(20)
+  own.collect(graceMs)
+  expect(own.gcVersion).toBe(20_000)
 })

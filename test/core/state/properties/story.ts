@@ -68,7 +68,7 @@ export class Story {
       case 'set':
         return this.#set(step.key, `${this.written.size} ${'x'.repeat(step.size)}`, step.expiresInMs)
       case 'delete':
-        return void this.owner.delete(step.key, jsonSizes.entry(step.key, null), this.#nowMs)
+        return void this.owner.write({ key: step.key, value: undefined, deadlineMs: Infinity, bytes: 0 }, this.#nowMs)
       case 'advance':
         return this.#advance(step.ms)
       case 'collect':
@@ -93,7 +93,7 @@ export class Story {
 
   #set(key: string, value: string, expiresInMs: number): void {
     const { owner } = this
-    owner.set({ key, value, deadlineMs: this.#nowMs + expiresInMs, bytes: jsonSizes.entry(key, value) }, this.#nowMs)
+    owner.write({ key, value, deadlineMs: this.#nowMs + expiresInMs, bytes: jsonSizes.entry(key, value) }, this.#nowMs)
     this.written.set(`${owner.generation} ${owner.maxVersion}`, { key, value })
   }
 
