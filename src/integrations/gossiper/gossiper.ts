@@ -1,23 +1,13 @@
 import { EventEmitter } from 'node:events'
 import { callbackify } from 'node:util'
 import type { Subscription } from 'rxjs'
-import { createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
-import type { ClusterEvents } from './events.js'
-import { follow, Peers } from './peers.js'
-import { Legacy } from './legacy/legacy.js'
-import { asExpiry, asJson, asKey, LocalState } from './local-state.js'
-import {
-  type GossiperOptions,
-  gossiperTransport,
-  gossipOptionsOf,
-  nameOf,
-  readOptions,
-  requirePlainTraffic,
-  seedsOf,
-} from './options.js'
+import { type AnyValues, createGossip, type Gossip, type Json, LifecycleError } from '../../index.js'
+import { maxTimerMs } from '../../lib/arguments.js'
 import { show, stackOf } from '../../lib/show.js'
-
-type AnyGossip = Gossip<Record<string, Json>>
+import { Legacy } from './legacy/legacy.js'
+import { LegacyNode } from './legacy/node.js'
+import { type GossiperOptions, gossiperTransport, gossipOptionsOf, nameOf, readOptions, seedsOf } from './options.js'
+import { type ClusterEvents, Peers } from './peers.js'
 
 /** The events of a `Gossiper`, with the arguments of their listeners. */
 export interface GossiperEvents extends ClusterEvents {
@@ -44,12 +34,12 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   readonly seeds: readonly string[]
   /** Whether this process listens. */
   started = false
-  readonly #options: GossiperOptions
+  #options: GossiperOptions
   readonly #peers: Peers
-  readonly #local: LocalState
-  #speaksLegacy: boolean
+  /** The keys of this process, each with its expiry in Unix ms and the timer for the event `expire`. */
+  readonly #local = new Map<string, { readonly expiresAt?: number; readonly timer?: NodeJS.Timeout }>()
   #legacy: Legacy | undefined
-  #gossip!: AnyGossip
+  #gossip!: Gossip<AnyValues>
   #following: Subscription | undefined
   /** Why `createGossip` refused the options. */
   #fault: Error | undefined
@@ -67,9 +57,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     this.address = this.#options.address ?? '127.0.0.1'
     this.port = this.#options.port
     this.seeds = seedsOf(this.#options)
-    this.#speaksLegacy = this.#options.legacy === true
     this.#peers = new Peers(this.seeds, this.#emit)
-    this.#local = new LocalState((key, value, expiresAt) => this.#emit('expire', this.peer_name, key, value, expiresAt))
     this.#renew()
   }
 
@@ -81,7 +69,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   /**
    * The underlying node, with all its streams. A node runs only once, so `stop` replaces it by a new one: subscribe again then.
    */
-  get gossip(): Gossip<Record<string, Json>> {
+  get gossip(): Gossip<AnyValues> {
     return this.#gossip
   }
 
@@ -121,7 +109,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   setLocalState(key: string, value: unknown, expiresAt?: number): void {
     const entry = [asKey(key), asJson(value), asExpiry(expiresAt)] as const
     this.#publish(...entry)
-    this.#legacy?.set(...entry)
+    this.#legacy?.node.set(...entry)
   }
 
   /** A value of this process; `undefined` if there is none. */
@@ -139,7 +127,7 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
   /** The keys of a peer, or of this process under its own name; none of an unknown peer. */
   peerKeys(peer: string): string[] {
     if (!peer) throw new Error('must specify a peer')
-    return peer === this.peer_name ? this.#local.keys() : this.#peers.keys(peer)
+    return peer === this.peer_name ? [...this.#local.keys()] : this.#peers.keys(peer)
   }
 
   /** The names of all peers, seeds first. */
@@ -166,10 +154,10 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   /** Turns the old protocol off permanently. The new one continues. Peers that speak only the old one count as failed. */
   stopLegacy(): void {
-    this.#speaksLegacy = false
+    this.#options = { ...this.#options, legacy: false }
     this.#legacy?.stop()
     this.#legacy = undefined
-    this.#peers.end('legacy')
+    this.#peers.endLegacy()
   }
 
   /** Reports a listener that threw or rejected as a warning of the process. */
@@ -201,23 +189,24 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
 
   /** Makes the node for the next start, and hands the local state over to it. */
   #renew(): void {
-    const former = this.#gossip as AnyGossip | undefined
+    const former = this.#gossip as Gossip<AnyValues> | undefined
     this.started = false
     this.#starting = undefined
     this.#following?.unsubscribe()
     this.#gossip = this.#create()
-    this.#following = follow(this.#gossip, this.#peers, this.#emit)
-    for (const [key, expiresAt] of this.#local.expiries()) {
+    this.#following = this.#peers.follow(this.#gossip)
+    for (const [key, { expiresAt }] of this.#local) {
       const value = former?.get(key)
       if (value !== undefined) this.setLocalState(key, value, expiresAt)
     }
   }
 
-  #create(): AnyGossip {
-    const name = nameOf(this.#options)
-    this.#legacy = this.#speaksLegacy ? new Legacy(name, this.seeds, this.#peers, this.#publish) : undefined
+  #create(): Gossip<AnyValues> {
+    this.#legacy =
+      this.#options.legacy === true
+        ? new Legacy(new LegacyNode(nameOf(this.#options), this.seeds, Date.now(), this.#peers, this.#publish))
+        : undefined
     try {
-      if (this.#speaksLegacy) requirePlainTraffic(this.#options)
       return createGossip(gossipOptionsOf(this.#options), { transport: this.#legacy?.transport ?? gossiperTransport() })
     } catch (cause) {
       this.#fault = cause as Error
@@ -229,6 +218,28 @@ export class Gossiper extends EventEmitter<GossiperEvents> {
     const isExpired = expiresAt !== undefined && expiresAt < Date.now() + minTtlMs
     if (isExpired) this.#gossip.delete(key)
     else this.#gossip.set(key, value, expiresAt)
-    this.#local.set(key, value, expiresAt)
+    this.#remember(key, value, expiresAt)
+  }
+
+  #remember(key: string, value: Json, expiresAt: number | undefined): void {
+    clearTimeout(this.#local.get(key)?.timer)
+    if (expiresAt === undefined) return void this.#local.set(key, {})
+    const expire = (): void => {
+      if (Date.now() < expiresAt) return this.#remember(key, value, expiresAt)
+      this.#local.delete(key)
+      this.#emit('expire', this.peer_name, key, value, expiresAt)
+    }
+    const timer = setTimeout(expire, Math.min(Math.max(0, expiresAt - Date.now()), maxTimerMs)).unref()
+    this.#local.set(key, { expiresAt, timer })
   }
 }
+
+/** The old package converts every key to a string. */
+const asKey = (key: unknown): string => String(key)
+
+/** A value as it travels: `undefined` becomes `null`, a Date a string. Throws a `TypeError` on cycles and bigints. */
+const asJson = (value: unknown): Json => (JSON.parse(JSON.stringify([value])) as [Json])[0]
+
+/** The old package treats every expiry that is not a number as "never expires". */
+const asExpiry = (expiresAt: unknown): number | undefined =>
+  typeof expiresAt === 'number' && Number.isSafeInteger(Math.ceil(expiresAt)) ? expiresAt : undefined

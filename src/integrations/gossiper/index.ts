@@ -5,5 +5,5 @@
  * @module
  */
 export { Gossiper, type GossiperEvents } from './gossiper.js'
-export type { ClusterEvents, PeerState } from './events.js'
+export type { ClusterEvents, PeerState } from './peers.js'
 export type { GossiperOptions } from './options.js'

@@ -53,19 +53,6 @@ export const readOptions = (given: number | GossiperOptions): GossiperOptions =>
   return options
 }
 
-/**
- * Throws a `ConfigError` if the old protocol would bypass `encryptionKeys` or `admit` without the application's consent. A stream of keys cannot
- * give that consent, because a later list could drop `'plain'`.
- */
-export const requirePlainTraffic = ({ encryptionKeys: keys, admit }: GossiperOptions): void => {
-  if (keys === undefined && admit === undefined) return
-  if (Array.isArray(keys) && keys.includes('plain')) return
-  throw new ConfigError(
-    'option "legacy" lets anybody who reaches the port read and write values, despite "encryptionKeys" and "admit": remove "legacy", or ' +
-      'accept that during the migration by setting "encryptionKeys" to an array that includes "plain"',
-  )
-}
-
 /** The name of the process: where others reach it. */
 export const nameOf = ({ address = '127.0.0.1', port }: GossiperOptions): string =>
   formatAddress({ host: address, port })
@@ -74,11 +61,19 @@ export const nameOf = ({ address = '127.0.0.1', port }: GossiperOptions): string
 export const seedsOf = ({ seeds }: GossiperOptions): readonly string[] =>
   Array.isArray(seeds) ? (seeds as string[]) : []
 
-/** Converts the options to those of `createGossip`. */
-export const gossipOptionsOf = ({ address, legacy: _, ...options }: GossiperOptions): GossipOptions => ({
-  ...defaults,
-  ...options,
-  limits: { ...defaults.limits, ...options.limits },
-  tuning: { ...defaults.tuning, ...options.tuning },
-  host: address,
-})
+/**
+ * Converts the options to those of `createGossip`. Throws a `ConfigError` if the old protocol would bypass `encryptionKeys` or `admit`
+ * without the application's consent. A stream of keys cannot give that consent, because a later list could drop `'plain'`.
+ */
+export const gossipOptionsOf = ({ address, legacy, ...options }: GossiperOptions): GossipOptions => {
+  const { encryptionKeys: keys, admit } = options
+  const allowsPlain = (keys === undefined && admit === undefined) || (Array.isArray(keys) && keys.includes('plain'))
+  if (legacy === true && !allowsPlain) {
+    throw new ConfigError(
+      'option "legacy" lets anybody who reaches the port read and write values, despite "encryptionKeys" and "admit": remove "legacy", or ' +
+        'accept that during the migration by setting "encryptionKeys" to an array that includes "plain"',
+    )
+  }
+  const limits = { ...defaults.limits, ...options.limits }
+  return { ...defaults, ...options, limits, tuning: { ...defaults.tuning, ...options.tuning }, host: address }
+}

@@ -1,11 +1,50 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { Subscription } from 'rxjs'
-import type { Gossip, Json } from '../../index.js'
-import { formatAddress } from '../../core/lib/address.js'
-import { type Emit, PeerState } from './events.js'
+import type { AnyValues, Gossip, Json } from '../../index.js'
+import { formatAddress, parseAddress } from '../../core/lib/address.js'
+
+/** A peer, as the events `new_peer` and `gossip` pass it. As a string it is its name. */
+export class PeerState {
+  readonly address: string
+  readonly port: number
+  /** Always `undefined`, as in npm `grapevine` 1.0.6. */
+  readonly metadata = undefined
+
+  /** @param name `host:port`, IPv6 hosts in brackets. */
+  constructor(readonly name: string) {
+    const { host, port } = parseAddress(name) ?? { host: name, port: 0 }
+    this.address = host
+    this.port = port
+  }
+
+  toString(): string {
+    return this.name
+  }
+}
+
+/** The events about the cluster, with the arguments of their listeners. Peers are named `host:port`, IPv6 hosts in brackets. */
+export interface ClusterEvents {
+  /** Another process set a key. `expiresAt` is Unix ms, or `undefined` for a value that lasts. */
+  update: [peer: string, key: string, value: Json, expiresAt: number | undefined]
+  /** A key expired or was deleted, here or at another process. `value` and `expiresAt` describe the removed entry. */
+  expire: [peer: string, key: string, value: Json, expiresAt: number | undefined]
+  /** This process discovered a peer. Not emitted for seeds: they are known from the start. */
+  new_peer: [peer: PeerState]
+  /** A peer failed or stopped. */
+  peer_failed: [peer: string]
+  /** A peer that had failed or stopped is back. */
+  peer_alive: [peer: string]
+  /** A round begins: about once a second. */
+  'gossip start': []
+  /** This process contacted a peer in a round. */
+  gossip: [peer: PeerState]
+}
+
+/** Calls the listeners of one event. */
+export type Emit = <K extends keyof ClusterEvents>(event: K, ...args: ClusterEvents[K]) => void
 
 /** The protocol that delivered an update: that of this library, or that of npm `grapevine` 1.x. */
-export type Protocol = 'gossip' | 'legacy'
+type Protocol = 'gossip' | 'legacy'
 
 interface Entry {
   readonly value: Json
@@ -17,8 +56,8 @@ interface Entry {
 interface Known {
   readonly state: PeerState
   readonly entries: Map<string, Entry>
-  /** Whether the peer is alive, according to each protocol that knows it. */
-  readonly heard: { [P in Protocol]?: boolean }
+  readonly aliveBy: Set<Protocol>
+  /** A seed counts as alive even before a protocol has reached it. */
   isAlive: boolean
 }
 
@@ -49,11 +88,7 @@ export class Peers {
 
   /** Whether a peer is alive by a protocol. */
   isAlive(protocol: Protocol, name: string): boolean {
-    return this.#peers.get(name)?.heard[protocol] === true
-  }
-
-  state(name: string): PeerState {
-    return this.#peers.get(name)?.state ?? new PeerState(name)
+    return this.#peers.get(name)?.aliveBy.has(protocol) === true
   }
 
   keys(name: string): string[] {
@@ -68,7 +103,7 @@ export class Peers {
   up(protocol: Protocol, name: string): void {
     const held = this.#peers.get(name)
     const known = held ?? this.#add(name)
-    known.heard[protocol] = true
+    known.aliveBy.add(protocol)
     if (held === undefined) this.emit('new_peer', known.state)
     else if (!known.isAlive) this.emit('peer_alive', name)
     known.isAlive = true
@@ -78,8 +113,8 @@ export class Peers {
   down(protocol: Protocol, name: string): void {
     const known = this.#peers.get(name)
     if (known === undefined) return
-    known.heard[protocol] = false
-    if (!known.isAlive || known.heard.gossip === true || known.heard.legacy === true) return
+    known.aliveBy.delete(protocol)
+    if (!known.isAlive || known.aliveBy.size > 0) return
     known.isAlive = false
     this.emit('peer_failed', name)
   }
@@ -104,64 +139,57 @@ export class Peers {
     this.emit('expire', name, key, entry.value, entry.expiresAt)
   }
 
-  /** A new process took the place of a peer, without the former values. */
-  restarted(name: string): void {
-    this.#peers.get(name)?.entries.clear()
-  }
-
-  /** Removes a peer that the node has forgotten. Seeds stay listed. */
-  forget(name: string): void {
-    const known = this.#peers.get(name)
-    if (known?.heard.legacy === true) return
-    if (this.#seeds.has(name)) known?.entries.clear()
-    else this.#peers.delete(name)
-  }
-
-  /** A protocol was turned off. Peers that were alive only by that protocol fail. */
-  end(protocol: Protocol): void {
-    for (const [name, { heard }] of this.#peers) if (heard[protocol] === true) this.down(protocol, name)
+  /** The old protocol was turned off. Peers that were alive only by it fail. */
+  endLegacy(): void {
+    for (const name of this.#peers.keys()) if (this.isAlive('legacy', name)) this.down('legacy', name)
   }
 
   /** This process starts again: values are forgotten, and peers other than seeds count as gone until they are heard of. */
   restart(): void {
     for (const [name, known] of this.#peers) {
       known.entries.clear()
-      delete known.heard.gossip
-      delete known.heard.legacy
+      known.aliveBy.clear()
       if (!this.#seeds.has(name)) known.isAlive = false
     }
   }
 
+  /** Takes the membership events and updates of a node, and emits its rounds. */
+  follow({ membership$, updates$, rounds$ }: Gossip<AnyValues>): Subscription {
+    const following = membership$.subscribe(({ kind, peer }) => {
+      if (kind === 'restarted') this.#peers.get(peer)?.entries.clear()
+      if (kind === 'forgotten') this.#forget(peer)
+      else if (kind === 'failed' || kind === 'left') this.down('gossip', peer)
+      else this.up('gossip', peer)
+    })
+    const updates = updates$.subscribe((update) => {
+      if (update.kind === 'set') this.set('gossip', update.peer, update.key, update.value, update.expiresAt)
+      else this.remove('gossip', update.peer, update.key)
+    })
+    const rounds = rounds$.subscribe(({ contacts }) => {
+      this.emit('gossip start')
+      for (const { address, peer = formatAddress(address) } of contacts)
+        this.emit('gossip', this.#peers.get(peer)?.state ?? new PeerState(peer))
+    })
+    following.add(updates)
+    following.add(rounds)
+    return following
+  }
+
+  /** Seeds stay listed. */
+  #forget(name: string): void {
+    if (this.isAlive('legacy', name)) return
+    if (this.#seeds.has(name)) this.#peers.get(name)?.entries.clear()
+    else this.#peers.delete(name)
+  }
+
   #add(name: string): Known {
-    const known: Known = { state: new PeerState(name), entries: new Map(), heard: {}, isAlive: true }
+    const known: Known = { state: new PeerState(name), entries: new Map(), aliveBy: new Set(), isAlive: true }
     this.#peers.set(name, known)
     return known
   }
 
   /** The peer, if its values are to be taken from that protocol. */
   #sourceOf(protocol: Protocol, name: string): Known | undefined {
-    const known = this.#peers.get(name)
-    return protocol === 'legacy' && known?.heard.gossip === true ? undefined : known
+    return protocol === 'legacy' && this.isAlive('gossip', name) ? undefined : this.#peers.get(name)
   }
-}
-
-/** Passes the membership events and updates of a node to `peers`, and emits the rounds. */
-export const follow = (gossip: Gossip<Record<string, Json>>, peers: Peers, emit: Emit): Subscription => {
-  const following = gossip.membership$.subscribe(({ kind, peer }) => {
-    if (kind === 'restarted') peers.restarted(peer)
-    if (kind === 'forgotten') peers.forget(peer)
-    else if (kind === 'failed' || kind === 'left') peers.down('gossip', peer)
-    else peers.up('gossip', peer)
-  })
-  const updates = gossip.updates$.subscribe((update) => {
-    if (update.kind === 'set') peers.set('gossip', update.peer, update.key, update.value, update.expiresAt)
-    else peers.remove('gossip', update.peer, update.key)
-  })
-  const rounds = gossip.rounds$.subscribe(({ contacts }) => {
-    emit('gossip start')
-    for (const { peer, address } of contacts) emit('gossip', peers.state(peer ?? formatAddress(address)))
-  })
-  following.add(updates)
-  following.add(rounds)
-  return following
 }

@@ -1,14 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Address, Json, Transport } from '../../../index.js'
+import type { Address, Transport } from '../../../index.js'
 import { formatAddress, parseAddress } from '../../../core/lib/address.js'
 import { pickOne } from '../../../core/lib/random.js'
 import { systemRandom } from '../../../lib/random.js'
 import { gossiperTransport } from '../options.js'
-import type { Peers } from '../peers.js'
 import type { Connection, Handler } from '../../../network/transport/tcp/connection.js'
 import { boundPorts, type TcpPort } from '../../../network/transport/tcp/tcp-port.js'
 import { decode, encode, linePrefix } from './messages.js'
-import { LegacyNode } from './node.js'
+import type { LegacyNode } from './node.js'
 
 /** Old nodes gossip, and raise their heartbeats, once a second. */
 const tickMs = 1_000
@@ -26,24 +25,12 @@ const idleTimeoutMs = 5_000
  * protocol is spoken with all others.
  */
 export class Legacy {
-  readonly #node: LegacyNode
   readonly #inner = gossiperTransport()
   #port: TcpPort | undefined
   #timer: NodeJS.Timeout | undefined
   #isOn = true
 
-  /**
-   * @param name `host:port` of this process.
-   * @param inherit Called with each value that is taken over from an old process of that name.
-   */
-  constructor(
-    name: string,
-    private readonly seeds: readonly string[],
-    private readonly peers: Peers,
-    inherit: (key: string, value: Json, expiresAt: number | undefined) => void,
-  ) {
-    this.#node = new LegacyNode(name, seeds, Date.now(), peers, inherit)
-  }
+  constructor(readonly node: LegacyNode) {}
 
   /** For `createGossip`. Starts and closes the old protocol along with the new one. */
   readonly transport: Transport = {
@@ -66,11 +53,6 @@ export class Legacy {
     },
   }
 
-  /** Publishes a value to the old processes. */
-  set(key: string, value: Json, expiresAt: number | undefined): void {
-    this.#node.set(key, value, expiresAt ?? null)
-  }
-
   /** Ends the old protocol. The new one goes on. */
   stop(): void {
     this.#isOn = false
@@ -83,26 +65,21 @@ export class Legacy {
    */
   #newSpeaker(to: Address): Address | undefined {
     const name = formatAddress(to)
-    const speakers = this.#node.newSpeakers()
-    if (speakers.includes(name) || this.peers.isAlive('gossip', name)) return to
-    const other = this.seeds.includes(name) ? pickOne(systemRandom, speakers) : undefined
+    const speakers = this.node.newSpeakers()
+    if (speakers.includes(name) || this.node.peers.isAlive('gossip', name)) return to
+    const other = this.node.seeds.includes(name) ? pickOne(systemRandom, speakers) : undefined
     return other === undefined ? undefined : parseAddress(other)
   }
 
   /** Contacts a live peer, as old nodes do, and one that is gone with a probability that grows with their share. */
   #tick(): void {
-    this.#node.tick(Date.now())
+    this.node.tick(Date.now())
     const names = (isAlive: boolean): string[] =>
-      this.#node.names(isAlive).filter((name) => !this.peers.isAlive('gossip', name))
+      this.node.names(isAlive).filter((name) => !this.node.peers.isAlive('gossip', name))
     const [live, gone] = [names(true), names(false)]
     const chosen = [pickOne(systemRandom, live)]
     if (systemRandom() < gone.length / (live.length + 1)) chosen.push(pickOne(systemRandom, gone))
     for (const name of chosen) if (name !== undefined) void this.#exchangeWith(name)
-  }
-
-  async #introduceTo(seed: string): Promise<void> {
-    await this.#exchangeWith(seed, this.#node.inheritanceRequest())
-    await this.#exchangeWith(seed)
   }
 
   async #start(): Promise<void> {
@@ -112,14 +89,15 @@ export class Legacy {
       accept: (connection) => this.#handlerOf(connection),
     })
     this.#timer = setInterval(() => this.#tick(), tickMs)
-    await Promise.race([
-      Promise.all(this.seeds.map((seed) => this.#introduceTo(seed))),
-      delay(firstExchangesMs, undefined, { ref: false }),
-    ])
+    const introductions = this.node.seeds.map(async (seed) => {
+      await this.#exchangeWith(seed, this.node.inheritanceRequest())
+      await this.#exchangeWith(seed)
+    })
+    await Promise.race([Promise.all(introductions), delay(firstExchangesMs, undefined, { ref: false })])
   }
 
   /** Begins an exchange with a peer, and resolves when it is over. An unreachable peer is not reported: it counts as failed in time. */
-  #exchangeWith(name: string, request = this.#node.request()): Promise<void> {
+  #exchangeWith(name: string, request = this.node.request()): Promise<void> {
     const address = parseAddress(name)
     return new Promise((resolve) => {
       if (!this.#isOn || address === undefined) return resolve()
@@ -139,7 +117,7 @@ export class Legacy {
       if (!this.#isOn) return connection.destroy()
       const message = decode(line.toString())
       connection.prove()
-      const answer = this.#node.reply(message, Date.now())
+      const answer = this.node.reply(message, Date.now())
       if (answer !== undefined) connection.write(encode(answer))
       if (message.type !== 0) connection.end('muted')
     }

@@ -2,7 +2,6 @@ import type { Json } from '../../../index.js'
 import { isDialable, parseAddress } from '../../../core/lib/address.js'
 import type { Peers } from '../peers.js'
 import { type Answer, heartbeatKey, type Message, type Request, type Update } from './messages.js'
-import { LegacyMap } from './legacy-map.js'
 
 /**
  * Old nodes count versions and heartbeats from 0, new ones from the time of their start in Unix ms. So versions rise from one
@@ -45,9 +44,9 @@ export class LegacyNode {
    */
   constructor(
     name: string,
-    seeds: readonly string[],
+    readonly seeds: readonly string[],
     startedAtMs: number,
-    private readonly peers: Peers,
+    readonly peers: Peers,
     private readonly inherit: (key: string, value: Json, expiresAt: number | undefined) => void,
   ) {
     this.#own = new LegacyMap(name, startedAtMs)
@@ -67,7 +66,7 @@ export class LegacyNode {
   }
 
   /** Publishes a value of this process. */
-  set(key: string, value: Json, expiresAt: number | null): void {
+  set(key: string, value: Json, expiresAt: number | null = null): void {
     if (key === heartbeatKey) return
     this.#inherited.delete(key)
     this.#own.write(key, value, expiresAt)
@@ -131,7 +130,7 @@ export class LegacyNode {
     if (name === this.#own.name) return this.#inheritFrom(update)
     const other = this.#others.get(name)
     if (other === undefined || version <= other.map.maxVersion) return
-    other.map.take(key, { value, version, expiresAt })
+    other.map.write(key, value, expiresAt, version)
     if (key !== heartbeatKey) return this.peers.set('legacy', name, key, value, expiresAt ?? undefined)
     other.silentFor = 0
     other.speaksNew = typeof value === 'number' && value >= minNewVersion
@@ -156,16 +155,15 @@ export class LegacyNode {
   #meet(name: string): LegacyMap | undefined {
     const address = parseAddress(name)
     if (address === undefined || !isDialable(address) || this.#others.size >= maxPeers) return undefined
-    const other = this.#add(name)
-    other.silentFor = 0
+    const map = this.#add(name, 0)
     this.peers.up('legacy', name)
-    return other.map
+    return map
   }
 
-  #add(name: string): Other {
-    const other = { map: new LegacyMap(name, 0), silentFor: undefined, speaksNew: false }
-    this.#others.set(name, other)
-    return other
+  #add(name: string, silentFor?: number): LegacyMap {
+    const map = new LegacyMap(name, 0)
+    this.#others.set(name, { map, silentFor, speaksNew: false })
+    return map
   }
 
   #beat(): void {
@@ -175,3 +173,42 @@ export class LegacyNode {
 }
 
 const isExpired = ([, , , , expiresAt]: Update, nowMs: number): boolean => expiresAt !== null && expiresAt <= nowMs
+
+/** The map of one peer as old nodes keep it. */
+class LegacyMap {
+  /** The latest update of each key. */
+  readonly entries = new Map<string, Update>()
+
+  constructor(
+    readonly name: string,
+    public maxVersion: number,
+  ) {}
+
+  /** Writes a key. Its owner does so with the next version. */
+  write(key: string, value: Json, expiresAt: number | null, version = this.maxVersion + 1): void {
+    this.maxVersion = version
+    this.entries.set(key, [this.name, key, value, version, expiresAt])
+  }
+
+  /** Writes all keys again, with versions above the given one. */
+  raiseAbove(version: number): void {
+    this.maxVersion = version
+    for (const [, key, value, , expiresAt] of this.entries.values()) this.write(key, value, expiresAt)
+  }
+
+  /** The entries above a version, in ascending order. Old nodes ignore an entry that follows a higher version. */
+  after(version: number): Update[] {
+    return [...this.entries.values()]
+      .filter((update) => versionOf(update) > version)
+      .sort((a, b) => versionOf(a) - versionOf(b))
+  }
+
+  /** Removes the expired entries and returns their keys. */
+  expire(nowMs: number): string[] {
+    const expired = [...this.entries].flatMap(([key, update]) => (isExpired(update, nowMs) ? [key] : []))
+    for (const key of expired) this.entries.delete(key)
+    return expired
+  }
+}
+
+const versionOf = ([, , , version]: Update): number => version

@@ -1,8 +1,7 @@
 import fc from 'fast-check'
-import type { Emit } from '../../../../src/integrations/gossiper/events.js'
+import { type Emit, Peers } from '../../../../src/integrations/gossiper/peers.js'
 import { decode, encode, type Message } from '../../../../src/integrations/gossiper/legacy/messages.js'
 import { LegacyNode } from '../../../../src/integrations/gossiper/legacy/node.js'
-import { Peers } from '../../../../src/integrations/gossiper/peers.js'
 import { OldGossiper, travelled } from './old-package.js'
 
 const startedAtMs = 1_800_000_000_000
